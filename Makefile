@@ -14,6 +14,9 @@ CC_HERE := $(shell command -v gcc || command -v clang)
 RACE    := $(if $(CC_HERE),-race)
 export PATH := $(dir $(GO)):$(PATH)
 export GOTOOLCHAIN := local
+# One set of flags for every build, that of the image, so that no dependency is compiled twice (but for the race detector).
+export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
+export CGO_ENABLED := 0
 export FLEETGATE_ENVOY := $(ENVOY)
 export PYTHON
 
@@ -25,7 +28,7 @@ run: build $(ENVOY) ## Run it: three replicas, two Envoys, two backends, the exa
 
 build: $(GO) ## Build bin/fleetgate
 	@echo "build: bin/fleetgate (the first time takes some minutes)"
-	@CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/fleetgate
+	@$(GO) build -o bin/ ./cmd/fleetgate
 
 image: $(GO) ## Build the container image, for amd64 and arm64, into bin/fleetgate.oci (PUSH=registry.example/fleetgate:TAG also pushes it)
 	@$(GO) run ./cmd/image $(if $(PUSH),-push $(PUSH)) $(ARGS)
@@ -37,9 +40,9 @@ check: $(GO) $(ENVOY) $(LINT) ## What a change must pass: go vet, golangci-lint,
 
 test: $(GO) $(ENVOY) $(KUBE) $(HELM) ## All that must hold, race detector on: a tenth of `measure`, and on local Kubernetes the conformance suite and the first lab; what CI runs
 	@$(if $(RACE),,echo "test: no C compiler, so without the race detector: install gcc to have it")
-	$(GO) test $(RACE) -timeout 14m $$($(GO) list ./... | grep -v -e /loadtest -e /translate -e /cluster/sim -e /deploy/image)
-	$(GO) test $(RACE) -p 2 -timeout 20m ./cmd/loadtest $$($(GO) list ./loadtest/... | grep -v -e /kube -e /schema)
-	$(GO) test $(RACE) -p 1 -timeout 20m ./loadtest/kube/...
+	$(if $(RACE),CGO_ENABLED=1) $(GO) test $(RACE) -timeout 14m $$($(GO) list ./... | grep -v -e /loadtest -e /translate -e /cluster/sim -e /deploy/image)
+	$(if $(RACE),CGO_ENABLED=1) $(GO) test $(RACE) -p 2 -timeout 20m ./cmd/loadtest $$($(GO) list ./loadtest/... | grep -v -e /kube -e /schema)
+	$(if $(RACE),CGO_ENABLED=1) $(GO) test $(RACE) -p 1 -timeout 20m ./loadtest/kube/...
 # Without the race detector: compilers start no goroutines, those of assembly also run in the tests of cmd/replica, the simulation spends its time on more histories, and the image is compressed ten times as fast.
 	$(GO) test -timeout 14m ./cluster/sim ./deploy/image ./loadtest/promises/schema ./translate/...
 
@@ -91,6 +94,6 @@ $(KUBE): | $(GO)
 
 $(LINT): | $(GO)
 	@echo "build: golangci-lint 2.15.0 (once, some minutes)"
-	@GOBIN=$(CACHE)/bin GOFLAGS= $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 && mv $(CACHE)/bin/golangci-lint $@
+	@GOBIN=$(CACHE)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 && mv $(CACHE)/bin/golangci-lint $@
 
 .PHONY: help run build image check test lab measure study bench conformance fmt clean

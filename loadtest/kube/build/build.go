@@ -168,7 +168,8 @@ func goBuild(ctx context.Context, module, out, ldflags, pkg string) error {
 			return fmt.Errorf("build %s: %w", pkg, err)
 		}
 	}
-	_, err := output(ctx, module, "go", "build", "-ldflags=-s -w "+ldflags, "-o", fresh, pkg)
+	// The flags are those of the Makefile and the image, so that all share one build cache.
+	_, err := output(ctx, module, "go", "build", "-trimpath", "-ldflags=-s -w "+ldflags, "-o", fresh, pkg)
 	if err != nil {
 		return errors.Join(err, os.Remove(fresh))
 	}
