@@ -128,7 +128,7 @@ func (p *planner) distribute(shards []store.Shard) {
 // placed returns the session of the replica that an operator chose for a shard, or "" if there is none or if it cannot
 // take the shard.
 func (p *planner) placed(r store.Shard) string {
-	if s := p.sessionOf(r.Placed); s != "" && !p.unsuitable(s, r.Cluster) {
+	if s := p.sessionOf(r.Placed); s != "" && !p.unsuitable(s, r.Cluster) && !p.view.Outdated[s] {
 		return s
 	}
 	return ""
@@ -201,7 +201,7 @@ func (p *planner) moveSome() bool {
 	slices.SortStableFunc(order, func(a, b string) int { return cmp.Compare(p.load[b], p.load[a]) })
 	slack := p.share/10 + perObject
 	for _, light := range slices.Backward(order) {
-		if p.view.Troubled[light] {
+		if p.view.Troubled[light] || p.view.Outdated[light] {
 			continue
 		}
 		for _, heavy := range order {

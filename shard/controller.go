@@ -40,6 +40,7 @@ type Controller struct {
 	db       *store.Store
 	propose  Proposer
 	compiler *translate.Compiler
+	revision int // of the compiler
 	guard    Guard
 	log      *slog.Logger
 	count    func(routes int)
@@ -59,6 +60,8 @@ type Controller struct {
 	seq           uint64
 	sending       sync.WaitGroup // proposals in flight
 	sent          proposal
+	stamped       int                     // revision of the compiler that wrote the records; see store.Shard.Compiler
+	recompiled    map[*store.Content]bool // pending contents that differ only by the compiler
 	swept         bool
 	again         bool // sweep again, although swept is set
 	sweepReported bool // the group knows that the shard was swept (store.Shard.Swept)
@@ -75,8 +78,8 @@ type Controller struct {
 
 func newController(shard store.Shard, m *Manager) *Controller {
 	c := &Controller{
-		sweepReported: shard.Swept,
-		shard:         shard, session: m.cfg.Session, db: m.cfg.Store, propose: m.cfg.Proposer, guard: m.cfg.Guard,
+		sweepReported: shard.Swept, revision: m.cfg.Revision, stamped: revision(shard.Compiler),
+		shard: shard, session: m.cfg.Session, db: m.cfg.Store, propose: m.cfg.Proposer, guard: m.cfg.Guard,
 		log:   m.cfg.Logger.With("shard", shard.ID, "cluster", shard.Cluster, "epoch", shard.Epoch),
 		count: func(n int) { m.compiled.Add(uint64(n)) },
 		dirty: map[store.Key]bool{}, wake: make(chan struct{}, 1), resync: true,
@@ -271,7 +274,7 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	c.fastPath.publish(now, c.pending, c.known)
 	if c.sent.result == nil && !draining {
 		ops, all := c.batch(now)
-		c.sent = c.send(ctx, ops, all && !c.sweepReported)
+		c.sent = c.send(ctx, ops, all)
 		if all {
 			clear(c.authors)
 		}
@@ -451,7 +454,9 @@ func (c *Controller) sweep() error {
 		keep[k] = true
 	}
 	var gone, unserved []store.Key
+	recompiling, recompiled := c.recompiling(), map[store.Key]bool{}
 	c.pending.clear()
+	c.recompiled = map[*store.Content]bool{}
 	own := func(namespace string) bool { return Contains(c.shard, namespace) }
 	err := c.db.ScanNamespaces(c.shard.Cluster, own, func(r *store.Record) error {
 		runtime.Gosched() // not mayGoOn: waiting for a turn inside a read transaction can deadlock
@@ -459,13 +464,15 @@ func (c *Controller) sweep() error {
 		switch {
 		case !ok && c.compiler.Unserved(r.Key):
 			unserved = append(unserved, r.Key)
-		case !ok && (keep[r.Key] || c.compiler.Unknown(r.Key)):
+		case !ok && (keep[r.Key] || c.compiler.Unknown(r.Key) || !r.Key.Kind.Known()):
 		case !ok:
 			gone = append(gone, r.Key)
 		case c.fastPath.sent[r.Key] != nil:
 			// Other content was sent ahead of the log: only a proposal tells all replicas that it is outdated.
 		case record.Hash(p.Payload) == r.Cur.Hash && slices.Equal(p.Refs, r.Cur.Refs):
 			delete(want, r.Key)
+		case recompiling:
+			recompiled[r.Key] = sameObject(r.Key.Kind, p.Payload, r.Cur.Payload)
 		}
 		return nil
 	})
@@ -473,7 +480,11 @@ func (c *Controller) sweep() error {
 		return fmt.Errorf("comparing the shard's records with the store: %w", err)
 	}
 	for _, p := range want {
-		c.add(putOp(p))
+		op := putOp(p)
+		if recompiled[p.Key] {
+			c.recompiled[op.Content] = true
+		}
+		c.add(op)
 	}
 	if len(unserved) > 0 && c.wasReleased(unserved) {
 		for _, k := range unserved {
@@ -528,15 +539,17 @@ func (c *Controller) batch(now time.Time) (ops []store.Op, all bool) {
 	return ops, !held && !left
 }
 
-// send proposes a batch if there is one, and returns without waiting for the result. swept means that the batch
-// completes the first sweep, which is proposed even if the batch is empty.
-func (c *Controller) send(ctx context.Context, ops []store.Op, swept bool) proposal {
-	if len(ops) == 0 && !swept {
+// send proposes a batch if there is one, and returns without waiting for the result. all means that the store has
+// every record after the batch. If that completes the first sweep, it is proposed even if the batch is empty.
+func (c *Controller) send(ctx context.Context, ops []store.Op, all bool) proposal {
+	swept := all && !c.sweepReported
+	if len(ops) == 0 && !swept && !(all && c.recompiling()) {
 		return proposal{}
 	}
 	c.seq++
 	cmd := store.Command{Put: &store.PutCommand{Proposer: c.session, Shard: c.shard.ID, Epoch: c.shard.Epoch, Seq: c.seq,
 		Ops: ops, Swept: swept, Time: time.Now().Unix(), By: c.authorsOf(ops)}}
+	c.stamp(cmd.Put, all)
 	p := proposal{ops, swept, make(chan result, 1)}
 	c.sending.Go(func() { p.result <- c.put(ctx, cmd) })
 	return p

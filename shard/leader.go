@@ -35,6 +35,9 @@ type Heartbeat struct {
 	Leaving bool    // planned shutdown: its shards move at once
 	Report  *Report // nil = not received since this leader was elected
 
+	Level    int // highest format level that it supports; see format.Reported
+	Compiler int // revision of its compiler; 0 = the first
+
 	Heard time.Time `json:"-"` // when the leader received it
 
 	// The leader compares these with the table: a shard that its owner does not compile gets another owner.
@@ -248,6 +251,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 		Drained: map[uint64]uint64{}, Stopped: stoppedShards(version, shards, live), Vacated: l.vacated(live)}
 	v.Troubled, v.Unread = l.recentlyTroubled(shards, v.Stopped), l.unread.update(live, l.Now())
 	l.avoidUnresponsive(&v, live)
+	avoidOlderCompilers(&v, live)
 	if version != l.version {
 		l.version, l.changed = version, l.Now()
 	}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ type Config struct {
 	Proposer  Proposer
 	Translate translate.Config // Cluster, Owns, SlicesFollow and Addresses are set for each shard
 	Guard     Guard
+	Revision  int // of the compiler; 0 = translate.Revision
 	// Want returns the function that tells the source of a member cluster which objects are requested by name; each
 	// call replaces the complete list. nil = the source delivers every object without a request.
 	Want func(cluster string) func(wanted []event.Ref)
@@ -70,6 +72,7 @@ type running struct {
 
 // NewManager returns a manager; Run starts it.
 func NewManager(cfg Config) *Manager {
+	cfg.Revision = cmp.Or(cfg.Revision, translate.Revision)
 	return &Manager{cfg: cfg, caches: map[string]*cache{}, running: map[uint64]*running{}, turns: newTurns()}
 }
 
@@ -79,7 +82,7 @@ func (m *Manager) Failures() uint64 { return m.failures.Load() }
 // Heartbeat returns what the leader needs to know about this session's shards.
 func (m *Manager) Heartbeat() Heartbeat {
 	b := Heartbeat{Session: m.cfg.Session, Taken: time.Now(), Applied: m.cfg.Store.Applied(), Drained: m.Drained(),
-		Running: map[uint64]uint64{}}
+		Running: map[uint64]uint64{}, Compiler: m.cfg.Revision}
 	_, shards := m.cfg.Store.Table()
 	for _, shard := range shards {
 		if shard.Owner == m.cfg.Session {

@@ -27,6 +27,7 @@ type View struct {
 	Drained  map[uint64]uint64            // shard ID -> epoch at which its owner reported that it has drained the shard
 	Stopped  map[uint64]bool              // shards that their owners do not compile
 	Troubled map[string]bool              // sessions that get no further shards while others can take them
+	Outdated map[string]bool              // the same, because another session has a newer compiler
 	Unread   map[string]map[string]bool   // session -> clusters that it cannot read although other sessions can
 	Vacated  map[string]bool              // sessions of replicas that are drained for maintenance
 	MayMove  bool                         // shards of live sessions may begin to move
@@ -259,10 +260,10 @@ func (p *planner) replaceDead() {
 			continue
 		}
 		to := p.sameReplica(r.Owner)
-		if p.view.Vacated[to] {
+		if p.view.Vacated[to] || p.view.Outdated[to] {
 			to = ""
 		}
-		if to == "" && p.live[r.Next] {
+		if to == "" && p.live[r.Next] && !p.view.Outdated[r.Next] {
 			to = r.Next
 		}
 		if to == "" {
@@ -306,10 +307,14 @@ func (p *planner) sessionOf(replica string) string {
 	return p.view.Sessions[i]
 }
 
-// lightest returns the session with the lowest load. It returns an unsuitable session only if all are unsuitable.
+// lightest returns the session with the lowest load. It returns an outdated session only if no other is suitable, and
+// an unsuitable one only if all are.
 func (p *planner) lightest(cluster string) string {
 	trouble := func(s string) int {
 		if p.unsuitable(s, cluster) {
+			return 2
+		}
+		if p.view.Outdated[s] {
 			return 1
 		}
 		return 0

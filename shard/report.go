@@ -20,6 +20,13 @@ type Report struct {
 	Clusters []ClusterReport
 	Held     []Held
 	Problems []Problem
+	Edges    []EdgeReport `json:",omitempty"`
+}
+
+// EdgeReport describes an edge replica that a replica feeds.
+type EdgeReport struct {
+	Cluster, Pod string
+	Level        int // highest format level that it supports
 }
 
 // ClusterReport is the state of one configured member cluster as seen by one replica.

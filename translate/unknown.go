@@ -126,39 +126,9 @@ func (c *Compiler) keepCommitted(k record.Key, old *result, compiled Put) *resul
 		return nil
 	}
 	last := c.lastGood(k)
-	if last.Payload == nil || compiled.Payload != nil && !sameGeneration(k, last.Payload, compiled.Payload) {
+	if last.Payload == nil ||
+		compiled.Payload != nil && record.ObjectIn(last.Payload) != record.ObjectIn(compiled.Payload) {
 		return nil
 	}
 	return &result{put: last, good: last, wants: c.wants(last.Refs), kept: true}
-}
-
-// sameGeneration reports whether two payloads of a record come from the same generation of its object. It returns true
-// for kinds that do not store the generation.
-func sameGeneration(k record.Key, a, b []byte) bool {
-	object := func(payload []byte) record.Object {
-		switch k.Kind {
-		case record.KindRoute:
-			var r record.Route
-			_ = record.Unmarshal(payload, &r) // invalid data gives a zero Object, which differs from any real one
-			return r.Object
-		case record.KindGateway:
-			var g record.Gateway
-			_ = record.Unmarshal(payload, &g)
-			return g.Object
-		case record.KindListenerSet:
-			var l record.ListenerSet
-			_ = record.Unmarshal(payload, &l)
-			return l.Object
-		case record.KindPolicy:
-			var p record.Policy
-			_ = record.Unmarshal(payload, &p)
-			return p.Object
-		case record.KindExport:
-			var e record.Export
-			_ = record.Unmarshal(payload, &e)
-			return e.Object
-		}
-		return record.Object{}
-	}
-	return object(a) == object(b)
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // BootstrapConfig is what an Envoy must know before it connects to a replica.
@@ -119,7 +121,7 @@ func dynamicResources() object {
 				"cluster_name": "xds",
 				// With the default backoff of up to 30 s, a proxy would wait that long although a replica is healthy.
 				"retry_policy": object{"retry_back_off": object{"base_interval": "0.2s", "max_interval": "2s"}},
-			}}},
+			}, "initial_metadata": []any{object{"key": levelHeader, "value": strconv.Itoa(format.Newest)}}}},
 		},
 	}
 }

@@ -11,6 +11,7 @@ type Report struct {
 	Waiting   []Exception `json:"waiting,omitempty"`
 	Rejected  []Rejection `json:"rejected,omitempty"`
 	SinceUnix int64       `json:"since"`
+	Level     int         `json:"level,omitempty"` // format level of the release that wrote its bootstrap; 0 = the oldest
 }
 
 // Exception is a resource that is due, but is held back or not yet answered.

@@ -245,6 +245,7 @@ func (s *Server) join(id Identity, g grpc.ServerStream) (*stream, error) {
 		s.fleets[name] = f
 	}
 	st := newStream(s, f, id, g)
+	st.level = levelOf(g)
 	key := proxyKey{name, id.Proxy}
 	s.proxies[key] = st
 	s.open[key] = append(s.open[key], st)
@@ -281,7 +282,7 @@ func (s *Server) leave(st *stream) {
 	s.forget(st.fleet.name)
 	if newest {
 		s.report(Report{Fleet: key.fleet, Proxy: key.proxy, Replica: s.cfg.Replica, Acked: st.acked,
-			Rejected: st.rejections(), SinceUnix: time.Now().Unix()})
+			Rejected: st.rejections(), SinceUnix: time.Now().Unix(), Level: st.level})
 	}
 }
 
@@ -300,7 +301,7 @@ func (s *Server) Proxies() []Report {
 			out = append(out, *r)
 		} else {
 			out = append(out, Report{Fleet: key.fleet, Proxy: key.proxy, Replica: s.cfg.Replica, Connected: true,
-				SinceUnix: st.reporter.start.Unix()})
+				SinceUnix: st.reporter.start.Unix(), Level: st.level})
 		}
 	}
 	slices.SortFunc(out, func(a, b Report) int { return compareNames(a.Fleet, a.Proxy, b.Fleet, b.Proxy) })

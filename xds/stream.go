@@ -23,6 +23,7 @@ type stream struct {
 	srv   *Server
 	fleet *fleet
 	id    Identity
+	level int // see Report.Level
 	grpc  grpc.ServerStream
 	log   *slog.Logger
 

@@ -41,6 +41,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fxamacker/cbor/v2"
+
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -168,5 +170,5 @@ func (l *link) receive(v any) error {
 	if len(b) < int(n) {
 		return io.ErrUnexpectedEOF
 	}
-	return record.Unmarshal(b, v)
+	return cbor.Unmarshal(b, v) // a newer release may add fields to messages; for records, see session.readable
 }

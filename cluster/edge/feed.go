@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -32,32 +33,47 @@ type Feed struct {
 	Report func(xds.Report)
 	Log    *slog.Logger
 
-	mu        sync.Mutex
-	followers map[string]int // by cluster
+	needs func(*store.Record) int // lets tests make records of a higher format level
+
+	mu       sync.Mutex
+	sessions map[*session]bool
 }
 
 // Followers returns how many edge replicas of a cluster this replica feeds.
 func (f *Feed) Followers(cluster string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.followers[cluster]
+	return f.count(cluster)
 }
 
-// count adds to the number of edge replicas of a cluster that this replica feeds. It returns false, and changes
-// nothing, if there would be too many.
-func (f *Feed) count(cluster string, by int) bool {
+// count returns the number of sessions of a cluster. The caller holds mu.
+func (f *Feed) count(cluster string) (n int) {
+	for s := range f.sessions {
+		if s.cluster == cluster {
+			n++
+		}
+	}
+	return n
+}
+
+// admit adds a session. It returns false, and changes nothing, if its cluster would have too many.
+func (f *Feed) admit(s *session) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.followers == nil {
-		f.followers = map[string]int{}
-	}
-	if f.followers[cluster]+by > maxFollowers {
+	if f.count(s.cluster) >= maxFollowers {
 		return false
 	}
-	if f.followers[cluster] += by; f.followers[cluster] == 0 {
-		delete(f.followers, cluster)
+	if f.sessions == nil {
+		f.sessions = map[*session]bool{}
 	}
+	f.sessions[s] = true
 	return true
+}
+
+func (f *Feed) release(s *session) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.sessions, s)
 }
 
 // ServeHTTP implements http.Handler.
@@ -67,27 +83,28 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	if !f.count(cluster, 1) {
+	s := &session{Feed: f, cluster: cluster, pod: pod, level: format.Parse(r.URL.Query().Get("level")),
+		log: f.Log.With("cluster", cluster, "edge", pod), catchUps: make(chan catchUp, 1),
+		proxies: map[string]xds.Report{}}
+	if !f.admit(s) {
 		http.Error(w, fmt.Sprintf("this replica already feeds %d edge replicas of %s: run fewer", maxFollowers, cluster),
 			http.StatusTooManyRequests)
 		return
 	}
-	defer f.count(cluster, -1)
+	defer f.release(s)
 	conn, in, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		http.Error(w, "edge replicas are fed over HTTP/1.1", http.StatusHTTPVersionNotSupported)
 		return
 	}
 	defer func() { _ = conn.Close() }()
-	log := f.Log.With("cluster", cluster, "edge", pod)
 	if _, err := fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n",
 		protocol); err != nil {
 		return
 	}
-	log.Info("feeding an edge replica")
-	s := &session{Feed: f, cluster: cluster, pod: pod, link: &link{conn: conn, in: in.Reader}, log: log,
-		catchUps: make(chan catchUp, 1), proxies: map[string]xds.Report{}}
-	log.Info("no longer feeding an edge replica", "why", s.run(context.WithoutCancel(r.Context())))
+	s.log.Info("feeding an edge replica")
+	s.link = &link{conn: conn, in: in.Reader}
+	s.log.Info("no longer feeding an edge replica", "why", s.run(context.WithoutCancel(r.Context())))
 }
 
 // session is the connection of one edge replica.
@@ -96,6 +113,7 @@ type session struct {
 	*link
 	cluster  string
 	pod      string
+	level    int // highest format level that the edge replica supports
 	log      *slog.Logger
 	catchUps chan catchUp
 	proxies  map[string]xds.Report // the last reports of connected proxies, by fleet and proxy
@@ -232,6 +250,9 @@ func (s *session) begin(have []byte) error {
 	had := digests(have)
 	var changes []store.Change
 	p, index, err := newPart(s.Store, s.cluster, func(c store.Change) error {
+		if s.readable(c).Record == nil {
+			return nil
+		}
 		d, err := digestOf(c)
 		if _, known := had[d]; !known { // do not keep the others in memory
 			changes = append(changes, c)
@@ -270,7 +291,7 @@ func (s *session) pass(e store.Event) error {
 func (s *session) sendChanges(index uint64, changes []store.Change, gone []byte) error {
 	next, size := feedMessage{Group: s.Store.ClusterID(), Index: index, Gone: gone}, 0
 	for _, c := range changes {
-		c, err := s.Open(c)
+		c, err := s.Open(s.readable(c))
 		if err != nil {
 			return err
 		}

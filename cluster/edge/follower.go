@@ -11,12 +11,14 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -194,7 +196,7 @@ func (f *Follower) connect(ctx context.Context) (*link, error) {
 		return nil, fmt.Errorf("reading this pod's token: %w", err)
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+f.Address+Path+"?cluster="+
-		url.QueryEscape(f.Cluster), http.NoBody)
+		url.QueryEscape(f.Cluster)+"&level="+strconv.Itoa(format.Newest), http.NoBody)
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // Errors that callers test for. The errors that wrap them say what to do.
@@ -87,6 +88,8 @@ type Config struct {
 	Store     StateMachine
 	Marker    Marker       // nil = new replicas agree among themselves
 	Logger    *slog.Logger // nil = slog.Default()
+
+	Supports int // highest format level that this replica reads; default format.Newest
 
 	Heartbeat time.Duration // a follower suspects a leader that is silent for this long; default 1 s
 	Hold      time.Duration // how long a proposal waits for a leader; default 5 s
@@ -151,6 +154,9 @@ func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.Hold, 5*time.Second)
 	setDefault(&c.Watchdog, 5*time.Second)
 	setDefault(&c.Resolve, 10*time.Second)
+	if c.Supports == 0 {
+		c.Supports = format.Newest
+	}
 	if c.SegmentSize == 0 {
 		c.SegmentSize = 16 << 20
 	}

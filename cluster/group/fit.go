@@ -130,7 +130,7 @@ func (g *Group) fail(err error) {
 		g.ReplaceState(err)
 	}
 	g.setUnfit(&g.broken, err)
-	if errors.Is(err, store.ErrUnknownCommand) {
+	if errors.Is(err, store.ErrUnknownCommand) || errors.Is(err, store.ErrNewer) {
 		return // another process of the same version would stop at the same entry
 	}
 	g.failing.Do(func() { g.work.Go(func() { g.stopOnceWritable(err) }) })

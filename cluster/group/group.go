@@ -309,6 +309,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	g.calls.handle(callLeave, g.handleLeave)
 	g.calls.handle(callRemove, g.handleRemove)
 	g.calls.handle(callPropose, g.handlePropose)
+	g.calls.handle(callLevel, g.handleLevel)
 	g.calls.handle(callCommit, g.handleCommitIndex)
 	g.work.Go(func() { g.watchLeader(seen) })
 	g.work.Go(func() { g.watchLeadership(notices) })

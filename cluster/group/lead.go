@@ -189,8 +189,7 @@ func (g *Group) establish(ctx context.Context) error {
 	if g.cfg.Store.ClusterID() != "" {
 		return nil
 	}
-	raw, err := store.EncodeCommand(store.Command{
-		Bootstrap: &store.BootstrapCommand{ClusterID: g.membership().ClusterID}})
+	raw, err := store.EncodeCommand(g.bootstrapCommand())
 	if err != nil {
 		return err
 	}

@@ -115,7 +115,11 @@ const enqueueTimeout = 5 * time.Second
 
 // applyHere appends a command to the log of this leader.
 func (g *Group) applyHere(ctx context.Context, raw []byte) (store.Result, error) {
-	if _, err := store.DecodeCommand(raw); err != nil { // in the log, it would stop every replica at every start
+	cmd, err := store.DecodeCommand(raw)
+	if err == nil {
+		err = cmd.CheckLevel(g.level())
+	}
+	if err != nil { // in the log, it would stop every replica, or the older ones, at every start
 		return store.Result{}, fmt.Errorf("proposal: %w", err)
 	}
 	weight := int64(len(raw))

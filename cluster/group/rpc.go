@@ -13,6 +13,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
 // Handler answers a call from another replica, whose ID is from. A handler may run twice for one call, and must
@@ -58,7 +62,8 @@ const (
 const silence = 2 * time.Second
 
 // kinds are the errors that callers can still test for after a call.
-var kinds = map[string]error{"no-leader": ErrNoLeader, "too-large": ErrTooLarge, "closed": ErrClosed}
+var kinds = map[string]error{"no-leader": ErrNoLeader, "too-large": ErrTooLarge, "closed": ErrClosed,
+	"level": store.ErrLevel}
 
 // caller makes calls to other replicas and answers theirs, on the peer port. A call over HTTP/2 costs six times as
 // much CPU as one of net/rpc, and replicas call each other all the time.
@@ -68,6 +73,8 @@ type caller struct {
 	ctx  context.Context // of handlers
 	stop context.CancelFunc
 	work sync.WaitGroup // connections of other replicas, with their handlers
+
+	firstRelease rate.Sometimes // logs firstReleaseAdvice
 
 	mu       sync.RWMutex
 	handlers map[string]Handler
@@ -84,7 +91,8 @@ type link struct {
 
 // newClient returns a caller that answers no calls.
 func newClient(e *endpoint) *caller {
-	c := &caller{e: e, log: e.log, handlers: map[string]Handler{}, links: map[string]*link{}}
+	c := &caller{e: e, log: e.log, handlers: map[string]Handler{}, links: map[string]*link{},
+		firstRelease: rate.Sometimes{Interval: 30 * time.Second}}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c
 }
@@ -267,6 +275,9 @@ func (c *caller) dial(l *link, hostport string) {
 	ctx, cancel := context.WithTimeout(c.ctx, 2*silence)
 	defer cancel()
 	conn, err := c.e.dial(ctx, hostport, protocolRPC)
+	if speaksFirstRelease(err) {
+		c.firstRelease.Do(func() { c.log.Error(firstReleaseAdvice, "replica", hostport) })
+	}
 	if l.err = err; err == nil {
 		l.client = rpc.NewClient(counted{conn, l.read})
 	}

@@ -61,6 +61,9 @@ type Shard struct {
 	// record exists: only then does a missing record mean that its object does not exist. Only the state machine sets
 	// the two fields; splits, merges and new owners keep them.
 	Swept, Complete bool `cbor:",omitempty"`
+	// Compiler is the revision of the compiler that wrote the shard's records, 0 = the first. Only the state machine
+	// sets it; see PutCommand.Compiler.
+	Compiler int `cbor:",omitempty" level:"2"`
 }
 
 // Replica describes a replica to the group.
@@ -124,6 +127,8 @@ type Command struct {
 	Cluster       *ClusterCommand
 	Drain         *DrainCommand
 	Rollback      *RollbackCommand
+
+	Level *LevelCommand `cbor:",omitempty" level:"2"`
 }
 
 // PutCommand writes records of one shard. It is idempotent by (Shard, Epoch, Seq): a Seq that is not above the last
@@ -139,6 +144,11 @@ type PutCommand struct {
 	// = unknown; nil = all of them are).
 	Time int64    `cbor:",omitempty"`
 	By   []string `cbor:",omitempty"`
+	// Recompiled says, in the order of Ops, which contents differ only because another compiler made them; nil = none.
+	// The history leaves them out.
+	Recompiled []bool `cbor:",omitempty" level:"2"`
+	// Compiler, if set, becomes Shard.Compiler: these operations complete a recompilation.
+	Compiler int `cbor:",omitempty" level:"2"`
 }
 
 // TableCommand replaces shards by compare-and-set on the version of the table.
@@ -182,6 +192,7 @@ type IdentityObservation struct {
 // BootstrapCommand sets the group's ID. It is rejected if the group has another one.
 type BootstrapCommand struct {
 	ClusterID string
+	Level     int `cbor:",omitempty" level:"2"` // format level at which the group starts, 0 = the oldest
 }
 
 // CheckCommand compares the rolling state hash at an index.

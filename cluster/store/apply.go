@@ -147,6 +147,8 @@ func (st *step) command(c Command) (Result, error) {
 		return st.drain(c.Drain)
 	case c.Rollback != nil:
 		return st.rollback(c.Rollback)
+	case c.Level != nil:
+		return Result{}, st.raise(c.Level.Level)
 	}
 	return Result{}, ErrUnknownCommand
 }
@@ -216,6 +218,12 @@ func (st *step) put(p *PutCommand) (Result, error) {
 			err = st.remember(p, i, old)
 		}
 		if err != nil {
+			return res, err
+		}
+	}
+	if shard := st.m.shards[p.Shard]; p.Compiler != 0 {
+		shard.Compiler = p.Compiler
+		if err := st.writeFlags(shard); err != nil {
 			return res, err
 		}
 	}
@@ -345,6 +353,7 @@ func (st *step) table(c *TableCommand) (Result, error) {
 		}
 		highest = max(highest, r.Epoch)
 		r.Swept, r.Complete = inherited(st.m.shards, r)
+		r.Compiler = inheritedCompiler(st.m.shards, r)
 		next[r.ID] = r
 	}
 	if why := overlap(next); why != "" {
@@ -506,7 +515,7 @@ func (st *step) bootstrap(c *BootstrapCommand) (Result, error) {
 	}
 	st.m.clusterID = c.ClusterID
 	st.digest = append(st.digest, c.ClusterID...)
-	return Result{}, nil
+	return Result{}, st.raise(c.Level)
 }
 
 // check compares the leader's state hash with this replica's at the same index. It ignores an index whose hash is no

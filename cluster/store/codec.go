@@ -27,6 +27,7 @@ var (
 	encMode = must(cbor.CoreDetEncOptions().EncMode())
 	decMode = must(cbor.DecOptions{ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
 		MaxArrayElements: 1 << 24}.DecMode())
+	lenient = must(cbor.DecOptions{MaxArrayElements: 1 << 24}.DecMode())
 	crcPoly = crc32.MakeTable(crc32.Castagnoli)
 )
 
@@ -126,7 +127,7 @@ func (c Command) fields() int {
 	n := 0
 	for _, set := range []bool{c.Put != nil, c.Table != nil, c.Replica != nil, c.Identity != nil, c.Fleet != nil,
 		c.Pin != nil, c.Unpin != nil, c.Bootstrap != nil, c.Check != nil, c.RemoveCluster != nil,
-		c.Cluster != nil, c.Drain != nil, c.Rollback != nil} {
+		c.Cluster != nil, c.Drain != nil, c.Rollback != nil, c.Level != nil} {
 		if set {
 			n++
 		}
@@ -143,12 +144,17 @@ func frame(v any) ([]byte, error) {
 	return append(checksum(b), b...), nil
 }
 
-// unframe verifies the checksum and decodes the value.
+// unframe verifies the checksum and decodes the value. If the value is intact but has unknown fields, it decodes the
+// others and returns ErrNewer.
 func unframe(name string, b []byte, v any) error {
 	if !intact(b) {
 		return corrupt(name)
 	}
-	if err := decMode.Unmarshal(b[4:], v); err != nil {
+	err := decMode.Unmarshal(b[4:], v)
+	if _, unknown := errors.AsType[*cbor.UnknownFieldError](err); unknown && lenient.Unmarshal(b[4:], v) == nil {
+		return newer(name + " has a field that this build does not know")
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w: %w", name, ErrCorrupt, err)
 	}
 	return nil

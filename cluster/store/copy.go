@@ -105,6 +105,9 @@ func (st *step) copyRecord(c Change) error {
 	if old != nil {
 		st.m.unindex(old)
 	}
+	if err := st.raise(c.Record.Needs()); err != nil { // a copy has the level that its records need
+		return err
+	}
 	return st.save(c.Record)
 }
 

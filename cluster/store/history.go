@@ -70,6 +70,9 @@ func (st *step) remember(p *PutCommand, at int, old *Record) error {
 	if op.Key.Kind == record.KindEndpoints || op.Key.Kind == record.KindBackend && (created || deleted) {
 		return nil
 	}
+	if at < len(p.Recompiled) && p.Recompiled[at] {
+		return nil
+	}
 	past := Past{Index: st.index, Time: p.Time, Key: op.Key, Deleted: deleted}
 	if op.Key.Kind == record.KindBackend {
 		past.Became = op.Content

@@ -26,6 +26,7 @@ type memory struct {
 	pins      map[Key]map[string]Pin // by fleet
 	clusters  map[string]Cluster
 	clusterID string
+	level     int // see package format
 	hash      [32]byte
 	applied   uint64
 	journal   journal

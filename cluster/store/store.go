@@ -21,12 +21,10 @@ import (
 	bolt "go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/parallel"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
-
-// formatVersion is the version of the file's layout. Files with a newer version are rejected.
-const formatVersion = 1
 
 var (
 	bucketMeta       = []byte("meta")
@@ -156,6 +154,9 @@ func checkPages(path string) error {
 			return err
 		}
 		err = db.View(func(tx *bolt.Tx) error {
+			if _, err := readLevel(tx); err != nil { // a newer layout would look like damage
+				return fmt.Errorf("%s: %w", path, err)
+			}
 			return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
 				var last []byte
 				return b.ForEach(func(k, v []byte) error {
@@ -206,32 +207,35 @@ func openFile(path string) (db *bolt.DB, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = db.Update(func(tx *bolt.Tx) error {
-		for _, b := range append([][]byte{bucketMeta}, dataBuckets...) {
-			if _, err := tx.CreateBucketIfNotExists(b); err != nil {
-				return fmt.Errorf("creating bucket %s: %w", b, err)
-			}
-		}
-		return checkFormat(tx)
-	})
-	if err != nil {
+	if err := createBuckets(db); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), db.Close())
 	}
 	return db, nil
 }
 
-func checkFormat(tx *bolt.Tx) error {
-	b := tx.Bucket(bucketMeta)
-	v := b.Get(metaFormat)
-	if v == nil {
-		return b.Put(metaFormat, []byte{formatVersion})
+// createBuckets creates the buckets that a new or older file lacks. It writes nothing to other files.
+func createBuckets(db *bolt.DB) error {
+	var missing [][]byte
+	err := db.View(func(tx *bolt.Tx) error {
+		missing = slices.DeleteFunc(append([][]byte{bucketMeta}, dataBuckets...),
+			func(b []byte) bool { return tx.Bucket(b) != nil })
+		_, err := readLevel(tx)
+		return err
+	})
+	if err != nil || len(missing) == 0 {
+		return err
 	}
-	if len(v) != 1 || v[0] > formatVersion {
-		return fmt.Errorf(
-			"%w (format %v, this build supports %d); start the version of Fleetgate that wrote it, or a newer one",
-			ErrNewer, v, formatVersion)
-	}
-	return nil
+	return db.Update(func(tx *bolt.Tx) error {
+		for _, b := range missing {
+			if _, err := tx.CreateBucket(b); err != nil {
+				return fmt.Errorf("creating bucket %s: %w", b, err)
+			}
+		}
+		if meta := tx.Bucket(bucketMeta); meta.Get(metaFormat) == nil {
+			return meta.Put(metaFormat, []byte{format.Oldest})
+		}
+		return nil
+	})
 }
 
 // load rebuilds the memory by one scan.
@@ -244,6 +248,9 @@ func load(db *bolt.DB, visit func(*Record)) (*memory, error) {
 func (m *memory) read(tx *bolt.Tx, visit func(*Record)) error {
 	meta, err := readMeta(tx)
 	if err != nil {
+		return err
+	}
+	if m.level, err = readLevel(tx); err != nil {
 		return err
 	}
 	m.applied, m.version, m.epoch, m.clusterID = meta.Applied, meta.TableVersion, meta.Epoch, meta.ClusterID
@@ -324,11 +331,13 @@ func each[T any](tx *bolt.Tx, bucket []byte, at func(*T) []byte, f func(key []by
 
 func decodeAt[T any](bucket, k, b []byte, at func(*T) []byte) (*T, error) {
 	v, name := new(T), fmt.Sprintf("%s %q", bucket, k)
-	if err := unframe(name, b, v); err != nil {
-		return nil, err
+	err := unframe(name, b, v)
+	// a value of another bucket has unknown fields too, but is not newer
+	if !errors.Is(err, ErrCorrupt) && at != nil && !bytes.Equal(at(v), k) {
+		err = corrupt(name)
 	}
-	if at != nil && !bytes.Equal(at(v), k) {
-		return nil, corrupt(name)
+	if err != nil {
+		return nil, err
 	}
 	return v, nil
 }

@@ -31,8 +31,8 @@ func (st *step) sweep(p *PutCommand) error {
 	return nil
 }
 
-// writeFlags writes a shard of which only Swept or Complete changed. The table keeps its version, since plans do not
-// read these fields.
+// writeFlags writes a shard of which only Swept, Complete or Compiler changed. The table keeps its version, since
+// plans do not read these fields.
 func (st *step) writeFlags(r Shard) error {
 	st.m.shards[r.ID] = r
 	st.event.TableMoved = true
@@ -77,4 +77,20 @@ func inherited(shards map[uint64]Shard, r Shard) (swept, complete bool) {
 		at, covered = old.To, old.To == 0 || r.To != 0 && old.To >= r.To
 	}
 	return covered && swept, covered && complete
+}
+
+// inheritedCompiler returns Compiler for a new or changed shard: that of the shard in which its range began.
+func inheritedCompiler(shards map[uint64]Shard, r Shard) int {
+	covers := func(old Shard) bool {
+		return old.Cluster == r.Cluster && old.From <= r.From && (old.To == 0 || r.From < old.To)
+	}
+	if old := shards[r.ID]; covers(old) {
+		return old.Compiler
+	}
+	for _, old := range shards { // they do not overlap, so the order does not matter
+		if covers(old) {
+			return old.Compiler
+		}
+	}
+	return 0
 }

@@ -41,6 +41,7 @@ type View struct {
 	Problems     []Problem       `json:"problems,omitempty"`
 	Clusters     []MemberCluster `json:"clusters"`
 	Held         []HeldDeletions `json:"heldDeletions"`
+	Format       *Format         `json:"format,omitempty"` // nil = the replica's release has no format levels
 }
 
 // Knowledge says which replica composed a response, when, and what is missing from it. Only the leader has the reports

@@ -23,6 +23,7 @@ type Status struct {
 	Routes     Count     `json:"routes"`
 	Proxies    Count     `json:"proxies"`
 	Findings   []string  `json:"findings"`
+	Format     *Format   `json:"format,omitempty"`
 }
 
 // Count is the number of good objects (live, programmed, accepted, up to date) out of a total.
@@ -48,7 +49,7 @@ func (s *summary) find(cluster, format string, args ...any) {
 func Summarize(v View) Status {
 	s := &summary{several: len(v.Clusters) > 1,
 		Status: Status{APIVersion: Version, Kind: "Status", Leader: v.Leader, Index: v.Index,
-			Knowledge: v.Knowledge, Findings: []string{}}}
+			Knowledge: v.Knowledge, Findings: []string{}, Format: v.Format}}
 	if v.Leader == "" {
 		s.find("", "the group has no leader: changes are not accepted")
 	}

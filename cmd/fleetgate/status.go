@@ -78,5 +78,6 @@ func printStatus(a *replicaClient, format string, r api.Status) error {
 	for _, f := range r.Findings {
 		_, _ = fmt.Fprintln(a.out, "- "+f)
 	}
+	printUnfinishedUpgrade(a.out, r.Format)
 	return nil
 }

@@ -168,6 +168,7 @@ func (r *replica) admin() http.Handler {
 	mux.HandleFunc("POST /v1/shards/place", r.postPlace)
 	mux.HandleFunc("POST /v1/replicas/drain", r.postDrain)
 	mux.HandleFunc("POST /v1/rollback", r.postRollback)
+	mux.HandleFunc("POST /v1/upgrade/finish", r.postFinish)
 	for action := range r.clusterCalls() {
 		mux.HandleFunc("POST /v1/clusters/"+action, r.postCluster(action))
 	}

@@ -78,6 +78,11 @@ func (r *replica) handleClusters() {
 
 // postCluster returns the handler of POST /v1/clusters/ACTION, which passes the request to the leader.
 func (r *replica) postCluster(action string) http.HandlerFunc {
+	return r.postToLeader(clusterCall(action))
+}
+
+// postToLeader returns a handler that passes a request in JSON to a call of the leader.
+func (r *replica) postToLeader(call string) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		var body json.RawMessage
 		if !readJSON(w, req, &body) {
@@ -89,7 +94,7 @@ func (r *replica) postCluster(action string) http.HandlerFunc {
 		}
 		ctx, cancel := context.WithTimeout(req.Context(), time.Minute)
 		defer cancel()
-		answer, err := r.group.CallLeader(ctx, clusterCall(action), body)
+		answer, err := r.group.CallLeader(ctx, call, body)
 		if errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached) {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return

@@ -38,6 +38,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -565,6 +566,7 @@ func (r *replica) handle() {
 	r.group.Handle("endpoints", r.handleEndpoints)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
+	r.group.Handle(finishCall, r.handleFinish)
 	r.group.Handle(fileCall, r.handleFileCall)
 	r.group.Handle("release", func(_ context.Context, _ string, body []byte) ([]byte, error) {
 		var q api.ReleaseRequest
@@ -659,7 +661,7 @@ func nonMembers(listed []store.Replica, members []group.Member) (ids []string) {
 // heartbeat returns this session's heartbeat for the leader.
 func (r *replica) heartbeat() shard.Heartbeat {
 	b := r.manager.Heartbeat()
-	b.Proxies, b.Report = len(r.xds.Proxies()), r.report()
+	b.Proxies, b.Report, b.Level = len(r.xds.Proxies()), r.report(), format.Newest
 	return b
 }
 

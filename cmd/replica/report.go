@@ -48,6 +48,11 @@ func (r *replica) report() *shard.Report {
 		}
 		out.Clusters = append(out.Clusters, state)
 	}
+	if r.feed != nil {
+		for _, e := range r.feed.Replicas() {
+			out.Edges = append(out.Edges, shard.EdgeReport(e))
+		}
+	}
 	return r.reporter.next(out, time.Now())
 }
 

@@ -192,6 +192,7 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		}
 		v.Replicas = append(v.Replicas, out)
 	}
+	v.Format = r.viewFormat(v, beats, now)
 	var loads map[uint64]float64
 	if r.joined() {
 		loads = r.leader.Loads()

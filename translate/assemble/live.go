@@ -66,6 +66,9 @@ func decode(kind record.Kind, c *Content) (d *decoded) {
 	} else {
 		d.value, d.err = record.Decode(kind, c.Payload)
 	}
+	if slices.ContainsFunc(c.Refs, func(k record.Key) bool { return !k.Kind.Known() }) {
+		d.err = record.ErrNewer
+	}
 	return d
 }
 
@@ -223,6 +226,9 @@ func choose(e *entry, pin Pin, exists func(record.Key) bool) live {
 	if why == "" {
 		return live{decoded: e.cur, form: e.cur.Hash}
 	}
+	if errors.Is(e.cur.err, record.ErrNewer) { // the previous content may lack a restriction that this one adds
+		return live{pending: why}
+	}
 	rejected := pin.rejects(e.cur)
 	if e.prev != nil && !pin.rejectsPrevious(e.cur) && obstacle(e.prev, pin, exists) == "" {
 		form := e.prev.Hash
@@ -252,6 +258,9 @@ func (p Pin) rejectsPrevious(cur *decoded) bool {
 
 // obstacle returns what keeps a content from being live, "" = nothing.
 func obstacle(d *decoded, pin Pin, exists func(record.Key) bool) string {
+	if errors.Is(d.err, record.ErrNewer) {
+		return record.ErrNewer.Error() + ", and is not served here: upgrade this replica"
+	}
 	if d.err != nil {
 		return fmt.Sprintf("its record cannot be read (%v); save the object again", d.err)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -23,9 +24,18 @@ func must[T any](v T, err error) T {
 // Marshal returns the deterministic encoding of a record's payload.
 func Marshal(v any) ([]byte, error) { return encMode.Marshal(v) }
 
-// Unmarshal decodes the result of Marshal.
+var (
+	strict  = must(cbor.DecOptions{ExtraReturnErrors: cbor.ExtraDecErrorUnknownField}.DecMode())
+	lenient = must(cbor.DecOptions{}.DecMode())
+)
+
+// Unmarshal decodes the result of Marshal. It returns ErrNewer if there is a field that v lacks.
 func Unmarshal(b []byte, v any) error {
-	if err := cbor.Unmarshal(b, v); err != nil {
+	err := strict.Unmarshal(b, v)
+	if _, unknown := errors.AsType[*cbor.UnknownFieldError](err); unknown {
+		err = ErrNewer
+	}
+	if err != nil {
 		return fmt.Errorf("record: %T: %w", v, err)
 	}
 	return nil

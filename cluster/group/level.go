@@ -1,0 +1,72 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
+)
+
+const callLevel = "group/level"
+
+// ErrHeldBack means that the format level was not raised, because a member does not support it or does not answer.
+var ErrHeldBack = errors.New("not all replicas are known to support the format level")
+
+// level returns the group's format level. A state machine that has none is at the oldest.
+func (g *Group) level() int {
+	if s, ok := g.cfg.Store.(interface{ Level() int }); ok {
+		return s.Level()
+	}
+	return format.Oldest
+}
+
+// bootstrapCommand returns the first command of a new group, which starts at the highest level that its leader
+// supports: there is no earlier release to go back to.
+func (g *Group) bootstrapCommand() store.Command {
+	c := &store.BootstrapCommand{ClusterID: g.membership().ClusterID}
+	if g.cfg.Supports > format.Oldest {
+		c.Level = g.cfg.Supports
+	}
+	return store.Command{Bootstrap: c}
+}
+
+func (g *Group) handleLevel(context.Context, string, []byte) ([]byte, error) {
+	return []byte(strconv.Itoa(g.cfg.Supports)), nil
+}
+
+// RaiseLevel raises the group's format level to the highest that this replica supports. It asks every member first,
+// with or without a vote: one that was put back to an earlier release a moment ago would stop at the entry.
+func (g *Group) RaiseLevel(ctx context.Context) error {
+	if g.level() >= g.cfg.Supports {
+		return nil
+	}
+	var behind []string
+	for _, m := range g.Members() {
+		answer, err := g.Call(ctx, m.ID, callLevel, nil) // releases without levels answer with an error
+		if err != nil || format.Parse(string(answer)) < g.cfg.Supports {
+			behind = append(behind, m.ID)
+		}
+	}
+	if len(behind) > 0 {
+		return fmt.Errorf("%w %d: upgrade, start or remove %s", ErrHeldBack, g.cfg.Supports, strings.Join(behind, ", "))
+	}
+	res, err := g.Propose(ctx, store.Command{Level: &store.LevelCommand{Level: g.cfg.Supports}})
+	if err != nil {
+		return err
+	}
+	return g.WaitApplied(ctx, res.Index)
+}
+
+const firstReleaseAdvice = "another replica seems to run release ff09fa4, which cannot share a group with later ones, " +
+	"so a rolling update does not get past this replica. Restart all replicas at once with the new image; proxies keep " +
+	"serving: kubectl -n fleetgate-system delete pods -l app.kubernetes.io/name=fleetgate"
+
+// speaksFirstRelease reports whether a connection for calls failed because the peer does not know their protocol.
+// crypto/tls does not export the type of the alerts that it receives.
+func speaksFirstRelease(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "tls: no application protocol")
+}

@@ -1,0 +1,89 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+
+	bolt "go.etcd.io/bbolt"
+
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// ErrLevel means that a command uses something that the group's format level does not allow yet.
+var ErrLevel = errors.New("the group's format level is too low: raise it with fleetgate upgrade finish")
+
+// LevelCommand raises the group's format level; see package format. It never lowers it.
+type LevelCommand struct {
+	Level int
+}
+
+// Level returns the format level of the state.
+func (s *Store) Level() int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.mem.level
+}
+
+// CheckLevel returns ErrLevel if a group at the given level must not write the command. The commands that set the level
+// are exempt: their proposer makes sure that all replicas can read them.
+func (c Command) CheckLevel(level int) error {
+	if c.Level != nil || c.Bootstrap != nil || level >= format.Newest {
+		return nil
+	}
+	needs := format.Needs(c)
+	if c.Put != nil {
+		for _, op := range c.Put.Ops {
+			if op.Content != nil {
+				needs = max(needs, record.Needs(op.Key.Kind, op.Content.Payload))
+			}
+		}
+	}
+	if needs > level {
+		return fmt.Errorf("%w (it is %d, the change needs %d)", ErrLevel, level, needs)
+	}
+	return nil
+}
+
+// Needs returns the format level that a reader of the record must support.
+func (r *Record) Needs() int {
+	needs := format.Needs(r)
+	for c := range r.Contents() {
+		needs = max(needs, record.Needs(r.Key.Kind, c.Payload))
+	}
+	return needs
+}
+
+// raise raises the level. The file states it as its format, by which every release recognizes a store that is too new.
+func (st *step) raise(level int) error {
+	if level <= st.m.level {
+		return nil
+	}
+	if level > format.Newest {
+		return fmt.Errorf("%w: it raises the format level to %d, this build supports up to %d; install the newer "+
+			"version here too", ErrUnknownCommand, level, format.Newest)
+	}
+	st.m.level = level
+	st.digest = append(append(st.digest, metaFormat...), byte(level))
+	return st.tx.Bucket(bucketMeta).Put(metaFormat, []byte{byte(level)})
+}
+
+// readLevel returns the level of a file, or ErrNewer.
+func readLevel(tx *bolt.Tx) (int, error) {
+	var v []byte
+	if meta := tx.Bucket(bucketMeta); meta != nil {
+		v = meta.Get(metaFormat)
+	}
+	switch {
+	case v == nil:
+		return format.Oldest, nil
+	case len(v) != 1 || v[0] > format.Newest:
+		return 0, newer(fmt.Sprintf("it has format level %v, this build supports up to %d", v, format.Newest))
+	}
+	return format.Reported(int(v[0])), nil
+}
+
+func newer(why string) error {
+	return fmt.Errorf("%w (%s) and is left untouched; start the version of Fleetgate that wrote it, or a newer one",
+		ErrNewer, why)
+}

@@ -1,0 +1,107 @@
+// Package format numbers the formats that replicas store and exchange, so that two releases can share a group.
+//
+// A group has one replicated level. It writes nothing that a higher level introduced until an operator raises the
+// level, which is possible only when all its readers support it. Until then, the earlier release can be put back.
+//
+// A field that a level adds to a stored type is omitted while it is empty, and names that level in a tag:
+//
+//	Compiler int `cbor:",omitempty" level:"2"`
+//
+// Needs reads these tags, so the check of what may be written cannot forget a field.
+package format
+
+import (
+	"fmt"
+	"reflect"
+	"strconv"
+	"sync"
+)
+
+// The levels. deploy/docs/formats.md describes each.
+const (
+	// Oldest is the level of releases that know no levels.
+	Oldest = 1
+	// Recompiling lets the log say that a change comes from a new compiler, and allows keys to be rotated.
+	Recompiling = 2
+	// Newest is the highest level that this build supports.
+	Newest = Recompiling
+)
+
+// Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.
+func Reported(n int) int { return max(n, Oldest) }
+
+// Parse is like Reported, for a number in a header or URL.
+func Parse(text string) int {
+	n, err := strconv.Atoi(text)
+	if err != nil {
+		return Oldest
+	}
+	return Reported(n)
+}
+
+// Needs returns the level that a reader of v must support: the highest one among the fields that are set.
+func Needs(v any) int { return needs(reflect.ValueOf(v)) }
+
+func needs(v reflect.Value) int {
+	if !v.IsValid() || Highest(v.Type()) == Oldest {
+		return Oldest
+	}
+	level := Oldest
+	switch v.Kind() {
+	case reflect.Pointer:
+		return needs(v.Elem())
+	case reflect.Slice, reflect.Array, reflect.Map:
+		for _, element := range v.Seq2() {
+			level = max(level, needs(element))
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if !value.IsZero() {
+				level = max(level, OfField(field), needs(value))
+			}
+		}
+	}
+	return level
+}
+
+// OfField returns the level that added a field. It panics if the tag is malformed.
+func OfField(f reflect.StructField) int {
+	tag, ok := f.Tag.Lookup("level")
+	if !ok {
+		return Oldest
+	}
+	n, err := strconv.Atoi(tag)
+	if err != nil || n < Oldest {
+		panic(fmt.Sprintf("field %s has the invalid level %q", f.Name, tag))
+	}
+	return n
+}
+
+var highestOf sync.Map // reflect.Type -> int
+
+// Highest returns the highest level that any value of a type can need.
+func Highest(t reflect.Type) int {
+	if level, ok := highestOf.Load(t); ok {
+		return level.(int)
+	}
+	level := highest(t, map[reflect.Type]bool{})
+	highestOf.Store(t, level)
+	return level
+}
+
+func highest(t reflect.Type, seen map[reflect.Type]bool) int {
+	if seen[t] {
+		return Oldest
+	}
+	seen[t] = true
+	level := Oldest
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return highest(t.Elem(), seen)
+	case reflect.Struct:
+		for field := range t.Fields() {
+			level = max(level, OfField(field), highest(field.Type, seen))
+		}
+	}
+	return level
+}

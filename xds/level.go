@@ -1,0 +1,20 @@
+package xds
+
+import (
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/fleetgate/fleetgate/translate/format"
+)
+
+// levelHeader is the header in which a proxy reports its format level. A proxy that lies about it harms only itself.
+const levelHeader = "fleetgate-level"
+
+// levelOf returns the level that a proxy reports, 0 if it reports none.
+func levelOf(g grpc.ServerStream) int {
+	values := metadata.ValueFromIncomingContext(g.Context(), levelHeader)
+	if len(values) == 0 {
+		return 0
+	}
+	return format.Parse(values[0])
+}
