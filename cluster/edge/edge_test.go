@@ -26,6 +26,7 @@ import (
 type home struct {
 	t       *testing.T
 	db      *store.Store
+	feed    *Feed
 	url     string
 	trust   *tls.Config
 	reports chan xds.Report
@@ -50,7 +51,7 @@ func asItIs(c store.Change) (store.Change, error) { return c, nil }
 func newHome(t *testing.T, id string) *home {
 	h := &home{t: t, db: open(t, t.TempDir()), reports: make(chan xds.Report, 100), offers: make(chan string, 10)}
 	h.do(store.Command{Bootstrap: &store.BootstrapCommand{ClusterID: id}})
-	feed := &Feed{Store: h.db, Open: asItIs, Log: slog.New(slog.DiscardHandler),
+	h.feed = &Feed{Store: h.db, Open: asItIs, Log: slog.New(slog.DiscardHandler),
 		Authenticate: func(_ http.ResponseWriter, r *http.Request, _ string) (string, bool) {
 			return "edge-0", r.Header.Get("Authorization") == "Bearer secret"
 		},
@@ -58,7 +59,7 @@ func newHome(t *testing.T, id string) *home {
 		Committed: func(context.Context) (uint64, error) { return h.db.Applied(), nil },
 		Offer:     func(_ context.Context, cluster string, o Offer) error { h.offers <- cluster + " " + o.XDS; return nil },
 		Report:    func(r xds.Report) { h.reports <- r }}
-	server := httptest.NewTLSServer(feed)
+	server := httptest.NewTLSServer(h.feed)
 	t.Cleanup(server.Close)
 	h.url = strings.TrimPrefix(server.URL, "https://")
 	roots := x509.NewCertPool()

@@ -20,6 +20,9 @@
 // ever loses configuration whose objects still exist, not even when all volumes are lost and the group is bootstrapped
 // again. At rest, every Envoy has exactly the resources that the records result in.
 //
+// TestLevelHistories upgrades the replicas one by one, takes that back, and tries to raise the format level at any
+// time. No replica of the previous release ever gets an entry with a field that it does not know.
+//
 // A failure prints its seed and the faults. Time is virtual, but goroutines still run in any order, so it may take
 // several runs to reproduce a failure:
 //

@@ -251,6 +251,7 @@ func (w *world) renew() {
 	w.damaged, w.resized = nil, true
 	for _, r := range w.replicas {
 		r.older = nil
+		r.old.Store(w.oldReads != nil) // a new group is of one release; an upgrade begins again
 		r.wipe()
 		r.life <- struct{}{}
 	}

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -105,7 +106,7 @@ func (s *shards) join(p *process) (leave func()) {
 	log := s.log.With("on", p.r.pod)
 	n := &session{process: p}
 	n.manager = shard.NewManager(shard.Config{Session: fmt.Sprintf("%s@%d", p.ID(), time.Now().UnixNano()),
-		Store: p.db, Proposer: n, Logger: log,
+		Store: p.db, Proposer: n, Logger: log, Revision: p.revision(),
 		Guard: shard.Guard{Share: 0.5, Min: 10}, Corrupt: p.ReplaceState,
 		SendEndpoints: func(all []shard.EndpointUpdate) {
 			n.ahead(all)
@@ -168,7 +169,11 @@ func (n *session) last(k record.Key) []byte {
 // Propose implements shard.Proposer.
 func (n *session) Propose(ctx context.Context, cmd store.Command) (store.Result, error) {
 	if cmd.Put == nil || !n.late.CompareAndSwap(true, false) {
-		return n.process.Propose(ctx, cmd)
+		res, err := n.process.Propose(ctx, cmd)
+		if errors.Is(err, store.ErrLevel) {
+			n.r.w.journal.violation("%s proposed a change before its level: %v", n.r.pod, err)
+		}
+		return res, err
 	}
 	type answer struct {
 		store.Result

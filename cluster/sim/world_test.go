@@ -17,6 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // world is one group of replicas with its environment.
@@ -36,6 +37,7 @@ type world struct {
 	opened func(*process, []*store.Record) (closed func(), err error)
 	// accepted, if set, checks each accepted command, in log order.
 	accepted func(m *machine, index uint64, cmd store.Command)
+	oldReads func(pod string, e store.Entry) // checks each entry that an old replica applies; see upgrade
 	era      atomic.Pointer[era]
 	past     []*era          // earlier eras
 	ctx      context.Context // ends with the world
@@ -57,6 +59,7 @@ type replica struct {
 	n      int
 	pod    string      // also its host name
 	wanted atomic.Bool // the StatefulSet includes it
+	old    atomic.Bool // its next process runs the previous release
 	certs  *pki.Source
 	life   chan struct{} // holds a token while free; used as a lock, since a mutex would stop the virtual time
 	disk   *disk
@@ -74,6 +77,7 @@ type process struct {
 	r  *replica
 	db *store.Store
 	*group.Group
+	old    bool // it runs the previous release
 	died   chan error
 	leave  func() // ends what world.joined started
 	closed func() // ends what world.opened started
@@ -161,8 +165,11 @@ func (w *world) hasMarker() bool { return w.seed%2 == 1 }
 
 // open starts a process as the command serve does. The caller must hold life.
 func (r *replica) open() (err error) {
-	p := &process{r: r, died: make(chan error, 1)}
+	p := &process{r: r, died: make(chan error, 1), old: r.old.Load()}
 	config := r.config()
+	if p.old {
+		config.Supports = format.Oldest
+	}
 	config.Fatal = func(err error) { p.died <- err }
 	r.w.net.start(r.pod)
 	if aside, err := group.SetAside(r.w.ctx, config); err != nil {
@@ -179,7 +186,7 @@ func (r *replica) open() (err error) {
 	if err != nil {
 		return err
 	}
-	config.Store = &machine{Store: p.db, disk: r.disk, era: r.w.era.Load(), w: r.w, pod: r.pod}
+	config.Store = &machine{Store: p.db, disk: r.disk, era: r.w.era.Load(), w: r.w, pod: r.pod, old: p.old}
 	p.closed = func() {}
 	if r.w.opened != nil {
 		if p.closed, err = r.w.opened(p, records); err != nil {
@@ -291,6 +298,7 @@ type machine struct {
 	era  *era
 	w    *world
 	pod  string
+	old  bool
 }
 
 // Apply implements group.StateMachine.
@@ -300,6 +308,11 @@ func (m *machine) Apply(entries []store.Entry) ([]store.Result, error) {
 	m.disk.mu.Unlock()
 	if err != nil {
 		return nil, err
+	}
+	for _, e := range entries {
+		if m.old {
+			m.w.oldReads(m.pod, e)
+		}
 	}
 	before := m.Store.Applied()
 	results, err := m.Store.Apply(entries)

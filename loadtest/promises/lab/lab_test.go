@@ -139,8 +139,8 @@ func (b bench) address(gateway string) string {
 
 func start(t *testing.T) bench { return startClusters(t, 1) }
 
-// startClusters starts n clusters, and returns a bench for the first.
-func startClusters(t *testing.T, n int) bench {
+// startClusters starts n clusters, and returns a bench for the first. adjust may change the options.
+func startClusters(t *testing.T, n int, adjust ...func(*rig.Options) error) bench {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts a Kubernetes cluster, and builds Kubernetes the first time")
@@ -148,6 +148,11 @@ func startClusters(t *testing.T, n int) bench {
 	o, err := build.Options(t.Context(), rig.Options{Dir: t.TempDir(), Clusters: n, Channel: "none"}, os.Stderr)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range adjust {
+		if err := f(&o); err != nil {
+			t.Fatal(err)
+		}
 	}
 	r, err := rig.Up(t.Context(), o)
 	if err != nil {

@@ -1,0 +1,15 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/fixtures"
+	"github.com/fleetgate/fleetgate/shard"
+)
+
+func TestMessagesOfReleases(t *testing.T) {
+	for name, v := range map[string]any{"heartbeat": new(shard.Heartbeat), "reports": new(reportBatch),
+		"endpoints": new([]shard.EndpointUpdate), "edge-offer": new(edgeRequest), "view-request": new(viewRequest)} {
+		fixtures.Message(t, name, v, fixtures.JSON)
+	}
+}
