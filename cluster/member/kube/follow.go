@@ -43,7 +43,7 @@ type follower struct {
 	out     *inbox
 	stop    context.CancelFunc
 	synced  bool // a complete list was processed; only the loop uses it
-	denied  bool // an event has reported that the object may not be read; only the loop uses it
+	denied  bool // an event has reported that its objects may not be read; only the loop uses it
 
 	arriving *kubeclient.Reservation
 	ended    <-chan struct{} // closed when the follower is stopped

@@ -40,6 +40,8 @@ type kind struct {
 	namespaced            bool
 	// Built into only some releases of Kubernetes. If it is served, it is reported like a CRD.
 	optional bool
+	// Fleetgate began to read it after its first release, so the RBAC of a cluster may not allow that. See newer.go.
+	newer    bool
 	custom   bool   // defined by a CRD, which may be missing, older, or removed
 	byName   bool   // only requested objects are read, each by its name
 	metadata bool   // only metadata is read
@@ -139,12 +141,13 @@ func experimental(name, resource string, object member.Object, list runtime.Obje
 func mcs(name, resource string, object member.Object, list runtime.Object) *kind {
 	k := custom(name, resource, object, list)
 	k.group, k.versions = mcsv1beta1.GroupName, []string{"v1beta1", "v1alpha1"}
-	return k
+	return k.addedLater()
 }
 
 func (k *kind) clusterScoped() *kind { k.namespaced = false; return k }
 func (k *kind) withStatus() *kind    { k.status = true; return k }
 func (k *kind) onDemand() *kind      { k.byName = true; return k }
+func (k *kind) addedLater() *kind    { k.newer = true; return k }
 func (k *kind) guard() *kind         { k.guarded = true; return k }
 
 func (k *kind) trimmed(trim func(member.Object)) *kind { k.trim = trim; return k }

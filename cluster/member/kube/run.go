@@ -174,6 +174,7 @@ func (r *runner) handleResult(f *follower, err error) {
 	}
 	r.note(what, err)
 	r.reportDenied(f, err)
+	r.skipNewer(f, err)
 	unanswered := (*url.Error)(nil)
 	if (f.kind.custom || f.kind.optional) && apierrors.IsNotFound(err) || errors.As(err, &unanswered) && r.Connected() {
 		r.rediscover()
@@ -338,7 +339,7 @@ func newest(events []member.Event) []member.Event {
 	return out
 }
 
-// complete reports whether every served kind has been listed completely at least once.
+// complete reports whether every served kind has been listed completely at least once, or was reported as unknown.
 func (r *runner) complete() bool {
 	if r.announced {
 		return true
@@ -347,7 +348,7 @@ func (r *runner) complete() bool {
 		return false
 	}
 	for _, f := range r.followed {
-		if !f.synced {
+		if !f.synced && !f.denied {
 			return false
 		}
 	}

@@ -22,6 +22,7 @@ func TestOneAPIServer(t *testing.T) {
 		apiserver.Part{Name: "BackendBeforeItsRoute", Run: backendBeforeItsRoute},
 		apiserver.Part{Name: "Tells", Run: tells},
 		apiserver.Part{Name: "ServiceExports", Run: serviceExports},
+		apiserver.Part{Name: "EarlierRights", Run: earlierRights},
 		apiserver.Part{Name: "ScopeChanges", Run: scopeChanges},
 		apiserver.Part{Name: "RightsSuffice", Run: rightsSuffice},
 	)

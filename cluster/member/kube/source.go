@@ -190,7 +190,8 @@ func explain(err error) string {
 	case errors.Is(err, kubeclient.ErrFull):
 		remedy = "Delete unused objects there, or raise the limit"
 	case apierrors.IsForbidden(err):
-		remedy = "Grant Fleetgate's service account the permissions in deploy/rbac.yaml"
+		remedy = "Grant Fleetgate's service account the permissions in deploy/rbac.yaml: fleetgate cluster check " +
+			"lists them, and fleetgate cluster upgrade grants them"
 	case apierrors.IsUnauthorized(err):
 		remedy = "Give this cluster's kubeconfig a valid token or certificate"
 	case apierrors.IsNotFound(err):

@@ -1,0 +1,81 @@
+# What Fleetgate may do in a cluster whose Gateways it serves. It may write status, events and the finalizer of GatewayClasses, nothing else; fleets, and the Services by which pods of XBackends are found, are made with rights of their own.
+# A test holds this against what the code asks, both ways.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-member
+rules:
+# Which of the CRDs below there are, and of which release: metadata only.
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  verbs: [get, list, watch]
+- apiGroups: [""]
+  resources: [namespaces, pods, services]
+  verbs: [get, list, watch]
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [get, list, watch]
+# Authorities for the whole cluster, by name like the references below; system:cluster-trust-bundle-discovery lets everybody read them, unless it was taken away.
+- apiGroups: [certificates.k8s.io]
+  resources: [clustertrustbundles]
+  verbs: [list, watch]
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [backendtlspolicies, gatewayclasses, gateways, grpcroutes, httproutes, listenersets, referencegrants, tcproutes, tlsroutes, udproutes]
+  verbs: [get, list, watch]
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [backendtlspolicies/status, gatewayclasses/status, gateways/status, grpcroutes/status, httproutes/status, listenersets/status, tcproutes/status, tlsroutes/status, udproutes/status]
+  verbs: [update]
+# The finalizer that keeps a class while Gateways use it.
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [gatewayclasses]
+  verbs: [patch]
+# What has gone wrong with an object, and that it is right again; patch is for what is said again within minutes.
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create, patch]
+- apiGroups: [fleetgate.io]
+  resources: [envoyfleets]
+  verbs: [get, list, watch]
+- apiGroups: [gateway.networking.x-k8s.io]
+  resources: [xbackends, xbackendtrafficpolicies, xtelemetrypolicies]
+  verbs: [get, list, watch]
+- apiGroups: [gateway.networking.x-k8s.io]
+  resources: [xbackends/status, xbackendtrafficpolicies/status, xtelemetrypolicies/status]
+  verbs: [update]
+---
+# What Gateways and policies refer to is read by name, one object at a time, and only while something refers to it.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-references
+rules:
+- apiGroups: [""]
+  resources: [configmaps, secrets]
+  verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-member
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-member
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# To let it read references in some namespaces only, put a RoleBinding to fleetgate-references into each of them in place of this.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-references
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-references
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
