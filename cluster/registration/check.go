@@ -46,6 +46,9 @@ const (
 	installCRDs = "install the Gateway API: https://gateway-api.sigs.k8s.io/guides/getting-started/introduction/"
 )
 
+// RemedyUpgrade is the remedy for permissions and CRDs that are missing, or date from an earlier release.
+const RemedyUpgrade = "run fleetgate cluster upgrade"
+
 // Check checks everything that Fleetgate needs from a cluster, with the credentials that Fleetgate uses. uid is that of
 // the kube-system namespace, "" = any; of is the part of the cluster that Fleetgate uses.
 func Check(ctx context.Context, to *rest.Config, uid string, of scope.Scope) []Point {
@@ -84,7 +87,14 @@ func Check(ctx context.Context, to *rest.Config, uid string, of scope.Scope) []P
 	} else if release == "" {
 		crds.Detail = "not installed"
 	}
-	return append(append(out, crds), CheckRights(ctx, client, of)...)
+	return slices.Concat(out, []Point{crds}, checkDefinitions(ctx, client), CheckRights(ctx, client, of))
+}
+
+// WithoutRenewal returns the points that matter if Fleetgate does not renew its credentials itself.
+func WithoutRenewal(all []Point) []Point {
+	return slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
+		return strings.Contains(p.What, "serviceaccounts/token")
+	})
 }
 
 // answer is what an API server says about itself.
@@ -185,7 +195,7 @@ func CheckRights(ctx context.Context, client dynamic.Interface, of scope.Scope) 
 
 // checkRight requests a review of each verb and resource of a right.
 func checkRight(ctx context.Context, client dynamic.Interface, r Right) Point {
-	p := Point{What: "right to " + r.String() + r.Where(), OK: true, Remedy: applyAgain}
+	p := Point{What: "right to " + r.String() + r.Where(), OK: true, Remedy: RemedyUpgrade}
 	var missing []string
 	for _, a := range attributes(r) {
 		ok, err := allowed(ctx, client, a)

@@ -45,6 +45,7 @@ func Open(kubeconfig, context string) (*Person, error) {
 		return nil, fmt.Errorf("reading context %s of your kubeconfig: %w", context, err)
 	}
 	c.WarningHandlerWithContext = rest.NoWarnings{}
+	c.QPS = -1 // a person's requests are sent one after the other
 	client, err := dynamic.NewForConfig(c)
 	if err != nil {
 		return nil, fmt.Errorf("context %s of your kubeconfig: %w", context, err)
@@ -171,10 +172,20 @@ func (p *Person) apply(ctx context.Context, o *unstructured.Unstructured) error 
 	if err != nil && !apierrors.IsNotFound(err) {
 		return err
 	}
-	if err == nil && old.GetDeletionTimestamp() != nil {
-		return fmt.Errorf("%s %s is still being deleted: try again when it is gone", o.GetKind(), o.GetName())
+	if err != nil {
+		old = nil
 	}
-	if err != nil || old.GetLabels()[addedBy] != "" {
+	_, err = p.patch(ctx, o, old)
+	return err
+}
+
+// patch applies an object in place of old, which is nil if there is none, and returns the result.
+func (p *Person) patch(ctx context.Context, o, old *unstructured.Unstructured, dryRun ...string) (
+	*unstructured.Unstructured, error) {
+	if old != nil && old.GetDeletionTimestamp() != nil {
+		return nil, fmt.Errorf("%s %s is still being deleted: try again when it is gone", o.GetKind(), o.GetName())
+	}
+	if old == nil || old.GetLabels()[addedBy] != "" {
 		labels := o.GetLabels()
 		if labels == nil {
 			labels = map[string]string{}
@@ -184,11 +195,10 @@ func (p *Person) apply(ctx context.Context, o *unstructured.Unstructured) error 
 	}
 	raw, err := json.Marshal(o)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	_, err = p.at(o).Patch(ctx, o.GetName(), types.ApplyPatchType, raw, metav1.PatchOptions{FieldManager: manager,
-		Force: new(true)})
-	return err
+	return p.at(o).Patch(ctx, o.GetName(), types.ApplyPatchType, raw, metav1.PatchOptions{FieldManager: manager,
+		Force: new(true), DryRun: dryRun})
 }
 
 // tokenLife is how long a token is valid, unless the cluster limits it. The leader renews it when half of that is over,

@@ -20,7 +20,7 @@ import (
 // newClusterCommand returns `fleetgate cluster`.
 func newClusterCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "cluster", Aliases: []string{"clusters"},
-		Short: "List, add, check and remove member clusters", Args: cobra.NoArgs,
+		Short: "List, add, check, upgrade and remove member clusters", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	cmd.AddCommand(memberClusters().command(a), newClusterShow(a), newClusterAdd(a), newClusterCheck(a),
 		newClusterAction(a, "pause", "Stop applying changes from a member cluster, but keep serving it",
@@ -28,7 +28,7 @@ func newClusterCommand(a *replicaClient) *cobra.Command {
 		newClusterResume(a),
 		newClusterAction(a, "rotate", "Replace the token with which Fleetgate accesses a member cluster",
 			"%s is accessed with a new token; the old one stays valid until it expires"),
-		newClusterVoter(a), newClusterEdge(a), newClusterRemove(a))
+		newClusterVoter(a), newClusterEdge(a), newClusterUpgrade(a), newClusterRemove(a))
 	return cmd
 }
 
@@ -251,7 +251,7 @@ func newClusterResume(a *replicaClient) *cobra.Command {
 func newClusterCheck(a *replicaClient) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{Use: "check NAME", Short: "Check everything that Fleetgate needs of a member cluster",
-		Long: "Check everything that Fleetgate needs of a registered member cluster: the connection to its API\n" +
+		Long: "Check everything that Fleetgate needs of a member cluster: the connection to its API\n" +
 			"server, the server's certificate and clock, the CRDs, each permission, and whether its Envoys reach\n" +
 			"the replicas. The leader runs the checks with the credentials that it always uses. For each failed\n" +
 			"check, the output says how to fix it.\n\n" +

@@ -284,22 +284,40 @@ func (r *replica) openClients(ctx context.Context, entry store.Cluster) (*member
 func (r *replica) checkCluster(ctx context.Context, q api.ClusterRequest) (answer api.ClusterAnswer, err error) {
 	entry, known := r.db.Cluster(q.Cluster)
 	if !known || !entry.Registered() {
-		return answer, fmt.Errorf("there is no registered member cluster %q; see fleetgate status for those of "+
-			"--cluster",
-			q.Cluster)
+		return r.checkConfigured(ctx, q.Cluster, entry.UID)
 	}
 	access, err := r.unsealAccess(entry)
 	if err != nil {
 		return answer, err
 	}
-	for _, p := range registration.Check(ctx, access.Config(r.cfg.Pod), entry.UID, entry.Scope) {
-		answer.Checks = append(answer.Checks, api.CheckPoint(p))
-	}
+	answer.Checks = checkPoints(q.Cluster, registration.Check(ctx, access.Config(r.cfg.Pod), entry.UID, entry.Scope))
 	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
 	proxies := r.acks.all()
 	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry, proxies)...)
 	answer.Checks = append(answer.Checks, checkEnvoys(entry, proxies)...)
 	return answer, nil
+}
+
+// checkConfigured checks the API server of a cluster that is in this replica's configuration.
+func (r *replica) checkConfigured(ctx context.Context, cluster, uid string) (answer api.ClusterAnswer, err error) {
+	c := r.cfg.cluster(cluster)
+	if c == nil {
+		return answer, fmt.Errorf("there is no member cluster %q with an API server; see fleetgate cluster list", cluster)
+	}
+	to := kubeclient.Prepare(kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context), r.cfg.Pod)
+	answer.Checks = checkPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
+	return answer, nil
+}
+
+// checkPoints converts the results of a cluster's checks for the admin API.
+func checkPoints(cluster string, all []registration.Point) (out []api.CheckPoint) {
+	for _, p := range all {
+		if p.Remedy == registration.RemedyUpgrade {
+			p.Remedy += " " + cluster
+		}
+		out = append(out, api.CheckPoint(p))
+	}
+	return out
 }
 
 // dialTimeout bounds how long checkConnections tries to connect.

@@ -1,0 +1,111 @@
+package registration
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/scope"
+)
+
+// checkDefinitions checks that the cluster's copies of Fleetgate's CRDs have all fields of this release. The API server
+// refuses or drops the fields that they lack.
+func checkDefinitions(ctx context.Context, client dynamic.Interface) (out []Point) {
+	all, err := objects(scope.Scope{})
+	if err != nil {
+		return []Point{{What: "CRDs", Detail: err.Error()}}
+	}
+	for _, want := range all {
+		if want.GetKind() != "CustomResourceDefinition" {
+			continue
+		}
+		p := Point{What: "CRD " + want.GetName(), Remedy: RemedyUpgrade}
+		have, err := client.Resource(definitions).Get(ctx, want.GetName(), metav1.GetOptions{})
+		switch {
+		case apierrors.IsNotFound(err):
+			p.Detail = "not installed"
+		case err != nil:
+			p.Detail = kubeclient.SanitizeError(err).Error()
+		default:
+			lacked := lackedFields(have, want)
+			if p.OK = len(lacked) == 0; !p.OK {
+				p.Detail = "from an earlier release, without " + abridged(lacked)
+			}
+		}
+		out = append(out, p)
+	}
+	return out
+}
+
+// abridged joins the first names of a list.
+func abridged(names []string) string {
+	const most = 5
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+}
+
+// lackedFields returns the versions, fields and enum values of the CRD want that the CRD have lacks.
+func lackedFields(have, want *unstructured.Unstructured) (out []string) {
+	schemas := schemasOf(have)
+	for version, schema := range schemasOf(want) {
+		if schemas[version] == nil {
+			out = append(out, "version "+version)
+		} else {
+			out = append(out, lackedIn(schemas[version], schema, "")...)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// schemasOf returns the schemas of a CRD, by version.
+func schemasOf(crd *unstructured.Unstructured) map[string]map[string]any {
+	out := map[string]map[string]any{}
+	versions, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
+	for _, v := range versions {
+		v, _ := v.(map[string]any)
+		name, _ := v["name"].(string)
+		out[name] = child(child(v, "schema"), "openAPIV3Schema")
+	}
+	return out
+}
+
+// lackedIn compares two schemas of the field at path.
+func lackedIn(have, want map[string]any, path string) (out []string) {
+	if allowed, limited := have["enum"].([]any); limited {
+		values, _ := want["enum"].([]any)
+		for _, v := range values {
+			if !slices.ContainsFunc(allowed, func(a any) bool { return fmt.Sprint(a) == fmt.Sprint(v) }) {
+				out = append(out, fmt.Sprintf("%s=%v", path, v))
+			}
+		}
+	}
+	for _, nested := range []string{"items", "additionalProperties"} {
+		if child(have, nested) != nil {
+			out = append(out, lackedIn(child(have, nested), child(want, nested), path)...)
+		}
+	}
+	for name := range child(want, "properties") {
+		at := strings.TrimPrefix(path+"."+name, ".")
+		if field := child(child(have, "properties"), name); field != nil {
+			out = append(out, lackedIn(field, child(child(want, "properties"), name), at)...)
+		} else {
+			out = append(out, at)
+		}
+	}
+	return out
+}
+
+func child(m map[string]any, name string) map[string]any {
+	out, _ := m[name].(map[string]any)
+	return out
+}
