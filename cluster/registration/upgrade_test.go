@@ -60,7 +60,8 @@ func (c upgraded) plan(of scope.Scope) (u Upgrade) {
 
 // failed returns what Check finds with the credentials of Fleetgate, apart from the Gateway API.
 func (c upgraded) failed() string {
-	points := Failed(Check(c.Context(), c.s.Config(apiserver.FleetgateToken), "", scope.Scope{}))
+	to := kubeclient.Prepare(c.s.Config(apiserver.FleetgateToken), "test")
+	points := Failed(Check(c.Context(), to, "", scope.Scope{}))
 	return fmt.Sprint(slices.DeleteFunc(points, func(p Point) bool { return p.What == "Gateway API" }))
 }
 
