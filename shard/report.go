@@ -20,7 +20,10 @@ type Report struct {
 	Clusters []ClusterReport
 	Held     []Held
 	Problems []Problem
-	Edges    []EdgeReport `json:",omitempty"`
+
+	FleetImage string // the image that the replica gives to Envoys if it leads
+
+	Edges []EdgeReport `json:",omitempty"`
 }
 
 // EdgeReport describes an edge replica that a replica feeds.
