@@ -74,6 +74,7 @@ func Summarize(v View) Status {
 		}
 	}
 	s.members(v)
+	s.rollouts(v)
 	s.Healthy = len(s.Findings) == 0
 	return s.Status
 }
