@@ -37,6 +37,7 @@ func TestChartAndBaseGiveTheSameObjects(t *testing.T) {
 		{"all values", `
 image: registry.example/fleetgate:v1
 replicas: 7
+rolloutOrder: [staging, "prod-*", "eu-[1-3]"]
 storage: {size: 20Gi, className: fast}
 resources: {requests: {cpu: 1}, limits: {memory: 2Gi}}
 placement:
@@ -53,6 +54,10 @@ rights: {references: [default, kube-system]}`, ""},
 				if diff := cmp.Diff(objects(t, kustomize(t, test.overlay)), objects(t, chart)); diff != "" {
 					t.Errorf("the chart differs from the base (-base +chart):\n%s", diff)
 				}
+			}
+			ordered := bytes.Contains(chart, []byte("FLEETGATE_ROLLOUT_ORDER\n          value: staging,prod-*,eu-[1-3]"))
+			if ordered != strings.Contains(test.values, "rolloutOrder") {
+				t.Errorf("the replicas get an order of rollouts = %v", ordered)
 			}
 			accepts(t, server, chart)
 		})
@@ -73,6 +78,7 @@ func TestChartRefusesValues(t *testing.T) {
 		t.Skip("needs helm, which make test fetches")
 	}
 	for values, want := range map[string]string{
+		"{rolloutOrder: ['eu-[']}":   "/rolloutOrder/0",
 		"{replicas: 2}":              "/replicas",
 		"{placement: {nodes: all}}":  "'nodes'",
 		"{storage: {size: 10 GB}}":   "/storage/size",

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/fleetgate/fleetgate/cluster/workqueue"
 )
@@ -53,6 +54,8 @@ var errUndecided = errors.New("it is not known yet whether this Gateway needs a 
 type Config struct {
 	Cluster Cluster
 	Install Install
+	// Rollout decides when fleets get a new release of the installation; nil = at once.
+	Rollout Rollout
 	// Decide returns the desired state of a Gateway's fleet. If the Gateway belongs to another controller, only its
 	// class is needed.
 	Decide func(namespace, name string) (Gateway, Decision)
@@ -70,17 +73,23 @@ type Provisioner struct {
 	Config
 	*workqueue.Queue
 	rendered sync.Map // workqueue.ID -> rendering
+
+	view atomic.Pointer[View] // nil = not complete yet
+	turn atomic.Pointer[Turn]
 }
 
 // rendering caches the last result of Render for a Gateway.
 type rendering struct {
 	gateway Gateway
+	mark    mark
 	objects []Object
 }
 
 // NewProvisioner returns a provisioner that is idle until Run.
 func NewProvisioner(c Config) *Provisioner {
-	return &Provisioner{Config: c, Queue: workqueue.NewQueue()}
+	p := &Provisioner{Config: c, Queue: workqueue.NewQueue()}
+	p.Grant(Turn{})
+	return p
 }
 
 // Run provisions until ctx ends.
@@ -88,6 +97,9 @@ func (p *Provisioner) Run(ctx context.Context) error {
 	view, err := p.Cluster.Follow(ctx, p.Add)
 	if err != nil {
 		return err
+	}
+	if p.view.Store(&view); p.Rollout != nil {
+		p.Rollout.Replan() // so that new fleets start with the right release
 	}
 	for _, g := range append(p.All(), view.Gateways()...) {
 		p.Add(g[0], g[1])
@@ -100,6 +112,12 @@ func (p *Provisioner) Run(ctx context.Context) error {
 func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	have := view.Of(id[0], id[1])
 	g, decision := p.Decide(id[0], id[1])
+	var m mark
+	if decision == Run {
+		if m = p.mark(g, have); m.Revision > len(revisions) { // only a later version can render it
+			decision = Keep
+		}
+	}
 	switch decision {
 	case Keep, Unknown:
 		if decision == Unknown {
@@ -128,7 +146,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 		return
 	}
 	var lacking []Object
-	want, err := p.render(id, g)
+	want, err := p.render(id, g, m)
 	if err == nil {
 		lacking, err = p.apply(ctx, id, want, have)
 	}
@@ -146,13 +164,14 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 
 // render returns the objects of a Gateway. It uses the cached result if the Gateway has not changed, since every new
 // route triggers a check of its fleet.
-func (p *Provisioner) render(id workqueue.ID, g Gateway) ([]Object, error) {
-	if last, ok := p.rendered.Load(id); ok && reflect.DeepEqual(last.(rendering).gateway, g) {
+func (p *Provisioner) render(id workqueue.ID, g Gateway, m mark) ([]Object, error) {
+	if last, ok := p.rendered.Load(id); ok && last.(rendering).mark == m &&
+		reflect.DeepEqual(last.(rendering).gateway, g) {
 		return last.(rendering).objects, nil
 	}
-	objects, err := Render(g, p.Install)
+	objects, err := render(g, p.Install, m)
 	if err == nil {
-		p.rendered.Store(id, rendering{g, objects})
+		p.rendered.Store(id, rendering{g, m, objects})
 	}
 	return objects, err
 }

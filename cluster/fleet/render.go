@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"encoding/json"
 	"maps"
 
 	autoscalingv2 "k8s.io/api/autoscaling/v2"
@@ -19,7 +20,20 @@ const authorityKey = "ca.crt"
 
 // Render returns all objects of a Gateway's fleet, in the order of Kinds.
 func Render(g Gateway, in Install) ([]Object, error) {
+	return render(g, in, mark{Release: in.target(g)})
+}
+
+// render returns the objects of a fleet with the release of a mark.
+func render(g Gateway, in Install, m mark) ([]Object, error) {
 	name := Name(g.Name, g.Class)
+	in.Image = m.Image
+	pod := template(g, in, name)
+	for _, revise := range revisions[:m.Revision] {
+		revise(&pod, g)
+	}
+	workload := g.meta(name)
+	raw, _ := json.Marshal(m) // a mark can always be encoded
+	workload.Annotations[annotationRollout] = string(raw)
 	made := map[string][]runtime.Object{
 		"ServiceAccount": {&corev1.ServiceAccount{ObjectMeta: g.meta(name), AutomountServiceAccountToken: new(false)}},
 		// The CA certificate is not part of the pod template, so that a new one starts no rollout.
@@ -31,10 +45,10 @@ func Render(g Gateway, in Install) ([]Object, error) {
 			made["Service"] = append(made["Service"], s)
 		}
 	}
-	if value(g.Parameters.Kind, v1alpha1.KindDeployment) == v1alpha1.KindDaemonSet {
-		made[v1alpha1.KindDaemonSet] = []runtime.Object{daemonSet(g, in, name)}
+	if g.kind() == v1alpha1.KindDaemonSet {
+		made[v1alpha1.KindDaemonSet] = []runtime.Object{daemonSet(workload, pod)}
 	} else {
-		made[v1alpha1.KindDeployment] = []runtime.Object{deployment(g, in, name)}
+		made[v1alpha1.KindDeployment] = []runtime.Object{deployment(g, workload, pod)}
 		made["PodDisruptionBudget"] = []runtime.Object{disruptionBudget(g, name)}
 		if a := g.Parameters.Autoscaling; a != nil {
 			made["HorizontalPodAutoscaler"] = []runtime.Object{autoscaler(g, name, *a)}
@@ -52,6 +66,9 @@ func Render(g Gateway, in Install) ([]Object, error) {
 	}
 	return out, nil
 }
+
+// kind returns the kind of the fleet's workload.
+func (g Gateway) kind() string { return value(g.Parameters.Kind, v1alpha1.KindDeployment) }
 
 // meta returns the metadata of all objects of a fleet. spec.infrastructure cannot override Fleetgate's own labels.
 func (g Gateway) meta(name string) metav1.ObjectMeta {
@@ -76,6 +93,7 @@ func (g Gateway) marks(name string) (labels, annotations map[string]string) {
 	}
 	delete(annotations, AnnotationHash)
 	delete(annotations, AnnotationAddress)
+	delete(annotations, annotationRollout)
 	labels[LabelGateway], labels[LabelClass] = labelValue(g.Name), labelValue(g.Class)
 	labels[LabelManagedBy], labels[LabelFleet] = ManagedBy, name
 	annotations[AnnotationGateway] = g.Name

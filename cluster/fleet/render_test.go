@@ -49,6 +49,7 @@ func renderCase(t *testing.T, file string) {
 	var kinds []string
 	for _, o := range objects {
 		delete(o.metadata()["annotations"].(map[string]any), AnnotationHash) // it covers only what is compared anyway
+		delete(at(o, "metadata", "annotations"), annotationRollout)
 		raw, err := yaml.Marshal(o)
 		if err != nil {
 			t.Fatal(err)

@@ -33,6 +33,8 @@ const (
 // HealthPort answers /ready and /live for the kubelet, and /stats/prometheus.
 const HealthPort = 19003
 
+const containerName = "proxy"
+
 // user is the user that Envoy runs as: an arbitrary one other than root.
 const user = int64(65532)
 
@@ -44,28 +46,29 @@ func uid(s string) types.UID { return types.UID(s) }
 
 // deployment omits the number of replicas if an autoscaler manages it, since applying the field would overwrite the
 // autoscaler's value.
-func deployment(g Gateway, in Install, name string) *appsv1.Deployment {
+func deployment(g Gateway, meta metav1.ObjectMeta, pod corev1.PodTemplateSpec) *appsv1.Deployment {
 	replicas := new(value(g.Parameters.Replicas, defaultReplicas))
 	if g.Parameters.Autoscaling != nil {
 		replicas = nil
 	}
 	none, one := intstr.FromInt32(0), intstr.FromInt32(1)
-	return &appsv1.Deployment{ObjectMeta: g.meta(name), Spec: appsv1.DeploymentSpec{
+	return &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
 		Replicas: replicas,
-		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelFleet: name}},
+		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelFleet: meta.Name}},
 		Strategy: appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType,
 			RollingUpdate: &appsv1.RollingUpdateDeployment{MaxUnavailable: &none, MaxSurge: &one}},
-		Template: template(g, in, name),
+		Template: pod,
 	}}
 }
 
-func daemonSet(g Gateway, in Install, name string) *appsv1.DaemonSet {
-	return &appsv1.DaemonSet{ObjectMeta: g.meta(name), Spec: appsv1.DaemonSetSpec{
-		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelFleet: name}},
-		Template: template(g, in, name),
+func daemonSet(meta metav1.ObjectMeta, pod corev1.PodTemplateSpec) *appsv1.DaemonSet {
+	return &appsv1.DaemonSet{ObjectMeta: meta, Spec: appsv1.DaemonSetSpec{
+		Selector: &metav1.LabelSelector{MatchLabels: map[string]string{LabelFleet: meta.Name}},
+		Template: pod,
 	}}
 }
 
+// template returns the pod template before any revision. Do not change its result: see revisions.
 func template(g Gateway, in Install, name string) corev1.PodTemplateSpec {
 	labels, annotations := g.marks(name)
 	delay, timeout := g.drain()
@@ -105,7 +108,7 @@ func identityVolume(cluster, name string) corev1.Volume {
 func container(g Gateway, in Install) corev1.Container {
 	p := g.Parameters
 	return corev1.Container{
-		Name: "proxy", Image: value(p.Image, in.Image), Args: arguments(g, in),
+		Name: containerName, Image: value(p.Image, in.Image), Args: arguments(g, in),
 		Resources: value(p.Resources, defaultResources()),
 		Env:       []corev1.EnvVar{fieldEnv("POD_NAME", "metadata.name"), fieldEnv("POD_UID", "metadata.uid")},
 		SecurityContext: &corev1.SecurityContext{

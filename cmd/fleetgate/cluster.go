@@ -24,7 +24,7 @@ func newClusterCommand(a *replicaClient) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	cmd.AddCommand(memberClusters().command(a), newClusterShow(a), newClusterAdd(a), newClusterCheck(a),
 		newClusterAction(a, "pause", "Stop applying changes from a member cluster, but keep serving it",
-			"%s is paused: its proxies keep their configuration, and still follow pods that come and go"),
+			"%s is paused: its proxies keep their configuration and their image, and still follow pods that come and go"),
 		newClusterResume(a),
 		newClusterAction(a, "rotate", "Replace the token with which Fleetgate accesses a member cluster",
 			"%s is accessed with a new token; the old one stays valid until it expires"),
@@ -43,6 +43,9 @@ func clusterTable(items []api.MemberCluster, now time.Time) *table.Table {
 	t := &table.Table{Head: []string{"NAME", "STATE", "SINCE", "WHY"}, WideHead: []string{"SERVER", "CREDENTIALS"}}
 	for _, c := range items {
 		state, since, why := clusterState(c)
+		if c.Rollout != nil {
+			why = strings.TrimPrefix(why+"; "+c.Rollout.String(), "; ")
+		}
 		server := ""
 		if c.Registration != nil {
 			server = c.Registration.Server
@@ -162,6 +165,9 @@ func describeCluster(v api.View, c api.MemberCluster, now time.Time) *table.Tabl
 		t.Add([]string{"Why", why})
 	}
 	t.Add([]string{"Served", fmt.Sprintf("%d Gateways and %d routes, to %d proxies", gateways, routes, proxies)})
+	if c.Rollout != nil {
+		t.Add([]string{"Envoys", c.Rollout.String()})
+	}
 	r := c.Registration
 	if r == nil {
 		t.Add([]string{"Registered", "no: it is in the configuration of the replicas (--cluster)"})

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
 
+	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/scope"
 	"github.com/fleetgate/fleetgate/cmd/loopback"
@@ -56,6 +57,8 @@ type Config struct {
 	FleetImage         string // image of the provisioned Envoys
 	FleetXDS           string // host:port at which they reach xDS
 	FleetCertificates  string // host:port at which they get their certificates
+
+	RolloutOrder []string // names and globs of member clusters, in the order in which their Envoys get a new release
 
 	ControllerNames []string
 	Clusters        []ClusterConfig
@@ -165,6 +168,9 @@ func settings() []setting {
 			set: text(func(c *Config) *string { return &c.KeysDir })},
 		{name: "fleet-image", usage: "image of provisioned Envoys, which contains fleetgate and envoy",
 			fallback: "fleetgate", set: text(func(c *Config) *string { return &c.FleetImage })},
+		{name: "rollout-order", usage: "member clusters, in the order in which their Envoys get a new image: names, or " +
+			"patterns such as prod-*; all others follow, by name", list: true,
+			set: func(c *Config, v []string) error { c.RolloutOrder = v; return fleet.CheckOrder(v) }},
 		{name: "fleet-xds", usage: "host:port at which provisioned Envoys reach xDS (default: --xds-advertise)",
 			set: hostPort(func(c *Config) *string { return &c.FleetXDS })},
 		{name: "fleet-certificates",

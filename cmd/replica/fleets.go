@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -24,12 +25,17 @@ func (r *replica) provision(ctx context.Context) {
 		r.log.Error("fleets are not provisioned: cannot read their certificate authority", "err", err)
 		return
 	}
+	rollout := &envoyRollout{r: r, wake: make(chan struct{}, 1)}
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { rollout.run(ctx) })
 	r.members.each(ctx, func(ctx context.Context, c *memberCluster) {
 		if c.infrastructure == nil {
 			r.forgetFleets(ctx, c.Name)
 			return
 		}
 		p := r.provisionerOf(c, authority)
+		p.Rollout = rollout
 		c.provisioner.Store(p)
 		defer c.provisioner.Store(nil)
 		if err := p.Run(ctx); err != nil && ctx.Err() == nil {

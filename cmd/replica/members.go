@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/provision"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cluster/xbackend"
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
@@ -32,6 +33,7 @@ type memberCluster struct {
 	running sync.WaitGroup // tasks that run for the cluster
 
 	provisioner atomic.Pointer[fleet.Provisioner]   // while this replica leads
+	rollout     atomic.Pointer[api.Rollout]         // while this replica leads; nil = its fleets are up to date
 	backends    atomic.Pointer[xbackend.Controller] // while this replica leads
 
 	failure atomic.Pointer[string] // why the source ended although it should run, nil = it runs

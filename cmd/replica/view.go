@@ -36,7 +36,9 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	if !q.OmitLive {
 		r.viewNamespaces(v.Clusters)
 	}
+	rollouts := r.rollouts()
 	for i := range v.Clusters {
+		v.Clusters[i].Rollout = rollouts[v.Clusters[i].Name]
 		v.Clusters[i].Incomplete = !r.pipe.complete.has(v.Clusters[i].Name)
 	}
 	v.Knowledge = r.knowledge(v.Replicas, reported, now)
@@ -51,7 +53,7 @@ func (r *replica) revision(v api.View, reported map[string]shard.Report) string 
 	for i := range v.Replicas {
 		v.Replicas[i].LastHeard = time.Time{}
 	}
-	b, err := json.Marshal([]any{v, reported, r.pipe.servedIndex(), r.observed.Load()})
+	b, err := json.Marshal([]any{v, reported, r.pipe.servedIndex(), r.observed.Load(), r.rollouts()})
 	if err != nil {
 		r.log.Warn("cannot tell whether a view has changed", "err", err)
 		return ""

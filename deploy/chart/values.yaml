@@ -2,6 +2,10 @@
 # `make image PUSH=registry.example/fleetgate:TAG` prints it.
 image: fleetgate
 
+# The member clusters, in the order in which their Envoys get a new image: names, or patterns such as "prod-*". All
+# others follow, by name.
+rolloutOrder: []
+
 # 3, 5 or 7: of these, 1, 2 or 3 may fail at the same time. 1 if three clusters have one each (fleetgate cluster voter).
 replicas: 3
 

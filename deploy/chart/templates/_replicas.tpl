@@ -12,6 +12,9 @@
 {{- $_ := set . "value" $values.image }}
 {{- end }}
 {{- end }}
+{{- with $values.rolloutOrder }}
+{{- $_ := set $container "env" (append $container.env (dict "name" "FLEETGATE_ROLLOUT_ORDER" "value" (join "," .))) }}
+{{- end }}
 {{- $claim := (index $set.spec.volumeClaimTemplates 0).spec }}
 {{- $_ := set $claim.resources.requests "storage" $values.storage.size }}
 {{- with $values.storage.className }}

@@ -1,0 +1,66 @@
+package fleet
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+)
+
+// healthy reports whether all pods of a workload are up to date and available, according to its last status.
+func healthy(workload Object) bool {
+	status := at(workload, "status")
+	if workload.Kind() == v1alpha1.KindDaemonSet {
+		want := number(status["desiredNumberScheduled"])
+		return number(status["updatedNumberScheduled"]) >= want && number(status["numberAvailable"]) >= want
+	}
+	updated := number(status["updatedReplicas"])
+	return updated >= number(at(workload, "spec")["replicas"]) && number(status["replicas"]) <= updated &&
+		number(status["availableReplicas"]) >= updated
+}
+
+// rolledOut reports whether a workload is healthy with its present spec.
+func rolledOut(workload Object) bool {
+	return number(at(workload, "status")["observedGeneration"]) >= number(workload.metadata()["generation"]) &&
+		healthy(workload)
+}
+
+// startTimeout is how long a pod may take to become ready before a rollout is reported as stopped. The rollout waits
+// for the pod in either case.
+const startTimeout = 5 * time.Minute
+
+// failure returns why a workload does not become ready, or "" if its pods may just need more time.
+func failure(workload Object, have []Object, now time.Time) string {
+	image := imageOf(at(workload, "spec", "template"))
+	for _, o := range have {
+		if o.Kind() != kindPod || ready(o) || o.deleting() || imageOf(o) != image {
+			continue
+		}
+		if why := podFailure(o, now); why != "" {
+			return "pod " + o.Name() + " " + why
+		}
+	}
+	for _, c := range items(at(workload, "status")["conditions"]) {
+		if c["reason"] == "ProgressDeadlineExceeded" || c["type"] == "ReplicaFailure" && c["status"] == "True" {
+			return strings.TrimSuffix(text(c["message"]), ".")
+		}
+	}
+	return ""
+}
+
+func podFailure(pod Object, now time.Time) string {
+	for _, c := range items(at(pod, "status")["containerStatuses"]) {
+		switch reason := text(at(c, "state", "waiting")["reason"]); {
+		case reason != "" && reason != "ContainerCreating" && reason != "PodInitializing":
+			return "has the status " + reason
+		case number(c["restartCount"]) > 0:
+			return "has crashed"
+		}
+	}
+	if created, err := time.Parse(time.RFC3339, text(pod.metadata()["creationTimestamp"])); err == nil &&
+		now.Sub(created) > startTimeout {
+		return fmt.Sprintf("is not ready after %.0f minutes", startTimeout.Minutes())
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+package fleet
+
+import (
+	"cmp"
+	"time"
+)
+
+// Survey is how far the fleets of a member cluster are in a rollout.
+type Survey struct {
+	Cluster string
+	Paused  bool
+	Unknown bool      // its fleets cannot be read at present
+	Proven  bool      // one of its fleets is ready with the image of the installation
+	Pending []Pending // the fleets that are not through the rollout
+}
+
+// Pending is a fleet that is outdated, or awaited, or both.
+type Pending struct {
+	Gateway  [2]string // namespace and name
+	Outdated bool      // its release is not that of the installation
+	Back     bool      // the release of the installation is the one that it had before
+	Awaited  bool      // it was healthy before its turn, and is not yet again
+	Healthy  bool
+	Proven   Release // the last one with which it was ready
+	Failure  string  // why it does not become ready, or cannot be updated; "" = no reason is known
+}
+
+// Survey reads the state of the cluster's rollout from its workloads. It leaves out the fleets that the provisioner
+// does not change, such as those with invalid parameters.
+func (p *Provisioner) Survey(now time.Time) (s Survey) {
+	view := p.view.Load()
+	if view == nil {
+		return Survey{Unknown: true}
+	}
+	for _, id := range (*view).Gateways() {
+		g, decision := p.Decide(id[0], id[1])
+		have := (*view).Of(id[0], id[1])
+		workload := workloadOf(g, have)
+		if decision != Run || workload == nil {
+			continue
+		}
+		m, target := p.present(g, workload), p.Install.target(g)
+		f := Pending{Gateway: id, Outdated: m.Release != target, Back: m.Release != target && m.Previous == target,
+			Awaited: m.Awaited, Healthy: healthy(workload), Proven: m.proven()}
+		if !f.Outdated && !f.Awaited {
+			s.Proven = s.Proven || f.Healthy && m.Image != ""
+			continue
+		}
+		if !f.Outdated {
+			f.Failure = failure(workload, have, now)
+		} else if state := p.PublishedState(id[0], id[1]); state != nil {
+			f.Failure = state.Problem
+		}
+		s.Pending = append(s.Pending, f)
+	}
+	return s
+}
+
+// Grant replaces the cluster's turn, and queues the fleets that may now be updated.
+func (p *Provisioner) Grant(t Turn) {
+	p.turn.Store(&t)
+	for id := range t.Fleets {
+		p.Add(id[0], id[1])
+	}
+}
+
+// present returns the mark that a fleet has unless it gets its turn. workload is nil for a new fleet.
+func (p *Provisioner) present(g Gateway, workload Object) mark {
+	start := cmp.Or(p.turn.Load().Start, p.Install.target(Gateway{}))
+	m := mark{Release: Release{Image: start.Image, Revision: min(start.Revision, len(revisions))}}
+	if workload != nil {
+		m = markOf(workload)
+		m.Awaited = m.Awaited && !rolledOut(workload)
+	}
+	if g.Parameters.Image != nil {
+		m.Image = ""
+	} else if m.Image == "" { // its EnvoyFleet has just stopped setting one
+		m.Image = start.Image
+	}
+	return m
+}
+
+// mark returns the mark with which a fleet is rendered.
+func (p *Provisioner) mark(g Gateway, have []Object) mark {
+	workload, target := workloadOf(g, have), p.Install.target(g)
+	if p.Rollout == nil {
+		return mark{Release: target}
+	}
+	m := p.present(g, workload)
+	if p.turn.Load().Fleets[[2]string{g.Namespace, g.Name}] {
+		m = m.next(target, workload)
+	}
+	if m.Release != target || m.Awaited {
+		p.Rollout.Wake()
+	}
+	return m
+}

@@ -1,0 +1,164 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet"
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/shard"
+)
+
+// envoyRollout gives the fleets of all member clusters their turns, while this replica leads. It implements
+// fleet.Rollout.
+type envoyRollout struct {
+	r        *replica
+	wake     chan struct{}
+	planning sync.Mutex
+}
+
+// rolloutInterval is the time between two plans while a rollout is unfinished. Otherwise none is made.
+const rolloutInterval = time.Second
+
+// Wake implements fleet.Rollout.
+func (e *envoyRollout) Wake() { notify(e.wake) }
+
+// Replan implements fleet.Rollout.
+func (e *envoyRollout) Replan() {
+	if e.plan() {
+		e.Wake()
+	}
+}
+
+// run plans until ctx is done.
+func (e *envoyRollout) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-e.wake:
+		}
+		e.Replan()
+		select {
+		case <-ctx.Done():
+		case <-time.After(rolloutInterval):
+		}
+	}
+}
+
+// plan grants each cluster its turn, and reports whether a rollout is unfinished.
+func (e *envoyRollout) plan() (unfinished bool) {
+	e.planning.Lock()
+	defer e.planning.Unlock()
+	r, now := e.r, time.Now()
+	differ := replicasDiffer(r.db.Replicas(), reports(r.heartbeats(), now), r.cfg.FleetImage)
+	steps := fleet.PlanRollout(r.surveys(now), r.cfg.RolloutOrder, differ != "")
+	for _, c := range r.members.list() {
+		step := steps[c.Name]
+		if p := c.provisioner.Load(); p != nil {
+			p.Grant(step.Turn)
+		}
+		state := r.describeStep(c.Name, step, differ)
+		if old := c.rollout.Swap(state); state != nil && state.State != api.RolloutQueued && (old == nil || *old != *state) {
+			r.log.Info("rollout of Envoys", "cluster", c.Name, "state", state.State, "detail", state.Message)
+		}
+		unfinished = unfinished || state != nil
+	}
+	return unfinished
+}
+
+// surveys returns the state of the rollout in each cluster where Fleetgate runs Envoys.
+func (r *replica) surveys(now time.Time) (out []fleet.Survey) {
+	open := map[string]bool{}
+	for _, c := range r.members.list() {
+		if open[c.Name] = true; c.infrastructure == nil {
+			continue
+		}
+		s := fleet.Survey{Unknown: true}
+		if p := c.provisioner.Load(); p != nil {
+			s = p.Survey(now)
+		}
+		entry, _ := r.db.Cluster(c.Name)
+		s.Cluster, s.Paused = c.Name, entry.Paused
+		s.Unknown = s.Unknown || !r.isFollowing(c.Name) || !r.pipe.complete.has(c.Name)
+		out = append(out, s)
+	}
+	for _, entry := range r.db.Clusters() { // those that are being opened, or opened again
+		if !open[entry.Name] && entry.Registered() && !entry.Removing && !entry.Scope.ReadOnly {
+			out = append(out, fleet.Survey{Cluster: entry.Name, Paused: entry.Paused, Unknown: true})
+		}
+	}
+	return out
+}
+
+// replicasDiffer returns why the replicas are not known to be upgraded, with the remedy, or "" if they are. New Envoys
+// may connect to any of them, and any may become the leader, and roll out its own image.
+func replicasDiffer(all []store.Replica, reported map[string]shard.Report, image string) string {
+	const upgrade = ": upgrade all replicas, including voters"
+	for _, rep := range all {
+		report, live := reported[rep.ID]
+		switch {
+		case !live:
+			return fmt.Sprintf("replica %s does not answer: start it, or remove it with fleetgate replica remove %[1]s",
+				rep.ID)
+		case rep.Version != all[0].Version:
+			return fmt.Sprintf("replica %s has version %s, and %s has %s", all[0].ID, all[0].Version, rep.ID,
+				rep.Version) + upgrade
+		case report.FleetImage != image:
+			return fmt.Sprintf("replica %s has another --fleet-image", rep.ID) + upgrade
+		}
+	}
+	return ""
+}
+
+// describeStep describes the rollout in a cluster for users. It returns nil if there is none.
+func (r *replica) describeStep(cluster string, s fleet.Step, replicasDiffer string) *api.Rollout {
+	out := &api.Rollout{State: string(s.Phase), Image: r.cfg.FleetImage, Fleets: s.Pending}
+	if s.Phase == fleet.Rolling || s.Phase == fleet.Stopped {
+		out.Gateway = strings.Join(s.Fleet.Gateway[:], "/")
+	}
+	switch s.Phase {
+	case fleet.Rolling:
+		out.Message = "the Envoys of Gateway " + out.Gateway + " are being replaced"
+	case fleet.Stopped:
+		out.Message = fmt.Sprintf("the new Envoys of Gateway %s do not become ready (%s): fix that, or install the "+
+			"previous image again", out.Gateway, kubeclient.SanitizeText(s.Fleet.Failure)) + r.howToSkip(cluster)
+	case fleet.Queued:
+		out.Message = "cluster " + s.For + " has its turn"
+	case fleet.Paused:
+		out.Message = "its Envoys are kept until you run fleetgate cluster resume " + cluster
+	case fleet.Waiting:
+		out.Message = replicasDiffer
+		if s.For != "" {
+			out.Message = fmt.Sprintf("the fleets of cluster %s cannot be read: see fleetgate cluster check %[1]s",
+				s.For) + r.howToSkip(s.For)
+		}
+	default:
+		return nil
+	}
+	return out
+}
+
+// howToSkip returns the end of a remedy for a cluster that holds up a rollout. Only registered clusters can be paused.
+func (r *replica) howToSkip(cluster string) string {
+	if entry, _ := r.db.Cluster(cluster); !entry.Registered() {
+		return ""
+	}
+	return ", or skip the cluster with fleetgate cluster pause " + cluster
+}
+
+// rollouts returns the unfinished rollouts that this replica leads, by cluster.
+func (r *replica) rollouts() map[string]*api.Rollout {
+	out := map[string]*api.Rollout{}
+	for _, c := range r.members.list() {
+		if state := c.rollout.Load(); state != nil && r.leading.Load() {
+			out[c.Name] = state
+		}
+	}
+	return out
+}
