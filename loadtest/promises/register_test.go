@@ -88,6 +88,7 @@ func TestClustersJoinWhileItRuns(t *testing.T) {
 	s.does("west is a member cluster", "cluster", "add", "admin@west", "--yes", "--xds", "127.0.0.1:1")
 	s.refuses("no replica answers at 127.0.0.1:1", "cluster", "check", "west")
 	s.does("new token", "cluster", "rotate", "east")
+	s.upgradesClusters(clusters)
 
 	s.does("is paused", "cluster", "pause", "east")
 	for name, c := range clusters {
