@@ -21,7 +21,7 @@ type Release struct {
 // an unknown flag. It passes new settings in environment variables instead.
 var revisions []func(*corev1.PodTemplateSpec, Gateway)
 
-// annotationRollout holds the mark of a workload, as JSON. It is not in the pod template, so writing it replaces no pod.
+// annotationRollout holds the mark of a workload, as JSON. It is not in the pod template, so it replaces no pod.
 const annotationRollout = "fleetgate.io/rollout"
 
 // mark is the state of a fleet in a rollout. It is stored only in the fleet's workload, where each leader finds it.

@@ -80,7 +80,8 @@ func (s staged) change(f func(*v1alpha1.EnvoyFleetSpec)) {
 func revise(t *testing.T) {
 	before := revisions
 	t.Cleanup(func() { revisions = before })
-	revisions = append(slices.Clip(revisions), func(pod *corev1.PodTemplateSpec, _ Gateway) { pod.Spec.Subdomain = "revised" })
+	revisions = append(slices.Clip(revisions),
+		func(pod *corev1.PodTemplateSpec, _ Gateway) { pod.Spec.Subdomain = "revised" })
 }
 
 func TestAHeldFleetKeepsItsReleaseAndFollowsItsUser(t *testing.T) {
