@@ -30,13 +30,14 @@ type Group struct {
 	log      *slog.Logger
 	id, addr string // addr is host:port#incarnation
 
-	dir      *directory
-	wal      *wal.WAL
-	raft     *raft.Raft
-	guard    *guard
-	endpoint *endpoint
-	calls    *caller
-	inFlight *semaphore.Weighted // bytes queued for the log
+	dir       *directory
+	wal       *wal.WAL
+	raft      *raft.Raft
+	guard     *guard
+	endpoint  *endpoint
+	calls     *caller
+	inFlight  *semaphore.Weighted // bytes queued for the log
+	verifying *semaphore.Weighted // see maxVerifying
 
 	machine  *machine
 	notifier *notifier
@@ -61,16 +62,15 @@ type Group struct {
 	full, hung, broken error // why this replica is unfit; see Unfit
 	onLead             []func(context.Context)
 	leadership         *leadership
-	closing            bool // Raft gets no more requests
 
-	ctx             context.Context // ends when the group is closed
-	stop            context.CancelFunc
-	work            sync.WaitGroup
-	fatal           sync.Once
-	failing         sync.Once
-	fitness         chan struct{} // signals a change of Unfit
-	shut            sync.Once
-	pendingRequests sync.WaitGroup // requests that Raft has not answered yet; see awaitFuture
+	ctx      context.Context // ends when the group is closed
+	stop     context.CancelFunc
+	work     sync.WaitGroup
+	fatal    sync.Once
+	failing  sync.Once
+	fitness  chan struct{} // signals a change of Unfit
+	shut     sync.Once
+	stopping chan struct{} // closed when nothing waits for Raft any more; see outcome
 }
 
 // maxInFlight bounds the bytes that are queued for the log to eight of the largest entries.
@@ -87,7 +87,8 @@ func Open(ctx context.Context, c Config) (*Group, error) {
 		return nil, fmt.Errorf("%w: Store is missing", ErrSettings)
 	}
 	g := &Group{fitness: make(chan struct{}, 1), compares: make(chan uint64, 1), cfg: c, log: c.Logger,
-		inFlight: semaphore.NewWeighted(maxInFlight)}
+		inFlight: semaphore.NewWeighted(maxInFlight), verifying: semaphore.NewWeighted(maxVerifying),
+		stopping: make(chan struct{})}
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	if err := g.open(ctx); err != nil {
 		return nil, errors.Join(err, g.shutdown(false))
@@ -392,10 +393,7 @@ func (g *Group) shutdownOnce(gently bool) error {
 	g.changed.Fire()
 	var errs []error
 	if g.raft != nil {
-		g.mu.Lock()
-		g.closing = true
-		g.mu.Unlock()
-		g.pendingRequests.Wait()
+		close(g.stopping)
 		errs = append(errs, g.raft.Shutdown().Error())
 	}
 	if g.endpoint != nil {

@@ -199,30 +199,6 @@ func (g *Group) establish(ctx context.Context) error {
 
 const barrierTimeout = 30 * time.Second
 
-// awaitFuture sends a request to Raft, and waits for the answer or for ctx. Raft's own timeouts cover only the time
-// until a request is queued. Raft never answers requests that are still queued when it shuts down, so shutdownOnce
-// waits for them first.
-func (g *Group) awaitFuture(ctx context.Context, ask func() raft.Future) error {
-	g.mu.Lock()
-	if g.closing {
-		g.mu.Unlock()
-		return raft.ErrRaftShutdown
-	}
-	g.pendingRequests.Add(1)
-	g.mu.Unlock()
-	done := make(chan error, 1)
-	go func() {
-		defer g.pendingRequests.Done()
-		done <- ask().Error()
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // TransferLeadership transfers leadership to the most up-to-date follower. It does nothing if another replica leads or
 // if there is no follower.
 func (g *Group) TransferLeadership(ctx context.Context) error {

@@ -72,8 +72,7 @@ func TestNewcomerIsReadyOnceItCounts(t *testing.T) {
 	}
 	close(held.enough)
 	eventually(t, "a newcomer that has caught up", w.guard.member.Load)
-	time.Sleep(quick) // longer than the interval at which it checks its readiness
-	if w.Ready() == nil {
+	if w.mayBeReady(within(t, time.Minute)) || w.Ready() == nil {
 		t.Error("it is ready, and has no vote")
 	}
 	held.honest.Store(true)
@@ -83,6 +82,21 @@ func TestNewcomerIsReadyOnceItCounts(t *testing.T) {
 	}
 }
 
+// laggingStore is a store that reaches no index until caughtUp is set.
+type laggingStore struct {
+	*store.Store
+	caughtUp atomic.Bool
+	refused  atomic.Int32
+}
+
+func (s *laggingStore) WaitApplied(ctx context.Context, index uint64) error {
+	if !s.caughtUp.Load() {
+		s.refused.Add(1)
+		return context.DeadlineExceeded
+	}
+	return s.Store.WaitApplied(ctx, index)
+}
+
 // A voter that restarts may lack entries that were acknowledged in the meantime.
 func TestVoterIsReadyOnceItHasCaughtUp(t *testing.T) {
 	ns := nodes(t, 3)
@@ -90,15 +104,14 @@ func TestVoterIsReadyOnceItHasCaughtUp(t *testing.T) {
 	eventually(t, "three ready replicas", ready(ns...))
 	v := followers(ns, leader(t, ns...))[0]
 	v.kill()
-	enough := make(chan struct{})
-	v.wrap = func(s *store.Store) StateMachine { return &gatedStore{s, enough} }
+	behind := &laggingStore{}
+	v.wrap = func(s *store.Store) StateMachine { behind.Store = s; return behind }
 	v.start()
-	eventually(t, "a voter with a leader", func() bool { id, _ := v.Leader(); return id != "" && v.isVoter() })
-	time.Sleep(quick) // longer than the interval at which it checks its readiness
+	eventually(t, "a voter that checks its readiness again", func() bool { return behind.refused.Load() > 1 })
 	if v.Ready() == nil {
 		t.Error("it is ready, and has not caught up")
 	}
-	close(enough)
+	behind.caughtUp.Store(true)
 	eventually(t, "a ready voter", ready(v))
 }
 

@@ -148,7 +148,7 @@ func (g *Group) correctAddress() error {
 	}) {
 		return nil
 	}
-	return g.raft.AddVoter(raft.ServerID(g.id), raft.ServerAddress(g.addr), 0, changeTimeout).Error()
+	return g.outcome(g.raft.AddVoter(raft.ServerID(g.id), raft.ServerAddress(g.addr), 0, changeTimeout))
 }
 
 // needsMaintenance reports whether there may be a member to promote or to remove. It spares a settled group constant
@@ -206,7 +206,7 @@ func (g *Group) applyChange(c change) error {
 			return nil
 		}
 		g.log.Info("promoting a replica that has caught up to voter", "replica", c.promote)
-		return g.raft.AddVoter(raft.ServerID(c.promote), g.servers()[i].Address, 0, changeTimeout).Error()
+		return g.outcome(g.raft.AddVoter(raft.ServerID(c.promote), g.servers()[i].Address, 0, changeTimeout))
 	case c.remove != "":
 		g.log.Info("removing a replica that does not return, or whose disk was replaced",
 			"replica", c.remove)
@@ -217,7 +217,7 @@ func (g *Group) applyChange(c change) error {
 
 // remove removes a member from the Raft configuration, and from the list of replicas that users see.
 func (g *Group) remove(id string) error {
-	if err := g.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout).Error(); err != nil {
+	if err := g.outcome(g.raft.RemoveServer(raft.ServerID(id), 0, changeTimeout)); err != nil {
 		return err
 	}
 	raw, err := store.EncodeCommand(store.Command{Replica: &store.Replica{ID: id}})
@@ -255,8 +255,8 @@ func (g *Group) handleJoin(ctx context.Context, from string, body []byte) ([]byt
 			return nil, err
 		}
 		g.log.Info("adding a replica, without a vote until it has caught up", "replica", s.ID, "address", s.Address)
-		if err := g.raft.AddNonvoter(raft.ServerID(s.ID), raft.ServerAddress(s.Address), 0,
-			changeTimeout).Error(); err != nil {
+		if err := g.outcome(g.raft.AddNonvoter(raft.ServerID(s.ID), raft.ServerAddress(s.Address), 0,
+			changeTimeout)); err != nil {
 			return nil, fmt.Errorf("join: %w", asSentinel(err))
 		}
 		g.memberChange.Fire()

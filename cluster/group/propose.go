@@ -130,7 +130,7 @@ func (g *Group) applyHere(ctx context.Context, raw []byte) (store.Result, error)
 	done := make(chan error, 1)
 	go func() {
 		defer g.inFlight.Release(weight)
-		done <- f.Error()
+		done <- g.outcome(f)
 	}()
 	select {
 	case err := <-done:
@@ -256,7 +256,7 @@ func (g *Group) handleCommitIndex(ctx context.Context, _ string, _ []byte) ([]by
 		return nil, ErrNoLeader
 	}
 	committed, term := g.raft.CommitIndex(), g.raft.CurrentTerm()
-	if err := g.awaitFuture(ctx, g.raft.VerifyLeader); err != nil {
+	if err := g.verifyLeader(ctx); err != nil {
 		return nil, fmt.Errorf("%w (%w)", ErrNoLeader, err)
 	}
 	if g.raft.CurrentTerm() != term {

@@ -62,9 +62,7 @@ func (g *Group) isVoter() bool {
 func (g *Group) becomeReady(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := g.changed.Wait()
-		// Call isVoter twice: a replica that was removed and returns with its old disk learns of the removal while it
-		// catches up.
-		if g.isVoter() && g.caughtUp(ctx) && g.isVoter() {
+		if g.mayBeReady(ctx) {
 			g.introduceToAll()
 			g.compareSoon(g.cfg.Store.Applied())
 			g.ready.Store(true)
@@ -79,6 +77,12 @@ func (g *Group) becomeReady(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// mayBeReady reports whether this replica is a voter and has caught up. It calls isVoter twice: a replica that was
+// removed and returns with its old disk learns of the removal while it catches up.
+func (g *Group) mayBeReady(ctx context.Context) bool {
+	return g.isVoter() && g.caughtUp(ctx) && g.isVoter()
 }
 
 // caughtUp asks the leader for the commit index, and reports whether this replica applies it within forwardTimeout.
