@@ -48,7 +48,7 @@ func newRunCommand() *cobra.Command {
 		Short: "Run studies: those of `loadtest list`, `all` of them, or your own files",
 		Long: "Run studies: those of `loadtest list`, `all` of them, or your own files.\n\n" +
 			"With --local, you need no other flags: Fleetgate is measured on a Kubernetes that runs on this\n" +
-			"machine. If `go run ./loadtest/kube up --detach` has started one, that is used. Otherwise this\n" +
+			"machine. If `make kube && bin/kube up --detach` has started one, that is used. Otherwise this\n" +
 			"command starts one.\n\n" +
 			"To measure an existing installation, you need permission to write HTTPRoutes in one namespace, and\n" +
 			"to read their Gateway. Name that Gateway, and a Service that answers GET / with 200.\n\n" +

@@ -54,13 +54,13 @@ func newConformanceCommand(at directory) *cobra.Command {
 			"the outcome of each test and the log to --out. Exit code 2 means that tests failed.\n\n" +
 			"With several clusters, it installs Fleetgate in the first one, with the others as member clusters, and " +
 			"runs the suite on all of them at the same time. --hang shows how one member cluster affects the others.",
-		Example: "  go run ./loadtest/kube conformance\n" +
-			"  go run ./loadtest/kube conformance --test HTTPRouteWeight --test UDPRoute\n" +
-			"  go run ./loadtest/kube conformance --channel experimental\n" +
-			"  go run ./loadtest/kube conformance --runs 10\n" +
-			"  go run ./loadtest/kube conformance --clusters 2 --kill-every 20s\n" +
-			"  go run ./loadtest/kube conformance --clusters 3 --hang c3\n" +
-			"  go run ./loadtest/kube conformance -- -debug -cleanup-test-resources=false",
+		Example: "  " + self + " conformance\n" +
+			"  " + self + " conformance --test HTTPRouteWeight --test UDPRoute\n" +
+			"  " + self + " conformance --channel experimental\n" +
+			"  " + self + " conformance --runs 10\n" +
+			"  " + self + " conformance --clusters 2 --kill-every 20s\n" +
+			"  " + self + " conformance --clusters 3 --hang c3\n" +
+			"  " + self + " conformance -- -debug -cleanup-test-resources=false",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, err := at(cmd.Context())
 			if err != nil {
@@ -181,7 +181,7 @@ func (s suiteRun) cluster(ctx context.Context, progress io.Writer) (*rig.Rig, fu
 	if err == nil || !errors.Is(err, rig.ErrNotRunning) {
 		return r, func() {}, err
 	}
-	s.Clusters = max(1, s.Clusters)
+	s.Clusters, s.ManyEnvoys = max(1, s.Clusters), true
 	if r, err = start(ctx, s.Options, progress); err != nil {
 		return nil, nil, err
 	}

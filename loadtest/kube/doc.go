@@ -11,6 +11,6 @@
 //	defer r.Down()
 //
 // Only the folder binaries is a separate module, because k8s.io/kubernetes needs 31 replace lines, which must not reach
-// the main go.mod. Everything else belongs to the main module, so that `go run ./loadtest/kube up` works and any test
+// the main go.mod. Everything else belongs to the main module, so that `make kube` builds it and any test
 // can start clusters.
 package main

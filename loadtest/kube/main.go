@@ -92,11 +92,11 @@ func newRootCommand() *cobra.Command {
 			"namespaces.\n\n" +
 			"Exit codes: 0 success, 1 failure, 2 conformance tests failed, 3 no cluster is up, 64 wrong usage. run " +
 			"exits with the code of its command.",
-		Example: "  go run ./loadtest/kube up --clusters 3 --detach\n" +
-			"  export KUBECONFIG=$(go run ./loadtest/kube kubeconfig --path)\n" +
+		Example: "  " + self + " up --clusters 3 --detach\n" +
+			"  export KUBECONFIG=$(" + self + " kubeconfig --path)\n" +
 			"  kubectl --context c2 get nodes\n" +
-			"  go run ./loadtest/kube run -- curl http://10.101.0.7\n" +
-			"  go run ./loadtest/kube down",
+			"  " + self + " run -- curl http://10.101.0.7\n" +
+			"  " + self + " down",
 		SilenceUsage: true, SilenceErrors: true,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -73,7 +73,7 @@ func newRunCommand(at directory) *cobra.Command {
 		Long: "Run a command inside the clusters' network, where pods, Services and load balancers have their " +
 			"addresses. KUBECONFIG has a context for each cluster, and kubectl has the\n" +
 			"clusters' version. Exits with the code of the command, or 128 plus the signal if a signal ended it.",
-		Example: "  go run ./loadtest/kube run -- kubectl --context c1 get pods -A\n  go run ./loadtest/kube run -- bash",
+		Example: "  " + self + " run -- kubectl --context c1 get pods -A\n  " + self + " run -- bash",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := at.attach(cmd.Context())
@@ -107,8 +107,8 @@ func newKubeconfigCommand(at directory) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kubeconfig",
 		Short: "Print the kubeconfig of all clusters, or of one",
-		Example: "  export KUBECONFIG=$(go run ./loadtest/kube kubeconfig --path)\n  go run ./loadtest/kube " +
-			"kubeconfig --cluster c2",
+		Example: "  export KUBECONFIG=$(" + self + " kubeconfig --path)\n  " + self +
+			" kubeconfig --cluster c2",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := at.attach(cmd.Context())
@@ -183,7 +183,7 @@ func newComponentCommand(at directory, verb string) *cobra.Command {
 	return &cobra.Command{
 		Use:     verb + " CLUSTER COMPONENT",
 		Short:   short[verb],
-		Example: "  go run ./loadtest/kube " + verb + " c1 kube-apiserver",
+		Example: "  " + self + " " + verb + " c1 kube-apiserver",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := at.attach(cmd.Context())

@@ -24,7 +24,7 @@ func newUpCommand(at directory) *cobra.Command {
 			"for example on Ctrl-C.\n" +
 			"The first run on a machine builds Kubernetes from its Go modules, which takes about ten minutes on two " +
 			"cores.",
-		Example: "  go run ./loadtest/kube up\n  go run ./loadtest/kube up --clusters 3 --channel experimental --detach",
+		Example: "  " + self + " up\n  " + self + " up --clusters 3 --channel experimental --detach",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := at(cmd.Context())

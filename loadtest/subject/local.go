@@ -53,7 +53,7 @@ func StartLocal(ctx context.Context, dir string, progress io.Writer) (r *rig.Rig
 
 func start(ctx context.Context, dir string, progress io.Writer) (*rig.Rig, error) {
 	_, _ = fmt.Fprintln(progress, "starting a local Kubernetes, which stops with this command "+
-		"(to keep one running: go run ./loadtest/kube up --detach)")
+		"(to keep one running: make kube && bin/kube up --detach)")
 	o, err := build.Options(ctx, rig.Options{Dir: dir, Clusters: 1, Channel: "standard"}, progress)
 	if err != nil {
 		return nil, err

@@ -168,8 +168,7 @@ func goBuild(ctx context.Context, module, out, ldflags, pkg string) error {
 			return fmt.Errorf("build %s: %w", pkg, err)
 		}
 	}
-	// The flags are those of the Makefile and the image, so that all share one build cache.
-	_, err := output(ctx, module, "go", "build", "-trimpath", "-ldflags=-s -w "+ldflags, "-o", fresh, pkg)
+	_, err := output(ctx, module, "go", "build", "-ldflags=-s -w "+ldflags, "-o", fresh, pkg)
 	if err != nil {
 		return errors.Join(err, os.Remove(fresh))
 	}
@@ -235,11 +234,11 @@ func lock(path string) (func(), error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// output runs a command without cgo and returns its trimmed standard output.
+// output runs a command and returns its trimmed standard output.
 func output(ctx context.Context, dir, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	cmd.Env = environment(args)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {

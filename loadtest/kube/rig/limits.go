@@ -11,16 +11,16 @@ import (
 
 const (
 	// inotifyLimit limits the inotify instances of one user. All pods of all clusters that run as the same user share
-	// them, and an Envoy takes four.
+	// them, and an Envoy takes four: with a limit of 128, the 33rd Envoy aborts when it starts. A user namespace does
+	// not help, because its instances also count in the namespace that contains it.
 	inotifyLimit = "/proc/sys/fs/inotify/max_user_instances"
-	// inotifyWanted is enough for two thousand Envoys.
-	inotifyWanted = 8192
+	// inotifyWanted is enough for 256 Envoys.
+	inotifyWanted = 1024
 )
 
-// raiseLimits raises the one limit of the machine that clusters exceed: with the kernel's default of 128, a user's 33rd
-// Envoy aborts when it starts. This is the only setting of the machine that a rig changes, and the change is permanent.
-// Nodes of ordinary clusters are configured in the same way. It returns a message for the user, if there is one.
-func raiseLimits(path string) string {
+// checkLimit returns a message for the user if the limit in a file is low. With raise, it first tries to raise the
+// limit. That is the only setting of the machine that a rig ever changes, and it lasts until the machine restarts.
+func checkLimit(path string, raise bool) string {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return ""
@@ -29,10 +29,10 @@ func raiseLimits(path string) string {
 	if err != nil || now >= inotifyWanted {
 		return ""
 	}
-	if err := os.WriteFile(path, []byte(strconv.Itoa(inotifyWanted)), 0); err != nil {
-		return fmt.Sprintf("this machine allows each user %d inotify instances, enough for %d Envoys (to raise the "+
-			"limit, run as root: sysctl fs.inotify.max_user_instances=%d)", now, now/4, inotifyWanted)
+	if raise && os.WriteFile(path, []byte(strconv.Itoa(inotifyWanted)), 0) == nil {
+		return fmt.Sprintf("raised the machine's limit of inotify instances to %d, because each Envoy takes four (to "+
+			"undo that, run as root: sysctl fs.inotify.max_user_instances=%d)", inotifyWanted, now)
 	}
-	return fmt.Sprintf("raised the machine's fs.inotify.max_user_instances from %d to %d: each Envoy takes four", now,
-		inotifyWanted)
+	return fmt.Sprintf("this machine allows each user %d inotify instances, enough for %d Envoys (to raise the "+
+		"limit, run as root: sysctl fs.inotify.max_user_instances=%d)", now, now/4, inotifyWanted)
 }

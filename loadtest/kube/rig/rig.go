@@ -53,6 +53,8 @@ type Options struct {
 	Images kubelet.Images
 	// Detach lets the rig outlive this process. Otherwise the rig ends with the process, however that ends.
 	Detach bool
+	// ManyEnvoys lets Up raise the machine's limit of inotify instances if it is low; see checkLimit.
+	ManyEnvoys bool
 	// Progress is called for every step. May be nil.
 	Progress func(Event)
 }
@@ -118,7 +120,7 @@ func Up(ctx context.Context, o Options) (*Rig, error) {
 	if err != nil {
 		return nil, err
 	}
-	if told := raiseLimits(inotifyLimit); told != "" && o.Progress != nil {
+	if told := checkLimit(inotifyLimit, o.ManyEnvoys); told != "" && o.Progress != nil {
 		o.Progress(Event{Text: told})
 	}
 	listeners, err := listenLoopback(o.Clusters)
