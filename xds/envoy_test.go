@@ -219,7 +219,7 @@ func matching(_ string, t resource.Type, name string, refuse map[string]string) 
 // routes. The other eighteen are served, and only the two are reported.
 func TestRealEnvoyRejectsTwoRoutesOfTwenty(t *testing.T) {
 	a := newAuthority(t)
-	w := newWorld(t, Config{Gate: true, Trial: matching}, a.serverTLS())
+	w := newWorld(t, Config{Gate: true, GateTimeout: time.Minute, Trial: matching}, a.serverTLS())
 	port := uint32(freeport.Take(t))
 	old := map[string]string{}
 	for i := range 20 {

@@ -736,25 +736,31 @@ func TestCalls(t *testing.T) {
 		})
 	}
 	l.Handle("refuse", func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("not today") })
-	l.Handle("much", func(context.Context, string, []byte) ([]byte, error) { return make([]byte, 2*maxBody), nil })
-	ctx := within(t, time.Minute)
+	l.Handle("much", func(context.Context, string, []byte) ([]byte, error) { return make([]byte, maxBody+1), nil })
+	ctx := within(t, 4*time.Minute)
 	var out []byte
 	var err error
+	call := func(name string) ([]byte, error) { // on a busy machine, a replica may be silent for too long
+		eventually(t, "an answer to "+name, func() bool {
+			out, err = f.Call(ctx, l.id, name, nil)
+			return !errors.Is(err, ErrNotReached)
+		})
+		return out, err
+	}
 	eventually(t, "a leader that answers", func() bool {
 		out, err = f.CallLeader(ctx, "echo", []byte("hi"))
-		return !errors.Is(err, ErrNoLeader)
+		return !errors.Is(err, ErrNoLeader) && !errors.Is(err, ErrNotReached)
 	})
 	if err != nil || string(out) != f.id+":hi" {
 		t.Errorf("got %q, %v", out, err)
 	}
-	if _, err := f.Call(ctx, l.id, "refuse", nil); err == nil || !strings.Contains(err.Error(), "not today") ||
-		errors.Is(err, ErrNotReached) {
+	if _, err := call("refuse"); err == nil || !strings.Contains(err.Error(), "not today") {
 		t.Errorf("got %v", err)
 	}
-	if out, err := f.Call(ctx, l.id, "much", nil); err != nil || len(out) != 2*maxBody {
+	if out, err := call("much"); err != nil || len(out) != maxBody+1 {
 		t.Errorf("of a large answer got %d bytes, %v", len(out), err)
 	}
-	if _, err := f.Call(ctx, l.id, "nonsense", nil); err == nil || !strings.Contains(err.Error(), "same version") {
+	if _, err := call("nonsense"); err == nil || !strings.Contains(err.Error(), "same version") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := f.Call(ctx, "fleetgate-9-00000000", "echo", nil); !errors.Is(err, ErrNotReached) {

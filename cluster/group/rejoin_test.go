@@ -26,6 +26,18 @@ func (n *node) restart() {
 	n.start()
 }
 
+// setAside sets a damaged state aside. That has to wait while the other replicas elect a leader.
+func (n *node) setAside() {
+	n.t.Helper()
+	eventually(n.t, "a state that is set aside", func() bool {
+		aside, err := SetAside(within(n.t, time.Minute), n.cfg)
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		return aside
+	})
+}
+
 // replaced restarts a replica each time it stops, until it has set its state aside.
 func (n *node) replaced(old string) {
 	n.t.Helper()
@@ -117,7 +129,8 @@ func TestStateThatCannotBeOpenedIsReplaced(t *testing.T) {
 	if err := AwaitReplacement(within(t, time.Minute), victim.cfg, err); err != nil {
 		t.Fatal(err)
 	}
-	victim.restart()
+	victim.setAside()
+	victim.start()
 	if !victim.has("before") {
 		t.Error("it lacks what was committed")
 	}
@@ -254,9 +267,7 @@ func TestStateInUseIsNotSetAside(t *testing.T) {
 		t.Errorf("got %v, %v; want ErrInUse", aside, err)
 	}
 	victim.kill()
-	if aside, err := SetAside(within(t, time.Minute), victim.cfg); !aside || err != nil {
-		t.Errorf("once the process has ended: got %v, %v", aside, err)
-	}
+	victim.setAside()
 }
 
 // TestVolumeFromBeforeOthersJoined: the replica that bootstrapped the group alone needs no other vote if its volume is

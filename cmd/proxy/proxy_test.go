@@ -83,7 +83,8 @@ func (p *fleetPod) ends(t *testing.T, held string) {
 	}
 }
 
-// TestProxyOfADeletedGatewayEnds: without a listener, draining does not wait for load balancers.
+// TestProxyOfADeletedGatewayEnds: a proxy serves while it waits for load balancers, but does not wait
+// without a listener.
 func TestProxyOfADeletedGatewayEnds(t *testing.T) {
 	p := startFleetPod(t, 10*time.Minute)
 	w := &watch{admin: adminClient(filepath.Join(p.StateDir, adminSocket))}
@@ -93,6 +94,9 @@ func TestProxyOfADeletedGatewayEnds(t *testing.T) {
 	p.stop()
 	await(t, "unready while it waits for load balancers", "http://"+p.HealthListen+"/ready",
 		http.StatusServiceUnavailable)
+	if code := codeOf("http://" + p.listener); code != http.StatusNotFound {
+		t.Errorf("while load balancers have not heard of it, it answers %d", code)
+	}
 	if err := os.Remove(filepath.Join(p.dir, "manifests", "gw.yaml")); err != nil {
 		t.Fatal(err)
 	}
@@ -102,8 +106,7 @@ func TestProxyOfADeletedGatewayEnds(t *testing.T) {
 // TestProxyRun covers the life of a fleet's pod: it gets a certificate, becomes ready, serves the replica's
 // configuration, loads a new authority without a restart, and drains.
 func TestProxyRun(t *testing.T) {
-	// time for the test to check the state in which load balancers have not noticed yet
-	p := startFleetPod(t, 5*time.Second)
+	p := startFleetPod(t, time.Second)
 	updates := func() string {
 		resp, err := adminClient(filepath.Join(p.StateDir,
 			adminSocket)).Get("http://envoy/stats?filter=sds.fleetgate_trust.update_success")
@@ -127,10 +130,6 @@ func TestProxyRun(t *testing.T) {
 	joinElsewhere(t, p.dir, p.Envoy, p.admin, p.replica)
 
 	p.stop()
-	await(t, "unready while it drains", "http://"+p.HealthListen+"/ready", http.StatusServiceUnavailable)
-	if code := codeOf("http://" + p.listener); code != http.StatusNotFound {
-		t.Errorf("while load balancers have not heard of it, it answers %d", code)
-	}
 	p.ends(t, "an idle connection")
 	if _, err := idle.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("the idle connection was not closed in order: %v", err)
