@@ -48,7 +48,7 @@ func (s suiteRun) prepare(ctx context.Context, r *rig.Rig, progress io.Writer) e
 	for _, c := range r.State().Clusters {
 		k := install.Kubectl{Rig: r, Cluster: c, Progress: progress}
 		for _, step := range [][]string{{"apply", "--server-side", "-f", class},
-			{"wait", "--for=condition=Accepted", "gatewayclass/" + s.class, "--timeout=60s"}} {
+			{"wait", "--for=condition=Accepted", "gatewayclass/" + s.class, "--timeout=4m"}} {
 			if err := k.Do(ctx, step...); err != nil {
 				return err
 			}

@@ -89,7 +89,7 @@ func install(ctx context.Context, client dynamic.Interface, object *unstructured
 	if resource.Resource != "customresourcedefinitions" {
 		return nil
 	}
-	err = wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, time.Minute, true,
+	err = wait.PollUntilContextTimeout(ctx, 50*time.Millisecond, ReadyTimeout, true,
 		func(ctx context.Context) (bool, error) {
 			crd, err := client.Resource(resource).Get(ctx, object.GetName(), metav1.GetOptions{})
 			return err == nil && established(crd), err

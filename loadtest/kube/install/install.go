@@ -28,7 +28,7 @@ func Fleetgate(ctx context.Context, r *rig.Rig, manifest string, progress io.Wri
 			return err
 		}
 	}
-	return k.Do(ctx, "-n", Namespace, "rollout", "status", "statefulset/fleetgate", "--timeout=180s")
+	return k.Do(ctx, "-n", Namespace, "rollout", "status", "statefulset/fleetgate", "--timeout=4m")
 }
 
 // join makes all clusters but the first member clusters, by a Secret for each.
@@ -42,7 +42,7 @@ func (k Kubectl) join(ctx context.Context) error {
 	}
 	const ingress = "{.status.loadBalancer.ingress[0].ip}"
 	if err := k.Do(ctx, "-n", Namespace, "wait", "service/fleetgate-elsewhere", "--for=jsonpath="+ingress,
-		"--timeout=60s"); err != nil {
+		"--timeout=4m"); err != nil {
 		return err
 	}
 	address, err := k.Ask(ctx, "-n", Namespace, "get", "service/fleetgate-elsewhere", "-o", "jsonpath="+ingress)

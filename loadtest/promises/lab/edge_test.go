@@ -19,6 +19,7 @@ const ofFleet = "gateway.networking.k8s.io/gateway-name=nginx-gateway"
 // group. In the member cluster, new Envoys start and serve, and requests follow the pods of a Deployment that is
 // replaced and scaled. A restart of the edge replicas changes nothing.
 func TestHomeClusterIsLost(t *testing.T) {
+	t.Parallel()
 	home, away := installsForTwo(t)
 	away.serves("before")
 	away.kubectl("create", "namespace", install.Namespace) // as `fleetgate cluster add` does, but no Secret
@@ -27,10 +28,10 @@ func TestHomeClusterIsLost(t *testing.T) {
 	away.wait("httproute/by-edge",
 		`jsonpath={.status.parents[0].conditions[?(@.type=="fleetgate.io/Programmed")].status}=True`)
 
-	if out, err := home.replica("fleetgate-0", "cluster", "show", away.c.Name); !strings.Contains(out,
-		"2 connected to the group") {
-		t.Errorf("%v: the cluster is shown without its edge replicas:\n%s", err, out)
-	}
+	home.until("the cluster is shown with its edge replicas", func() bool {
+		out, _ := home.replica("fleetgate-0", "cluster", "show", away.c.Name)
+		return strings.Contains(out, "2 connected to the group")
+	})
 
 	home.kubectl("-n", install.Namespace, "delete", "statefulset/fleetgate", "--cascade=foreground", patience)
 	for _, component := range []string{"kube-controller-manager", "kube-scheduler", "kube-apiserver", "etcd"} {
@@ -62,11 +63,14 @@ func TestHomeClusterIsLost(t *testing.T) {
 		away.eventually(step.name, away.address, "by-edge.example", isWelcome)
 		t.Logf("| without the home cluster: %s | requests are answered after %v |", step.name,
 			time.Since(begin).Round(time.Second/10))
-		for range 50 { // answered by any of the remaining pods
-			if r, body, err := away.curl(t.Context(), away.address, "by-edge.example"); !isWelcome(r, body, err) {
-				t.Errorf("%s: answered %.100q, %v", step.name, body, err)
-			}
-		}
+		inARow := 0 // each Envoy learns of the remaining pods in its own time
+		away.eventually(step.name+", from all Envoys and pods", away.address, "by-edge.example",
+			func(r *http.Response, body string, err error) bool {
+				if inARow++; !isWelcome(r, body, err) {
+					inARow = 0
+				}
+				return inARow == 50
+			})
 	}
 }
 

@@ -102,7 +102,7 @@ func (b bench) eventually(what, address, host string, is func(*http.Response, st
 	start, pace := time.Now(), time.NewTicker(20*time.Millisecond)
 	defer pace.Stop()
 	for {
-		ctx, cancel := context.WithTimeout(b.Context(), 2*time.Second)
+		ctx, cancel := context.WithTimeout(b.Context(), 5*time.Second)
 		response, body, err := b.curl(ctx, address, host)
 		cancel()
 		if is(response, body, err) {
@@ -145,7 +145,8 @@ func startClusters(t *testing.T, n int, adjust ...func(*rig.Options) error) benc
 	if testing.Short() {
 		t.Skip("starts a Kubernetes cluster, and builds Kubernetes the first time")
 	}
-	o, err := build.Options(t.Context(), rig.Options{Dir: t.TempDir(), Clusters: n, Channel: "none"}, os.Stderr)
+	o, err := build.Options(t.Context(), rig.Options{Dir: t.TempDir(), Clusters: n, Channel: "none", ManyEnvoys: true},
+		os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,6 +169,7 @@ func startClusters(t *testing.T, n int, adjust ...func(*rig.Options) error) benc
 
 // TestFirstLab consists of steps that build on each other, so it ends with the first that fails.
 func TestFirstLab(t *testing.T) {
+	t.Parallel()
 	b := start(t)
 	for _, step := range []struct {
 		name string

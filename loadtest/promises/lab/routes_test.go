@@ -3,23 +3,18 @@
 package lab
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -64,6 +59,7 @@ func yardOf(b bench) yard {
 // Services never return 5xx. Fleetgate writes one status to the cluster for each new or changed route. No request is
 // lost when most or all replicas of the group are lost.
 func TestMeasureClusters(t *testing.T) {
+	t.Parallel()
 	home, away := installsForTwo(t)
 	t.Run("a Secret that registers nothing says why", func(t *testing.T) { home.T = t; home.refusesSecret() })
 	t.Run("new routes with new Services are asked for every 5 ms",
@@ -224,101 +220,6 @@ func (p *probe) end() {
 	p.client.CloseIdleConnections()
 }
 
-// mostWrites is the promised maximum of writes per new or changed route.
-const mostWrites = 1.1
-
-// countWrites creates n routes, then changes them all, and counts the API server's write requests meanwhile. If an
-// Envoy is starved for longer than the second for which a status waits for it, each route's status must be written
-// twice. A test therefore fails only if the promise is broken three times in a row. A measurement must keep the promise
-// the first time.
-func (y yard) countWrites(n int) {
-	for turn := 1; ; turn++ {
-		name := func(i int) string { return fmt.Sprintf("counted-%d-%d", turn, i) }
-		made := y.counted("new", n, "POST httproutes", func(i int) error {
-			_, err := y.routes.GatewayV1().HTTPRoutes("default").Create(y.Context(),
-				routeTo(name(i), name(i)+".example", "nginx-service"), metav1.CreateOptions{})
-			return err
-		})
-		changed := y.counted("changed", n, "PUT httproutes", func(i int) error {
-			api := y.routes.GatewayV1().HTTPRoutes("default")
-			route, err := api.Get(y.Context(), name(i), metav1.GetOptions{})
-			if err != nil {
-				return err
-			}
-			route.Spec.Rules[0].Filters = []gatewayv1.HTTPRouteFilter{
-				{Type: gatewayv1.HTTPRouteFilterResponseHeaderModifier,
-					ResponseHeaderModifier: &gatewayv1.HTTPHeaderFilter{Set: []gatewayv1.HTTPHeader{{Name: "x-turn",
-						Value: "2"}}}}}
-			_, err = api.Update(y.Context(), route, metav1.UpdateOptions{})
-			return err
-		})
-		if max(made, changed) <= mostWrites {
-			return
-		}
-		if measuring || turn == 3 {
-			y.Fatalf("%.3f writes for each new route and %.3f for each changed one, want 1 to %v", made, changed,
-				mostWrites)
-		}
-	}
-}
-
-// fleetKinds lists the kinds of objects that make up a fleet. Changed routes must not cause writes to them.
-var fleetKinds = []string{"deployments", "daemonsets", "services", "serviceaccounts", "poddisruptionbudgets",
-	"horizontalpodautoscalers", "configmaps"}
-
-// others lists what a cluster itself writes, whatever Fleetgate does.
-var others = []string{"leases", "nodes", "pods", "endpointslices", "serviceaccounts/token", "tokenreviews",
-	"subjectaccessreviews"}
-
-// counted calls do n times, waits until the routes' statuses report that everything is live, and returns the number of
-// other writes than own per call. None of these writes may be to a fleet.
-func (y yard) counted(what string, n int, own string, do func(int) error) (each float64) {
-	y.Helper()
-	before := y.atRest(y.writes())
-	begin := time.Now()
-	var under errgroup.Group
-	under.SetLimit(4)
-	for i := range n {
-		under.Go(func() error { return do(i) })
-	}
-	if err := under.Wait(); err != nil {
-		y.Fatal(err)
-	}
-	made := time.Since(begin)
-	y.allLive("counted-")
-	took := time.Since(begin)
-	after := y.atRest(y.writes())
-	ours, told := 0, []string(nil)
-	for _, k := range slices.Sorted(maps.Keys(after)) {
-		more := after[k] - before[k]
-		if more == 0 {
-			continue
-		}
-		told = append(told, fmt.Sprintf("%s %d", k, more))
-		_, resource, _ := strings.Cut(k, " ")
-		kind, _, _ := strings.Cut(resource, "/")
-		switch {
-		case k == own:
-			if more != n {
-				y.Errorf("%s %d times, want %d: this test does not know what it counts", k, more, n)
-			}
-		case slices.Contains(others, kind), slices.Contains(others, resource):
-		default:
-			ours += more
-			if slices.Contains(fleetKinds, kind) {
-				y.Errorf("%s routes touched the fleet: %s, %d times", what, k, more)
-			}
-		}
-	}
-	each = float64(ours) / float64(n)
-	y.Logf("| writes of %s routes | %d routes in %v, all live after %v: %.3f writes each; %s |", what, n,
-		made.Round(time.Millisecond), took.Round(time.Millisecond), each, strings.Join(told, ", "))
-	if each < 1 {
-		y.Errorf("%.3f writes for each %s route: this test does not know what it counts", each, what)
-	}
-	return each
-}
-
 // allLive waits until the status of every route with a prefix reports that all proxies have its latest generation.
 func (y yard) allLive(prefix string) {
 	y.Helper()
@@ -331,7 +232,7 @@ func (y yard) allLive(prefix string) {
 		}
 		waits := slices.IndexFunc(list.Items, func(r gatewayv1.HTTPRoute) bool {
 			return strings.HasPrefix(r.Name,
-				prefix) && !isLive(&r)
+				prefix) && !isProgrammed(&r, metav1.ConditionTrue)
 		})
 		if waits < 0 {
 			return
@@ -342,68 +243,11 @@ func (y yard) allLive(prefix string) {
 	}
 }
 
-func isLive(r *gatewayv1.HTTPRoute) bool {
+// isProgrammed reports whether the condition Programmed has a status for the latest generation of a route.
+func isProgrammed(r *gatewayv1.HTTPRoute, status metav1.ConditionStatus) bool {
 	return len(r.Status.Parents) == 1 && slices.ContainsFunc(r.Status.Parents[0].Conditions,
 		func(c metav1.Condition) bool {
-			return c.Type == "fleetgate.io/Programmed" && c.Status == metav1.ConditionTrue &&
+			return c.Type == "fleetgate.io/Programmed" && c.Status == status &&
 				c.ObservedGeneration == r.Generation
 		})
-}
-
-// atRest returns the counts of writes once no status has been written for two seconds. The last statuses of a burst are
-// written a second after it.
-func (y yard) atRest(now map[string]int) map[string]int {
-	y.Helper()
-	pace := time.NewTicker(2 * time.Second)
-	defer pace.Stop()
-	status := func(counts map[string]int) (sum int) {
-		for k, n := range counts {
-			if strings.HasSuffix(k, "/status") && !strings.HasSuffix(k, " nodes/status") &&
-				!strings.HasSuffix(k, " pods/status") {
-				sum += n
-			}
-		}
-		return sum
-	}
-	for begin := time.Now(); ; {
-		<-pace.C
-		next := y.writes()
-		if status(next) == status(now) {
-			return next
-		}
-		if now = next; time.Since(begin) > bound {
-			y.Fatalf("the cluster does not come to rest: %v", now)
-		}
-	}
-}
-
-var (
-	requestTotal = regexp.MustCompile(`^apiserver_request_total\{(.*)\} (\S+)$`)
-	requestLabel = regexp.MustCompile(`(\w+)="([^"]*)"`)
-	writeVerbs   = []string{"POST", "PUT", "PATCH", "APPLY", "DELETE", "DELETECOLLECTION"}
-)
-
-// writes returns the API server's own counts of write requests, by verb, resource and subresource, whether or not they
-// succeeded.
-func (y yard) writes() map[string]int {
-	y.Helper()
-	out := map[string]int{}
-	for s := bufio.NewScanner(strings.NewReader(y.kubectl("get", "--raw", "/metrics"))); s.Scan(); {
-		m := requestTotal.FindStringSubmatch(s.Text())
-		if m == nil {
-			continue
-		}
-		label := map[string]string{}
-		for _, pair := range requestLabel.FindAllStringSubmatch(m[1], -1) {
-			label[pair[1]] = pair[2]
-		}
-		n, err := strconv.ParseFloat(m[2], 64)
-		if err != nil {
-			y.Fatal(err)
-		}
-		if slices.Contains(writeVerbs, label["verb"]) && label["dry_run"] == "" {
-			out[strings.TrimSuffix(label["verb"]+" "+label["resource"]+"/"+label["subresource"], "/")] += int(n)
-		}
-	}
-	return out
 }

@@ -14,6 +14,7 @@ const heldBy = "gateway-exists-finalizer.gateway.networking.k8s.io"
 // order that a user might choose. No deletion may hang, nothing of the installation may remain, and a new installation
 // must succeed: each order begins with one.
 func TestUninstall(t *testing.T) {
+	t.Parallel()
 	b := start(t)
 	for _, order := range []struct {
 		name   string

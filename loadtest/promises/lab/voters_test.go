@@ -21,42 +21,29 @@ var wholeCluster = []string{"kube-controller-manager", "kube-scheduler", "kube-a
 // TestMeasureVoters: the replicas of an installation are spread over three clusters with the commands of the README.
 // Then each whole cluster is lost, beginning with that of the leader, and comes back. The Envoys of the other clusters
 // keep serving, and a route that is created there is live within seconds. Finally, the cluster where Fleetgate was
-// installed is lost permanently, and a fourth one gets a voter in its place.
+// installed is lost permanently, and a fourth one gets a voter in its place. As a test, it ends after the first loss.
 func TestMeasureVoters(t *testing.T) {
-	if !measuring {
-		t.Skip("takes minutes: make measure runs it")
+	t.Parallel()
+	clusters := 3
+	if measuring {
+		clusters++
 	}
-	yards := installsFor(t, 4)
-	spare := yards[3]
-	yards = yards[:3]
+	all := installsFor(t, clusters)
+	yards := all[:3]
 	begin := time.Now()
 	spreads(yards)
 	t.Logf("| from three replicas in one cluster to one in each of three | %v |", time.Since(begin).Round(time.Second))
-	const routes = 30
 	for _, y := range yards {
-		y.makeLoaded(routes)
+		y.makeLoaded(votersRoutes)
 		y.allLive("load-")
 	}
 	for left := slices.Clone(yards); len(left) > 0; {
 		i := max(0, slices.IndexFunc(left, func(y yard) bool { return y.leads() }))
 		lost := left[i]
 		left = slices.Delete(left, i, i+1)
-		others := slices.DeleteFunc(slices.Clone(yards), func(y yard) bool { return y.c.Name == lost.c.Name })
-		led := lost.leads()
-		r := fire(others, routes, 200)
-		r.more(200)
-		begin = time.Now()
-		lost.vanishes()
-		for _, y := range others {
-			y.serves("without-" + lost.c.Name)
-			t.Logf("| %s is lost, with its replica (leader: %v) | a new route in %s is live after %v |", lost.c.Name, led,
-				y.c.Name, time.Since(begin).Round(time.Millisecond))
-		}
-		r.more(1000)
-		r.end()
-		t.Logf("| requests in the other clusters | %d, %d not 200 |", r.sent, len(r.bad))
-		if len(r.bad) > 0 {
-			t.Errorf("lost requests: %v", r.lost())
+		lost.isLostAmong(yards)
+		if !measuring {
+			return
 		}
 		begin = time.Now()
 		lost.returns()
@@ -66,9 +53,43 @@ func TestMeasureVoters(t *testing.T) {
 	}
 	yards[0].vanishes()
 	begin = time.Now()
+	spare := all[3]
 	spare.replaces(yards[0], yards[1])
 	spare.serves("in-place-of-home")
 	t.Logf("| another cluster gets a voter in place of a lost one | %v |", time.Since(begin).Round(time.Second))
+}
+
+// failover is the promised time from the loss of a cluster until changes take effect in the others.
+const failover = 5 * time.Second
+
+// votersRoutes is the number of routes under load in each cluster.
+const votersRoutes = 30
+
+// isLostAmong loses this cluster. The others must lose no request, and serve a new route.
+func (y yard) isLostAmong(yards []yard) {
+	y.Helper()
+	others := slices.DeleteFunc(slices.Clone(yards), func(o yard) bool { return o.c.Name == y.c.Name })
+	led := y.leads()
+	r := fire(others, votersRoutes, 200)
+	defer r.stop()
+	r.more(200)
+	begin := time.Now()
+	y.vanishes()
+	for _, other := range others {
+		other.serves("without-" + y.c.Name)
+		took := time.Since(begin).Round(time.Millisecond)
+		y.Logf("| %s is lost, with its replica (leader: %v) | a new route in %s is live after %v |", y.c.Name, led,
+			other.c.Name, took)
+		if measuring && took > failover {
+			y.Errorf("changes took effect again after %v, want at most %v", took, failover)
+		}
+	}
+	r.more(1000)
+	r.end()
+	y.Logf("| requests in the other clusters | %d, %d not 200 |", r.sent, len(r.bad))
+	if len(r.bad) > 0 {
+		y.Errorf("lost requests: %v", r.lost())
+	}
 }
 
 // replaces gives this cluster a voter in place of that of a lost cluster. The command runs in a remaining replica.
