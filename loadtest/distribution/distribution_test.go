@@ -4,15 +4,14 @@ package distribution
 
 import (
 	"context"
-	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/baseline"
+	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/result"
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
@@ -29,8 +28,8 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	if out, err := exec.Command("go", "build", "-o", dir, "../../cmd/fleetgate").CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("building: %v\n%s", err, out))
+	if _, err := build.Command(context.Background(), "fleetgate", dir); err != nil {
+		panic(err)
 	}
 	if err := os.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH")); err != nil {
 		panic(err)

@@ -33,6 +33,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	kubebuild "github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/local"
 	"github.com/fleetgate/fleetgate/loadtest/realenvoy"
 	"github.com/fleetgate/fleetgate/xds"
@@ -376,30 +377,25 @@ func dumped(t *testing.T, dump io.Reader) map[string]string {
 	return out
 }
 
-// built is the path of a temporary fleetgate binary; "" = not built yet.
-var built string
+// binDir is the temporary directory of a fleetgate binary; "" = not built yet.
+var binDir string
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	if built != "" {
-		_ = os.Remove(built)
-	}
+	_ = os.RemoveAll(binDir)
 	os.Exit(code)
 }
 
 // build returns the path of a fleetgate binary that all tests share.
 func build(t testing.TB) string {
-	if built != "" {
-		return built
+	if binDir == "" {
+		var err error
+		binDir, err = os.MkdirTemp("", "fleetgate-")
+		must(t, err)
+		_, err = kubebuild.Command(t.Context(), "fleetgate", binDir)
+		must(t, err)
 	}
-	file, err := os.CreateTemp("", "fleetgate-*")
-	must(t, err)
-	must(t, file.Close())
-	built = file.Name()
-	if b, err := exec.Command("go", "build", "-o", built, "../../cmd/fleetgate").CombinedOutput(); err != nil {
-		t.Fatalf("building: %v\n%s", err, b)
-	}
-	return built
+	return filepath.Join(binDir, "fleetgate")
 }
 
 // save replaces a manifest atomically.

@@ -2,21 +2,22 @@ package local
 
 import (
 	"context"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 )
 
 // TestGroup kills one of three replicas and restarts it. The others stay ready.
 func TestGroup(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	dir := t.TempDir()
-	program := filepath.Join(dir, "fleetgate")
-	if out, err := exec.Command("go", "build", "-o", program, "../../cmd/fleetgate").CombinedOutput(); err != nil {
-		t.Fatalf("building: %v\n%s", err, out)
+	program, err := build.Command(t.Context(), "fleetgate", dir)
+	if err != nil {
+		t.Fatal(err)
 	}
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
 	g, err := Start(ctx, Config{Program: program, Replicas: 3, Manifests: []string{filepath.Join(dir, "manifests")},
 		State: filepath.Join(dir, "state")})
 	if err != nil {

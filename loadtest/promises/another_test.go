@@ -70,10 +70,7 @@ func TestRegisteredClusterIsNoOther(t *testing.T) {
 		return strings.Count(out, `"synced": true`) == 4 // each replica, and all of them
 	})
 
-	v, err := r.view()
-	if err != nil {
-		t.Fatal(err)
-	}
+	v := r.awaitView()
 	leader := v.Leader[:strings.LastIndex(v.Leader, "-")]
 	if err := syscall.Kill(r.pidsOf(leader)[0], syscall.SIGKILL); err != nil {
 		t.Fatal(err)

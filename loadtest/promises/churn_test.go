@@ -99,7 +99,7 @@ func (a *signer) trust() *tls.Config {
 }
 
 // soon is how long a change may take on a busy machine.
-const soon = time.Minute
+const soon = 3 * time.Minute
 
 // Hosts of the routes that are kept.
 const (

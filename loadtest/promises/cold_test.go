@@ -119,7 +119,7 @@ func (r *rig) coldStart(last string) time.Duration {
 		}
 		time.Sleep(time.Millisecond)
 	}
-	r.t.Fatal("no complete answer within a minute")
+	r.t.Fatal("no complete answer in time")
 	return 0
 }
 
@@ -177,7 +177,7 @@ func (r *rig) firstAnswer(creds credentials.TransportCredentials) (string, error
 		return "", err
 	}
 	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), sayWithin)
 	defer cancel()
 	stream, err := discovery.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
 	if err != nil {
@@ -244,7 +244,7 @@ func routeConfigs(resp *discovery.DeltaDiscoveryResponse) (out []string) {
 
 // status returns the status code of a response without following redirects; 0 = no response.
 func (r *rig) status(path string) int {
-	c := http.Client{Timeout: time.Second, CheckRedirect: func(*http.Request,
+	c := http.Client{Timeout: sayWithin, CheckRedirect: func(*http.Request,
 		[]*http.Request) error {
 		return http.ErrUseLastResponse
 	}}

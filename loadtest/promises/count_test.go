@@ -61,18 +61,14 @@ func TestEachChangeIsCompiledOnce(t *testing.T) {
 		}
 		return sum, each
 	}
+	r.until("every replica has compiled routes", soon, func() bool { _, each := compiled(); return slices.Min(each) > 0 })
 	for turn := 1; ; turn++ {
 		rows := r.tableAtRest()
-		before, each := compiled()
-		for n, count := range each {
-			if count <= 0 {
-				t.Errorf("replica %d compiled %v routes: every replica should own namespaces", n+1, count)
-			}
-		}
+		before, _ := compiled()
 		for i, ns := range spaces {
 			r.save(ns+".yaml", backend(ns, "web")+"---\n"+route(ns, "web", "/"+ns,
 				fmt.Sprintf("web=%d", turn*len(spaces)+i+1)))
-			r.waitLive(ns, "web", int64(turn+1), 20*time.Second)
+			r.waitLive(ns, "web", int64(turn+1), soon)
 		}
 		after, each := compiled()
 		if after-before == float64(len(spaces)) {

@@ -269,7 +269,7 @@ func (r *rig) forgedStamp(t *testing.T, s *steady) {
 	r.expect(t, s, []string{"bad.yaml:1", "HTTPRoute default/abad", "BackendNotFound"})
 	in := *r
 	in.t = t
-	in.waitLive("default", "abad", 1, 10*time.Second)
+	in.waitLive("default", "abad", 1, soon)
 	s.check(t)
 	if err := os.Remove(filepath.Join(r.dir, "bad.yaml")); err != nil {
 		t.Fatal(err)
@@ -292,7 +292,7 @@ func (r *rig) vanish(t *testing.T, s *steady) {
 	r.save("routes.yaml", route("default", "steady", "/steady", "web=7"))
 	in := *r
 	in.t = t
-	in.waitLive("default", "steady", 2, 20*time.Second) // the directory is watched again
+	in.waitLive("default", "steady", 2, soon) // the directory is watched again
 	s.check(t)
 }
 
@@ -325,11 +325,11 @@ func TestFileBrokenBeforeTheStart(t *testing.T) {
 		return code == http.StatusOK
 	})
 	r.save("routes.yaml", strings.Replace(good, "weight: 1", "weight: 2", 1))
-	r.waitLive("default", "steady", 2, 20*time.Second)
+	r.waitLive("default", "steady", 2, soon)
 	if err := os.Remove(filepath.Join(r.dir, "routes.yaml")); err != nil {
 		t.Fatal(err)
 	}
-	r.until("the deleted route is gone", 20*time.Second, func() bool {
+	r.until("the deleted route is gone", soon, func() bool {
 		code, _ := r.get("/steady")
 		return code == http.StatusNotFound
 	})

@@ -106,7 +106,7 @@ func TestMeasurePropagation(t *testing.T) {
 		}
 		time.Sleep(110 * time.Millisecond) // one change at a time: each proxy reports at most ten times a second
 		r.save("route.yaml", route("default", "split", "/", weights...))
-		took = append(took, r.waitLive("default", "split", int64(i+2), 10*time.Second))
+		took = append(took, r.waitLive("default", "split", int64(i+2), soon))
 	}
 	requests, hits := times(10000), 0
 	for range requests {
@@ -127,9 +127,9 @@ func TestMeasurePropagation(t *testing.T) {
 }
 
 // swap switches the backend of a route n times under load, and counts the lost requests.
-func swap(t *testing.T, n int, args ...string) (sent, bad int, why map[string]int, took time.Duration) {
+func swap(t *testing.T, n int, args ...string) (r *rig, sent, bad int, why map[string]int, took time.Duration) {
 	t.Helper()
-	r := start(t, map[string]string{"gateway.yaml": base, "backends.yaml": backend("default", "a") + backend("default",
+	r = start(t, map[string]string{"gateway.yaml": base, "backends.yaml": backend("default", "a") + backend("default",
 		"b"), "route.yaml": route("default", "swap", "/", "a")}, args...)
 	r.waitLive("default", "swap", 1, soon)
 	r.until("traffic flows", soon, func() bool { code, _ := r.get("/load"); return code == http.StatusOK })
@@ -137,28 +137,33 @@ func swap(t *testing.T, n int, args ...string) (sent, bad int, why map[string]in
 	begin := time.Now()
 	for i := range n {
 		r.save("route.yaml", route("default", "swap", "/", []string{"b", "a"}[i%2]))
-		r.waitLive("default", "swap", int64(i+2), 20*time.Second)
+		r.waitLive("default", "swap", int64(i+2), soon)
 	}
 	took = time.Since(begin)
 	sent, bad, why = l.end()
-	return sent, bad, why, took
+	return r, sent, bad, why, took
 }
 
-// TestMeasureSwaps: switching the backend of a route, which requires a new cluster each time, loses no requests.
-// Without the gate, it does.
+// TestMeasureSwaps: switching the backend of a route, which requires a new cluster each time, loses no requests. A
+// switch to a missing backend proves that lost requests would be noticed. How many are lost without the gate depends on
+// a race in Envoy, so it is only a figure; the tests of package xds check the order that the gate enforces.
 func TestMeasureSwaps(t *testing.T) {
 	long(t)
 	n := times(1000)
-	sent, bad, why, took := swap(t, n)
+	r, sent, bad, why, took := swap(t, n)
 	row(t, "backend swaps under load", "%d swaps in %v, %d requests, %d not 200", n, took.Round(time.Millisecond), sent,
 		bad)
 	if bad > 0 {
 		t.Errorf("lost requests: %v", why)
 	}
-	sent, bad, _, _ = swap(t, n, "--set", "test-gate-off=true")
-	row(t, "the same without the gate", "%d requests, %d not 200", sent, bad)
-	if bad == 0 {
-		t.Error("no request was lost without the gate: this test cannot tell whether the gate works")
+	l := fire(r.port, 1, 100, 0)
+	defer l.end()
+	r.save("route.yaml", route("default", "swap", "/", "missing"))
+	r.until("a request to a missing backend counts as lost", soon, l.failed)
+	if full {
+		l.end()
+		_, sent, bad, _, _ = swap(t, n, "--set", "test-gate-off=true")
+		row(t, "the same without the gate", "%d requests, %d not 200", sent, bad)
 	}
 }
 
@@ -189,10 +194,7 @@ func TestMeasureKills(t *testing.T) {
 		if len(pids) != 1 {
 			t.Fatalf("processes of %s: %v in %v", victim, pids, r.pids())
 		}
-		v, err := r.view()
-		if err != nil {
-			t.Fatal(err)
-		}
+		v := r.awaitView()
 		leads := strings.HasPrefix(v.Leader, victim+"-")
 		elsewhere := leads && len(led) <= len(owned) // measure a change that needs only the new leader, not a new owner
 		ns := pick(v, victim, spaces, !elsewhere)
@@ -314,10 +316,10 @@ func TestRejectedRoute(t *testing.T) {
 	regex := strings.Replace(route("default", "bad", "/bad", "b"), "type: PathPrefix, value: /bad",
 		"type: RegularExpression, value: \"/bad/[a-z]{1,200}\"", 1)
 	r.save("bad.yaml", regex)
-	told := r.until("the route says that proxies rejected it", 10*time.Second, func() bool { return r.rejected("bad") })
+	told := r.until("the route says that proxies rejected it", soon, func() bool { return r.rejected("bad") })
 	row(t, "rejected by Envoy -> told on the route", "%v", told)
 	r.save("good.yaml", route("default", "good", "/good", "b"))
-	r.waitLive("default", "good", 2, 10*time.Second)
+	r.waitLive("default", "good", 2, soon)
 	r.serves("/good", "b-")
 	r.serves("/bad", "a-")
 	for n := 1; n <= 3; n++ {

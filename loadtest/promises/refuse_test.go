@@ -111,7 +111,7 @@ func (s *serving) up() {
 			}
 		}
 	}
-	s.t.Fatalf("the replica is not up within a minute:\n%s", tail(s.out.String(), 3000))
+	s.t.Fatalf("the replica is not up in time:\n%s", tail(s.out.String(), 3000))
 }
 
 // stop shuts the process down gracefully, so that its directory can be used.
@@ -154,7 +154,7 @@ func (s *serving) founded() {
 			return
 		}
 	}
-	s.t.Fatalf("no group was founded within a minute:\n%s", tail(s.out.String(), 3000))
+	s.t.Fatalf("no group was founded in time:\n%s", tail(s.out.String(), 3000))
 }
 
 // edit changes the content of a file.

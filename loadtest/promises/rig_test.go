@@ -23,6 +23,7 @@ import (
 	_ "github.com/fleetgate/fleetgate/cmd/dev"
 	_ "github.com/fleetgate/fleetgate/cmd/replica"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	kubebuild "github.com/fleetgate/fleetgate/loadtest/kube/build"
 )
 
 // full is set when everything is measured, rather than a tenth of it as a test.
@@ -62,12 +63,7 @@ var build = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	binDir = dir
-	out := filepath.Join(dir, "fleetgate")
-	cmd := exec.Command("go", "build", "-o", out, "../../cmd/fleetgate")
-	if b, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("building: %w\n%s", err, b)
-	}
-	return out, nil
+	return kubebuild.Command(context.Background(), "fleetgate", dir)
 })
 
 // rig is one installation.
@@ -147,6 +143,12 @@ func start(t *testing.T, manifests map[string]string, args ...string) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return startProgram(t, bin, manifests, args...)
+}
+
+// startProgram is like start, with another build of fleetgate.
+func startProgram(t *testing.T, bin string, manifests map[string]string, args ...string) *rig {
+	t.Helper()
 	r := &rig{t: t, dir: filepath.Join(t.TempDir(), "manifests"), state: filepath.Join(t.TempDir(), "state"),
 		out: &lockedBuffer{}, exited: make(chan error, 1)}
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
@@ -193,7 +195,7 @@ func (r *rig) stop() {
 		}
 	case <-time.After(soon):
 		_ = r.cmd.Process.Kill()
-		r.t.Error("fleetgate dev did not stop within a minute of SIGTERM")
+		r.t.Errorf("fleetgate dev did not stop within %v of SIGTERM", soon)
 	}
 	if r.t.Failed() {
 		r.t.Logf("output of dev:\n%s", tail(r.out.String(), 6000))
@@ -276,6 +278,17 @@ func (r *rig) view() (*view, error) {
 		}
 	}
 	return nil, errors.New("no replica knows a leader")
+}
+
+// awaitView returns a view as soon as a replica knows a leader.
+func (r *rig) awaitView() (v *view) {
+	r.t.Helper()
+	r.until("a replica knows a leader", soon, func() bool {
+		var err error
+		v, err = r.view()
+		return err == nil
+	})
+	return v
 }
 
 func viewOf(admin string) (*view, error) {
@@ -387,6 +400,13 @@ func (l *load) one(c *http.Client, url string) {
 	if what != "" {
 		l.bad[what]++
 	}
+}
+
+// failed reports whether a request has failed.
+func (l *load) failed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.bad) > 0
 }
 
 // end stops the load and returns its counts.

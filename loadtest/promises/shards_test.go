@@ -61,10 +61,7 @@ func TestShardsMoveWithoutLosingAChange(t *testing.T) {
 		}
 	}
 	id, first := r.shardOf("default")
-	v, err := r.view()
-	if err != nil {
-		t.Fatal(err)
-	}
+	v := r.awaitView()
 	second := v.Replicas[0].ID
 	if second == first {
 		second = v.Replicas[1].ID

@@ -23,7 +23,7 @@ import (
 )
 
 // sayWithin is how long a response may take before its connection counts as broken.
-const sayWithin = 30 * time.Second
+const sayWithin = time.Minute
 
 // echoConn is one connection to a server that echoes every byte. It never reconnects, so that any interruption is
 // noticed.

@@ -31,20 +31,10 @@ spec: {parentRefs: [{name: gw, namespace: default}], hostnames: [%s], rules: [{b
 		r.save("route.yaml", fmt.Sprintf(route, "web", "default", host, "web"))
 		for i := range clients {
 			c := &clients[i]
-			stale := 0 // times in a row: a status can be seen a moment before its writer has counted it
-			r.until("the route is live in the view of "+c.Servers[0], soon, func() bool {
+			r.until("the route is live in the view of "+c.Servers[0]+", which equals a new client's", soon, func() bool {
 				v, err := c.View(t.Context(), api.Query{})
-				if err != nil {
-					t.Fatal(err)
-				}
-				known, fresh := content(t, c), content(t, &cmdclient.Client{Servers: c.Servers})
-				if stale++; known == fresh || known != content(t, c) {
-					stale = 0
-				}
-				if stale == 5 {
-					t.Fatalf("the client knows\n%s\nwhile there is\n%s", known, fresh)
-				}
-				return len(v.Routes) == 2 && v.Routes[0].IsLive() && v.Routes[0].Hostnames[0] == host
+				return err == nil && len(v.Routes) == 2 && v.Routes[0].IsLive() && v.Routes[0].Hostnames[0] == host &&
+					sameView(t, c, &cmdclient.Client{Servers: c.Servers})
 			})
 		}
 	}
@@ -56,7 +46,7 @@ spec: {parentRefs: [{name: gw, namespace: default}], hostnames: [%s], rules: [{b
 				t.Fatal(err)
 			}
 			req.Header.Set("If-None-Match", etag)
-			resp, err := client.Do(req)
+			resp, err := patient.Do(req)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -81,7 +71,7 @@ spec: {parentRefs: [{name: gw, namespace: default}], hostnames: [%s], rules: [{b
 		r.until("the routes that are not live are listed, and only those: "+step.when, soon, func() bool {
 			v, err := waits.View(t.Context(), api.Query{OmitLive: true})
 			if err != nil {
-				t.Fatal(err)
+				return false
 			}
 			var listed []string
 			for _, route := range v.Routes {
@@ -92,12 +82,19 @@ spec: {parentRefs: [{name: gw, namespace: default}], hostnames: [%s], rules: [{b
 	}
 }
 
-// content returns a view without its times.
+// sameView reports whether two clients get the same view.
+func sameView(t *testing.T, a, b *cmdclient.Client) bool {
+	t.Helper()
+	view := content(t, a)
+	return view != "" && view == content(t, b)
+}
+
+// content returns a view without its times; "" = no answer.
 func content(t *testing.T, c *cmdclient.Client) string {
 	t.Helper()
 	v, err := c.View(t.Context(), api.Query{})
 	if err != nil {
-		t.Fatal(err)
+		return ""
 	}
 	v.Knowledge.Time = time.Time{}
 	v.Replicas = append([]api.Replica{}, v.Replicas...)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	kubebuild "github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/seeded"
 )
 
@@ -85,10 +86,10 @@ func TestMeasureComparison(t *testing.T) {
 
 func build(t *testing.T, dir string, flags ...string) {
 	t.Helper()
-	args := append([]string{"build", "-o", dir + "/"}, flags...)
-	if out, err := exec.Command("go",
-		append(args, "../../cmd/fleetgate", "../../cmd/loadtest")...).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	for _, name := range []string{"fleetgate", "loadtest"} {
+		if _, err := kubebuild.Command(t.Context(), name, dir, flags...); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/result"
 	"github.com/fleetgate/fleetgate/loadtest/seeded"
 )
@@ -43,18 +44,15 @@ func TestMeasureStudiesShowFaults(t *testing.T) {
 		t.Skip("takes a quarter of an hour: make measure does it")
 	}
 	dir := t.TempDir()
-	flags := "GOFLAGS=-overlay=" + overlay
-	for _, command := range [][]string{
-		{"go", "build", "-o", dir + "/", "../../cmd/fleetgate", "../../cmd/loadtest"},
-		{filepath.Join(dir, "loadtest"), "run", "all", "--quick", "--local=" + filepath.Join(dir, "kubernetes"),
-			"--out",
-			filepath.Join(dir, "results")},
-	} {
-		cmd := exec.Command(command[0], command[1:]...)
-		cmd.Env = append(os.Environ(), flags)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Logf("%v: %v\n%s", command, err, out) // faults may make a study fail
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -overlay="+overlay) // also for the image that the studies build
+	for _, name := range []string{"fleetgate", "loadtest"} {
+		if _, err := build.Command(t.Context(), name, dir); err != nil {
+			t.Fatal(err)
 		}
+	}
+	if out, err := exec.Command(filepath.Join(dir, "loadtest"), "run", "all", "--quick",
+		"--local="+filepath.Join(dir, "kubernetes"), "--out", filepath.Join(dir, "results")).CombinedOutput(); err != nil {
+		t.Logf("%v\n%s", err, out) // faults may make a study fail
 	}
 	sound, err := result.ReadAll("../results/quick")
 	if err != nil {
