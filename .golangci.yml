@@ -1,5 +1,8 @@
 # The linters that golangci-lint runs by default, with two exceptions.
 version: "2"
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
 linters:
   settings:
     staticcheck:
