@@ -38,6 +38,7 @@ type View struct {
 	Exports      []Export        `json:"exports,omitempty"` // only those with a problem
 	Proxies      []xds.Report    `json:"proxies"`
 	Shards       []Shard         `json:"shards"`
+	Rows         []Shard         `json:"rows"` // the former name of Shards
 	Problems     []Problem       `json:"problems,omitempty"`
 	Clusters     []MemberCluster `json:"clusters"`
 	Held         []HeldDeletions `json:"heldDeletions"`
@@ -63,6 +64,7 @@ type Replica struct {
 	Admin   string `json:"admin"`
 	Applied uint64 `json:"applied"`
 	Shards  int    `json:"shards"`
+	Rows    int    `json:"rows"` // the former name of Shards
 	Proxies int    `json:"proxies"`
 	Version string `json:"version"`
 	Live    bool   `json:"live"`

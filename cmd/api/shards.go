@@ -20,6 +20,19 @@ type DrainRequest struct {
 	Drained bool   `json:"drained"`
 }
 
+// FillRows gives the shards both of their names, "shards" and "rows". Replicas of earlier releases send only one.
+func (v *View) FillRows() {
+	if v.Shards == nil {
+		v.Shards = v.Rows
+	}
+	v.Rows = v.Shards
+	for i := range v.Replicas {
+		r := &v.Replicas[i]
+		r.Shards = cmp.Or(r.Shards, r.Rows)
+		r.Rows = r.Shards
+	}
+}
+
 // ListShards returns all shards, sorted by ID, with their namespaces and movements.
 func (v View) ListShards() []Shard {
 	out, of := slices.Clone(v.Shards), map[string][]*Shard{}

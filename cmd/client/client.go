@@ -4,6 +4,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,9 @@ type Client struct {
 
 	// Wait is how long a replica may wait for a change before it answers that the last view is still current.
 	Wait time.Duration
+	// Timeout limits the wait for one replica's answer to a query, so that a replica that hangs does not block the
+	// others; 0 = DefaultTimeout.
+	Timeout time.Duration
 
 	http *http.Client // created on first use
 	last answer       // to the last request for a view; replicas send a view again only if it has changed
@@ -67,8 +71,8 @@ func (c *Client) connect(ctx context.Context) (*http.Client, error) {
 	return h, nil
 }
 
-// answerTime limits the wait for one replica, so that a single replica that hangs does not block the others.
-const answerTime = 5 * time.Second
+// DefaultTimeout is the Timeout of a client that sets none.
+const DefaultTimeout = 5 * time.Second
 
 // View queries one replica after another. It returns the first view that comes from the leader, else the best one of
 // any replica. Callers must not modify it.
@@ -95,7 +99,7 @@ func (c *Client) View(ctx context.Context, q api.Query) (api.View, error) {
 }
 
 func (c *Client) viewOf(ctx context.Context, server string, q api.Query) (api.View, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime+c.Wait)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout, DefaultTimeout)+c.Wait)
 	defer cancel()
 	got := answer{url: c.baseURL(server) + "/v1/view?" + q.Encode()}
 	header := http.Header{}
@@ -117,6 +121,7 @@ func (c *Client) viewOf(ctx context.Context, server string, q api.Query) (api.Vi
 		return got.view, fmt.Errorf("%s uses API version %q, and this binary %q; use the binary of the replica", server,
 			got.view.APIVersion, api.Version)
 	}
+	got.view.FillRows()
 	got.etag = resp.Header.Get("ETag")
 	c.last = got
 	return got.view, nil
@@ -124,7 +129,7 @@ func (c *Client) viewOf(ctx context.Context, server string, q api.Query) (api.Vi
 
 // Get reads a page of one replica's admin port. Any status but 2xx is an error that contains the response.
 func (c *Client) Get(ctx context.Context, server, page string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout, DefaultTimeout))
 	defer cancel()
 	_, body, err := c.do(ctx, http.MethodGet, c.baseURL(server)+page, nil, nil)
 	return body, err

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cmd/client"
 )
 
 func newRootCommand(t terminal) *cobra.Command {
@@ -36,6 +38,14 @@ func newRootCommand(t terminal) *cobra.Command {
 		"file with a bearer token for the replicas; requires --ca-file")
 	pf.StringVar(&a.caFile, "ca-file", t.getenv("FLEETGATE_CA_FILE"),
 		"PEM file with the CA certificate of the replicas (from the ConfigMap "+installation.AuthorityMap+")")
+	// A command with a --timeout of its own hides this one.
+	pf.DurationVar(&a.group.Timeout, "timeout", client.DefaultTimeout, "how long to wait for one replica's answer")
+	root.PersistentPreRunE = func(*cobra.Command, []string) error {
+		if a.group.Timeout <= 0 {
+			return usageError{fmt.Errorf("--timeout %s: want a duration above zero, such as 5s", a.group.Timeout)}
+		}
+		return nil
+	}
 	root.AddCommand(
 		newDevCommand(t), newServeCommand(),
 		newStatusCommand(a), newWaitCommand(a), newHealthCommand(a),
