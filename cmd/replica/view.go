@@ -43,6 +43,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	}
 	v.Knowledge = r.knowledge(v.Replicas, reported, now)
 	r.addObjects(&v, q)
+	v.FillRows()
 	return &v, revision
 }
 
