@@ -20,6 +20,7 @@ var update = flag.Bool("update", false, "write the files to install from anew")
 // TestInstallContainsAllManifests checks that install.yaml, which kubectl, kustomize and the chart install, consists of
 // our own CRD and of every manifest beside it, the namespace first and the replicas last. It leaves the Gateway API's
 // CRDs to whoever runs the cluster; install-with-gateway-api.yaml has those of the standard channel.
+// install-without-gateway-api.yaml is the former name of install.yaml.
 func TestInstallContainsAllManifests(t *testing.T) {
 	manifests, err := filepath.Glob("*.yaml")
 	if err != nil {
@@ -30,7 +31,8 @@ func TestInstallContainsAllManifests(t *testing.T) {
 			f == "kustomization.yaml"
 	})
 	for name, crds := range map[string]string{"install.yaml": "crds/fleetgate.io_*.yaml",
-		"install-with-gateway-api.yaml": "crds/*.yaml"} {
+		"install-without-gateway-api.yaml": "crds/fleetgate.io_*.yaml",
+		"install-with-gateway-api.yaml":    "crds/*.yaml"} {
 		files, err := filepath.Glob(crds)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no CRDs: %v", err)

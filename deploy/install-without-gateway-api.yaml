@@ -1,0 +1,940 @@
+# Fleetgate: kubectl apply --server-side -f install-without-gateway-api.yaml
+# Put together from the files beside it by `go test ./deploy -update`: change those.
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: envoyfleets.fleetgate.io
+spec:
+  group: fleetgate.io
+  names: {kind: EnvoyFleet, listKind: EnvoyFleetList, plural: envoyfleets, singular: envoyfleet, shortNames: [ef], categories: [gateway-api]}
+  scope: Namespaced
+  versions:
+  - name: v1alpha1
+    served: true
+    storage: true
+    additionalPrinterColumns:
+    - {name: Kind, type: string, jsonPath: .spec.kind}
+    - {name: Replicas, type: integer, jsonPath: .spec.replicas}
+    - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+    schema:
+      openAPIV3Schema:
+        description: >-
+          EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and
+          a Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the
+          spec is taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's;
+          replicas, autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes
+          and allowed can only be set in the EnvoyFleet of a GatewayClass.
+        type: object
+        properties:
+          apiVersion: {type: string}
+          kind: {type: string}
+          metadata: {type: object}
+          spec:
+            type: object
+            x-kubernetes-validations:
+            - rule: "!(has(self.replicas) && has(self.autoscaling))"
+              message: replicas and autoscaling are mutually exclusive
+            - rule: "!(has(self.kind) && self.kind == 'DaemonSet' && (has(self.replicas) || has(self.autoscaling)))"
+              message: a DaemonSet runs one Envoy on each node and cannot have replicas or autoscaling
+            properties:
+              kind:
+                description: >-
+                  kind is the kind of workload: Deployment (the default), or DaemonSet, which runs one Envoy on each
+                  node.
+                type: string
+                enum: [Deployment, DaemonSet]
+              replicas:
+                description: >-
+                  replicas is the number of pods of a Deployment. The default is 2. It cannot be combined with
+                  autoscaling.
+                type: integer
+                format: int32
+                minimum: 0
+              autoscaling:
+                description: >-
+                  autoscaling leaves the number of replicas to a HorizontalPodAutoscaler. It cannot be combined with
+                  replicas.
+                type: object
+                required: [maxReplicas]
+                x-kubernetes-validations:
+                - rule: "!has(self.minReplicas) || self.minReplicas <= self.maxReplicas"
+                  message: minReplicas must not exceed maxReplicas
+                properties:
+                  minReplicas:
+                    description: minReplicas is the minimum number of replicas. The default is 2.
+                    type: integer
+                    format: int32
+                    minimum: 1
+                  maxReplicas:
+                    description: maxReplicas is the maximum number of replicas.
+                    type: integer
+                    format: int32
+                    minimum: 1
+                  targetCPUUtilization:
+                    description: >-
+                      targetCPUUtilization is the target for the average CPU usage, in percent of the requested CPU. The
+                      default is 70.
+                    type: integer
+                    format: int32
+                    minimum: 1
+              image:
+                description: >-
+                  image is the container image, which must contain fleetgate and envoy. The default is the image of the
+                  control plane.
+                type: string
+                minLength: 1
+              resources:
+                description: >-
+                  resources are the requests and limits of the container. By default it requests 100m CPU and 256Mi of
+                  memory. If there is a memory limit, Envoy starts to reject load before the container reaches it.
+                type: object
+                properties:
+                  limits:
+                    type: object
+                    additionalProperties:
+                      anyOf: [{type: integer}, {type: string}]
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+                  requests:
+                    type: object
+                    additionalProperties:
+                      anyOf: [{type: integer}, {type: string}]
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+              service:
+                description: service configures the Service in front of the Envoys.
+                type: object
+                properties:
+                  type:
+                    description: >-
+                      type is LoadBalancer (the default), NodePort or ClusterIP. If all addresses of a Gateway have a
+                      routability, its Service has type ClusterIP regardless of this field.
+                    type: string
+                    enum: [LoadBalancer, NodePort, ClusterIP]
+                  annotations:
+                    description: annotations are added to the Service, for example to configure a cloud's load balancer.
+                    type: object
+                    additionalProperties: {type: string}
+                  loadBalancerClass:
+                    description: loadBalancerClass selects the load balancer implementation.
+                    type: string
+                  externalTrafficPolicy:
+                    description: >-
+                      externalTrafficPolicy is Cluster (the default) or Local, which preserves the client's address.
+                    type: string
+                    enum: [Cluster, Local]
+              placement:
+                description: placement restricts where pods may run, as in the spec of a pod.
+                type: object
+                properties:
+                  nodeSelector:
+                    description: nodeSelector lists the labels that a node must have.
+                    type: object
+                    additionalProperties: {type: string}
+                  tolerations:
+                    description: tolerations are the taints of nodes that the pods tolerate.
+                    type: array
+                    items: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                  affinity:
+                    description: affinity contains the scheduling constraints of the pods.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  topologySpreadConstraints:
+                    description: >-
+                      topologySpreadConstraints configure how pods are spread. By default, they are spread over nodes
+                      and zones if possible.
+                    type: array
+                    items: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                  priorityClassName:
+                    description: priorityClassName is the PriorityClass of the pods.
+                    type: string
+              concurrency:
+                description: >-
+                  concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU
+                  request, in whole CPUs and at least 1; it is 2 if neither is set.
+                type: integer
+                format: int32
+                minimum: 1
+                maximum: 1024
+              accessLog:
+                description: accessLog configures the access log of all HTTP listeners.
+                type: object
+                required: [type]
+                x-kubernetes-validations:
+                - rule: (self.type == 'OTLP') == has(self.collector)
+                  message: collector is required for type OTLP, and cannot be set for other types
+                - rule: "!has(self.format) || self.type == 'Text'"
+                  message: format can only be set for type Text
+                - rule: "!has(self.fields) || self.type == 'JSON' || self.type == 'OTLP'"
+                  message: fields can only be set for types JSON and OTLP
+                properties:
+                  type:
+                    description: type is Text, JSON, OTLP or Off. Text and JSON logs are written to standard output.
+                    type: string
+                    enum: [Text, JSON, OTLP, "Off"]
+                  format:
+                    description: >-
+                      format is the line of a Text log, with Envoy's command operators. The default is Fleetgate's own
+                      format.
+                    type: string
+                    minLength: 1
+                  fields:
+                    description: >-
+                      fields maps the names of a JSON log's fields, or of an OTLP log's attributes, to Envoy's command
+                      operators. By default, Fleetgate's own fields are used.
+                    type: object
+                    additionalProperties: {type: string}
+                  collector:
+                    description: collector is host:port of an OTLP/gRPC collector. It is required for type OTLP.
+                    type: string
+                    pattern: ^.+:[0-9]+$
+              clientIPDetection:
+                description: >-
+                  clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The
+                  client's address is taken from their X-Forwarded-For header, and their other X-Forwarded headers are
+                  kept. By default no proxy is trusted, and these headers are removed from all requests. After a change,
+                  existing connections are closed once their drain time is over.
+                type: object
+                required: [xForwardedFor]
+                properties:
+                  xForwardedFor:
+                    description: >-
+                      xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of
+                      its fields must be set.
+                    type: object
+                    x-kubernetes-validations:
+                    - rule: has(self.numTrustedHops) != has(self.trustedCIDRs)
+                      message: set exactly one of numTrustedHops and trustedCIDRs
+                    properties:
+                      numTrustedHops:
+                        description: >-
+                          numTrustedHops is the number of proxies that every request passes, each of which appends to
+                          the header. A client that can reach an Envoy directly can claim any address, so prefer
+                          trustedCIDRs.
+                        type: integer
+                        format: int32
+                        minimum: 1
+                        maximum: 100
+                      trustedCIDRs:
+                        description: >-
+                          trustedCIDRs are the addresses of the proxies, such as 10.0.0.0/8. The client is the last
+                          address in the header that is not one of them. Headers from other addresses are not trusted.
+                        type: array
+                        minItems: 1
+                        maxItems: 256
+                        items: {type: string, pattern: "^[0-9a-fA-F.:]+/[0-9]{1,3}$"}
+              proxyProtocol:
+                description: >-
+                  proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which
+                  contains the client's address. Other connections are closed. Whoever can reach an Envoy can claim any
+                  address with this header, so only the load balancer should be able to. After a change, existing
+                  connections are closed once their drain time is over.
+                type: object
+                properties:
+                  optional:
+                    description: optional also accepts connections without the header.
+                    type: boolean
+              path:
+                description: >-
+                  path configures how unusual paths of requests are handled before a route is selected. After a change,
+                  existing connections are closed once their drain time is over.
+                type: object
+                properties:
+                  escapedSlashesAction:
+                    description: >-
+                      escapedSlashesAction applies to paths with %2F or %5C: UnescapeAndRedirect (the default),
+                      UnescapeAndForward, RejectRequest or KeepUnchanged. GitLab, npm and RabbitMQ need KeepUnchanged. A
+                      backend that interprets %2F as a slash may then serve a path that no route allows.
+                    type: string
+                    enum: [UnescapeAndRedirect, UnescapeAndForward, KeepUnchanged, RejectRequest]
+                  disableMergeSlashes:
+                    description: >-
+                      disableMergeSlashes keeps repeated slashes, which object storage needs. By default, they become
+                      one slash.
+                    type: boolean
+              headers:
+                description: >-
+                  headers configures how unusual headers of requests are handled. After a change, existing connections
+                  are closed once their drain time is over.
+                type: object
+                properties:
+                  withUnderscoresAction:
+                    description: >-
+                      withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest
+                      or Allow. Many backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a
+                      client can therefore set headers that only a filter, such as ExternalAuth, should set.
+                    type: string
+                    enum: [DropHeader, RejectRequest, Allow]
+              scopedRoutes:
+                description: >-
+                  scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A
+                  changed route then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request
+                  some 10 us more. With Auto, Envoys that start when a listener has 1,000 hostnames or more have it,
+                  except if more than 100 matches of routes are for wildcards, since these are copied into each of the
+                  128 parts. Running Envoys keep what they have, down to half as many hostnames. After a change of this
+                  field, existing connections are closed once their drain time is over.
+                type: string
+                enum: [Auto, "On", "Off"]
+              connectionLimit:
+                description: >-
+                  connectionLimit is the maximum number of client connections of one Envoy. The default is 50000.
+                  Connections above the limit are closed.
+                type: integer
+                format: int32
+                minimum: 1
+              drain:
+                description: drain configures how an Envoy shuts down.
+                type: object
+                properties:
+                  delay:
+                    description: >-
+                      delay is how long an Envoy that shuts down keeps serving while it is not ready, so that load
+                      balancers can remove it. The default is 5s.
+                    type: string
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                  timeout:
+                    description: >-
+                      timeout is the maximum time for which the listeners drain after that. The default is 30s.
+                    type: string
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+              admin:
+                description: >-
+                  admin opens Envoy's admin interface on 127.0.0.1:19000 of the pod, for kubectl port-forward: On or Off
+                  (the default).
+                type: string
+                enum: ["On", "Off"]
+              allowed:
+                description: allowed lists what Gateways of the GatewayClass may request in their own spec.
+                type: object
+                properties:
+                  addresses:
+                    description: >-
+                      addresses are the CIDRs that addresses in spec.addresses of a Gateway must be in. By default, no
+                      address is allowed.
+                    type: array
+                    items: {type: string}
+                  annotations:
+                    description: >-
+                      annotations are the keys with a prefix that spec.infrastructure.annotations of a Gateway may have:
+                      example.com/key, or example.com/* for all keys with that prefix. Keys without a prefix are always
+                      allowed, because no controller may read them.
+                    type: array
+                    items: {type: string, pattern: "^[^/]+/[^/]+$"}
+                  labels:
+                    description: >-
+                      labels are the keys that spec.infrastructure.labels of a Gateway may have: key, example.com/key,
+                      or example.com/* for all keys with that prefix. The pods of the Gateway get these labels too, so
+                      Services and NetworkPolicies of its namespace that select by one of them may select its pods. By
+                      default, all keys are allowed except those by which applications are usually selected (app,
+                      app.kubernetes.io/*, ...).
+                    type: array
+                    items: {type: string, pattern: "^([^/*]+/)?[^/]+$"}
+---
+# Where replicas run.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: fleetgate-system
+  labels:
+    pod-security.kubernetes.io/enforce: restricted
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# Who may use the admin port of the replicas: status, lists, metrics. Probes are open, everything else wants a bearer token of this cluster, whose user
+# has these rights. Bind monitoring to fleetgate-view, and people who release or remove things, or profile replicas with
+# go tool pprof, to fleetgate-operate.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-view
+rules:
+- nonResourceURLs: [/v1/view, /v1/hash, /metrics] # the history also shows what routes contain
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-operate
+rules:
+- nonResourceURLs: [/v1/*, /metrics, /debug/pprof/*]
+  verbs: [get]
+- nonResourceURLs: [/v1/*]
+  verbs: [post]
+---
+# For people whose kubeconfig holds a client certificate and no token: who may create tokens for it is asked by the cluster.
+# Those who may exec into a replica ask as the replica itself.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: fleetgate-cli
+  namespace: fleetgate-system
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-cli
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-operate
+subjects:
+- kind: ServiceAccount
+  name: fleetgate-cli
+  namespace: fleetgate-system
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# What the replicas ask to find out who calls them. Reviews are created, and change nothing.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-access
+rules:
+- apiGroups: [authentication.k8s.io]
+  resources: [tokenreviews]
+  verbs: [create]
+- apiGroups: [authorization.k8s.io]
+  resources: [subjectaccessreviews]
+  verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-access
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-access
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# Raft and calls among replicas are for replicas; proxies come from every namespace, and from other clusters. The admin port is for monitoring: label the
+# namespace from which it comes. Probes and kubectl port-forward come from the node, which no policy keeps out.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: fleetgate
+  namespace: fleetgate-system
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: fleetgate}
+  policyTypes: [Ingress]
+  ingress:
+  - ports: [{port: 17000}]
+    from:
+    - podSelector:
+        matchLabels: {app.kubernetes.io/name: fleetgate}
+  - ports: [{port: 18000}, {port: 18001}]
+  - ports: [{port: 9901}]
+    from:
+    - podSelector:
+        matchLabels: {app.kubernetes.io/name: fleetgate}
+    - namespaceSelector:
+        matchLabels: {fleetgate.io/monitoring: allowed}
+---
+# What RBAC cannot say. Whoever may create Deployments in every namespace can run a pod as any service account and read any Secret there, and so has all rights of the cluster. Fleetgate
+# needs to create Deployments, so the API server holds it to those of its fleets: it changes only what it has made, and its pods have no access to the node, to Secrets or to the Kubernetes API.
+# Needs Kubernetes 1.30. A test holds this against what Fleetgate makes.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: fleetgate-fleets
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: ["", apps, autoscaling, policy]
+      apiVersions: ["*"]
+      operations: [CREATE, UPDATE, DELETE]
+      resources: [configmaps, daemonsets, deployments, horizontalpodautoscalers, poddisruptionbudgets, serviceaccounts, services]
+  matchConditions:
+  - name: by-fleetgate
+    expression: request.userInfo.username == 'system:serviceaccount:fleetgate-system:fleetgate'
+  - name: not-of-its-own-install # which the Roles fleetgate-home and fleetgate-hold are about
+    expression: "!(request.namespace == 'fleetgate-system' && (object != null ? object : oldObject).metadata.name in ['fleetgate', 'fleetgate-ca', 'fleetgate-group'])"
+  variables:
+  - name: workload
+    expression: object != null && request.resource.resource in ['daemonsets', 'deployments']
+  - name: pod
+    expression: "variables.workload ? object.spec.template.spec : null"
+  validations:
+  - message: Fleetgate changes only what it has made
+    expression: "[object, oldObject].all(o, o == null || o.metadata.?labels['app.kubernetes.io/managed-by'].orValue('') == 'fleetgate')"
+  - message: pods of fleets do not get at their node
+    expression: >-
+      !variables.workload || !variables.pod.?hostNetwork.orValue(false) && !variables.pod.?hostPID.orValue(false) && !variables.pod.?hostIPC.orValue(false)
+      && variables.pod.?securityContext.runAsNonRoot.orValue(false) && variables.pod.?initContainers.orValue([]).size() == 0
+      && variables.pod.containers.all(c, !c.?securityContext.allowPrivilegeEscalation.orValue(true) && !c.?securityContext.privileged.orValue(false)
+      && c.?securityContext.capabilities.add.orValue([]).size() == 0 && !c.?securityContext.runAsNonRoot.hasValue() && !c.?securityContext.runAsUser.hasValue())
+  - message: pods of fleets read no Secret, and of ConfigMaps only their own
+    expression: >-
+      !variables.workload || variables.pod.?volumes.orValue([]).all(v, has(v.emptyDir) || has(v.projected) && v.projected.sources.all(s,
+      has(s.serviceAccountToken) || has(s.configMap) && s.configMap.name == object.metadata.name))
+      && variables.pod.containers.all(c, !has(c.envFrom) && c.?env.orValue([]).all(e, !has(e.valueFrom) || has(e.valueFrom.fieldRef)))
+  - message: tokens of fleets are worth nothing to the Kubernetes API
+    expression: >-
+      !variables.workload || !variables.pod.?automountServiceAccountToken.orValue(true) && variables.pod.?volumes.orValue([]).all(v, !has(v.projected) ||
+      v.projected.sources.all(s, !has(s.serviceAccountToken) || s.serviceAccountToken.?audience.orValue('').startsWith('fleetgate/')))
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: fleetgate-fleets
+spec:
+  policyName: fleetgate-fleets
+  validationActions: [Deny]
+---
+# What Fleetgate may do where it runs fleets or XBackends select pods, for which it makes headless Services.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-fleets
+rules:
+# What the Envoys of a Gateway need, and how clients reach them.
+- apiGroups: [""]
+  resources: [configmaps, serviceaccounts, services]
+  verbs: [get, list, watch, create, patch, delete]
+# Which of them are ready.
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [get, list, watch]
+# The Envoys themselves.
+- apiGroups: [apps]
+  resources: [daemonsets, deployments]
+  verbs: [get, list, watch, create, patch, delete]
+# How many of them a drain of nodes may take at once.
+- apiGroups: [policy]
+  resources: [poddisruptionbudgets]
+  verbs: [get, list, watch, create, patch, delete]
+# How many of them there are, if an EnvoyFleet asks for autoscaling.
+- apiGroups: [autoscaling]
+  resources: [horizontalpodautoscalers]
+  verbs: [get, list, watch, create, patch, delete]
+# To which Gateway a pod belongs that asks for a certificate.
+- apiGroups: [apps]
+  resources: [replicasets]
+  verbs: [get]
+# Whose token a pod shows.
+- apiGroups: [authentication.k8s.io]
+  resources: [tokenreviews]
+  verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-fleets
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-fleets
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# A share of the API server that other service accounts cannot use up, so that Fleetgate sees changes while the cluster is busy; and a bound on what it can use up itself.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: PriorityLevelConfiguration
+metadata:
+  name: fleetgate
+spec:
+  type: Limited
+  limited:
+    nominalConcurrencyShares: 20
+    lendablePercent: 50
+    limitResponse:
+      type: Queue
+      queuing:
+        queues: 16
+        handSize: 4
+        queueLengthLimit: 100
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: fleetgate
+spec:
+  matchingPrecedence: 1000 # before service-accounts, which has 9000
+  priorityLevelConfiguration:
+    name: fleetgate
+  distinguisherMethod:
+    type: ByUser
+  rules:
+  - subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: fleetgate
+        namespace: fleetgate-system
+    resourceRules:
+    - verbs: ["*"]
+      apiGroups: ["*"]
+      resources: ["*"]
+      namespaces: ["*"]
+      clusterScope: true
+    nonResourceRules:
+    - verbs: ["*"]
+      nonResourceURLs: ["*"]
+---
+# What Fleetgate may do in the namespace in which it runs itself.
+# The group's keys and its marker: made once, by the replica that comes first. A create cannot be limited to a name.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: fleetgate-home
+  namespace: fleetgate-system
+rules:
+- apiGroups: [""]
+  resources: [secrets, configmaps]
+  verbs: [create]
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [fleetgate-keys]
+  verbs: [get]
+# Secrets with the label fleetgate.io/cluster register member clusters.
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [list, watch]
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [fleetgate-group]
+  verbs: [get]
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [fleetgate-ca]
+  verbs: [update]
+# The address at which replicas in other clusters reach this one.
+- apiGroups: [""]
+  resources: [services]
+  resourceNames: [fleetgate-voter]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: fleetgate-home
+  namespace: fleetgate-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: fleetgate-home
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# What Fleetgate may do in a cluster whose Gateways it serves. It may write status, events and the finalizer of GatewayClasses, nothing else; fleets, and the Services by which pods of XBackends are found, are made with rights of their own.
+# A test holds this against what the code asks, both ways.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-member
+rules:
+# Which of the CRDs below there are, and of which release: metadata only.
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  verbs: [get, list, watch]
+# Which namespaces may attach to a Gateway, where the pods of its fleet run, and the Services that routes send requests to.
+- apiGroups: [""]
+  resources: [namespaces, pods, services]
+  verbs: [get, list, watch]
+# The addresses of the pods behind those Services.
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [get, list, watch]
+# Authorities for the whole cluster, by name like the references below; system:cluster-trust-bundle-discovery lets everybody read them, unless it was taken away.
+- apiGroups: [certificates.k8s.io]
+  resources: [clustertrustbundles]
+  verbs: [list, watch]
+# What is to be served.
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [backendtlspolicies, gatewayclasses, gateways, grpcroutes, httproutes, listenersets, referencegrants, tcproutes, tlsroutes, udproutes]
+  verbs: [get, list, watch]
+# What became of it.
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [backendtlspolicies/status, gatewayclasses/status, gateways/status, grpcroutes/status, httproutes/status, listenersets/status, tcproutes/status, tlsroutes/status, udproutes/status]
+  verbs: [update]
+# The finalizer that keeps a class while Gateways use it.
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [gatewayclasses]
+  verbs: [patch]
+# What has gone wrong with an object, and that it is right again; patch is for what is said again within minutes.
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create, patch]
+# How the Envoys of a Gateway are to run.
+- apiGroups: [fleetgate.io]
+  resources: [envoyfleets]
+  verbs: [get, list, watch]
+# What the experimental channel adds.
+- apiGroups: [gateway.networking.x-k8s.io]
+  resources: [xbackends, xbackendtrafficpolicies, xtelemetrypolicies]
+  verbs: [get, list, watch]
+# What became of that.
+- apiGroups: [gateway.networking.x-k8s.io]
+  resources: [xbackends/status, xbackendtrafficpolicies/status, xtelemetrypolicies/status]
+  verbs: [update]
+# Services that several clusters export, where a cluster has the CRDs of the Multi-Cluster Services API.
+- apiGroups: [multicluster.x-k8s.io]
+  resources: [serviceexports, serviceimports]
+  verbs: [get, list, watch]
+- apiGroups: [multicluster.x-k8s.io]
+  resources: [serviceexports/status]
+  verbs: [update]
+---
+# What Gateways and policies refer to is read by name, one object at a time, and only while something refers to it. RBAC cannot say so: this is the right to read all of them.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-references
+rules:
+- apiGroups: [""]
+  resources: [configmaps, secrets]
+  verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-member
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-member
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# To let it read references in some namespaces only, put a RoleBinding to fleetgate-references into each of them in place of this.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-references
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-references
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# What an install needs to be deleted whole, in whatever order: before its rights are gone, it has to take its finalizer off the GatewayClasses that are in use. So while a class is held, the
+# service account and the binding below are held too, by a finalizer that replicas put on them and take away. The role of the binding stands in no file: the leader makes it, owned by the
+# binding, which outlives by it every other right. A test holds this against the code.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-release
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-release
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# To make that role, and no other. An API server lets nobody grant what he may not do himself, so its rules are here too.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-hold
+rules:
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterroles]
+  resourceNames: [fleetgate-release]
+  verbs: [create, patch]
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [gatewayclasses]
+  verbs: [list, patch]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [fleetgate-release]
+  verbs: [get, patch]
+- apiGroups: [""]
+  resources: [serviceaccounts]
+  resourceNames: [fleetgate]
+  verbs: [get, patch]
+- apiGroups: [""]
+  resources: [namespaces]
+  resourceNames: [fleetgate-system]
+  verbs: [get]
+- apiGroups: [apps]
+  resources: [statefulsets]
+  resourceNames: [fleetgate]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-hold
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-hold
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# The replicas: a StatefulSet of three, which make the group's keys and found it by themselves, and serve the cluster that they run in.
+# Replicas know each other by these names; they must before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: fleetgate
+  namespace: fleetgate-system
+  labels: {app.kubernetes.io/name: fleetgate}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: fleetgate}
+  ports:
+  - {name: raft, port: 17000}
+  - {name: admin, port: 9901}
+---
+# Proxies reach replicas here: by the addresses of all of them, so that the loss of one is no wait for the network to notice, and ready or not, because a replica
+# serves from its disk before it has found the others.
+apiVersion: v1
+kind: Service
+metadata:
+  name: fleetgate-xds
+  namespace: fleetgate-system
+  labels: {app.kubernetes.io/name: fleetgate}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: fleetgate}
+  ports:
+  - {name: xds, port: 18000}
+  - {name: certificates, port: 18001}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: fleetgate
+  namespace: fleetgate-system
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {app.kubernetes.io/name: fleetgate}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: fleetgate
+  namespace: fleetgate-system
+  labels: {app.kubernetes.io/name: fleetgate}
+spec:
+  replicas: 3
+  serviceName: fleetgate
+  # All at once: the first group needs all three, and a group that lost its quorum must not wait for its first member.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  # Scaling down must not destroy disks: `kubectl scale --replicas=1` would take two of three at once, and a mistake could not be taken back. The group goes on
+  # without replicas that are scaled away; one that comes back joins it again, whatever its volume holds.
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
+  selector:
+    matchLabels: {app.kubernetes.io/name: fleetgate}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: fleetgate}
+    spec:
+      serviceAccountName: fleetgate
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - weight: 100
+            podAffinityTerm:
+              topologyKey: kubernetes.io/hostname
+              labelSelector: {matchLabels: {app.kubernetes.io/name: fleetgate}}
+          - weight: 50
+            podAffinityTerm:
+              topologyKey: topology.kubernetes.io/zone
+              labelSelector: {matchLabels: {app.kubernetes.io/name: fleetgate}}
+      containers:
+      - name: fleetgate
+        image: fleetgate
+        args:
+        - serve
+        - --admin-listen=:9901
+        - --admin-advertise=$(POD).fleetgate.fleetgate-system.svc:9901
+        - --cluster=name=home,in-cluster
+        - --fleet-xds=fleetgate-xds.fleetgate-system.svc:18000
+        # What is in the environment holds for every `kubectl exec fleetgate-0 -- fleetgate ...` too, which asks this
+        # replica with the pod's own token.
+        env:
+        - name: POD
+          valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        - {name: FLEETGATE_POD, value: $(POD)}
+        # The image of the Envoys that it runs. `images` in a kustomization and `image` of the chart change it with the image above.
+        - {name: FLEETGATE_FLEET_IMAGE, value: fleetgate}
+        - {name: FLEETGATE_DATA_DIR, value: /var/lib/fleetgate}
+        - {name: FLEETGATE_HOME_NAMESPACE, value: fleetgate-system}
+        - {name: FLEETGATE_TOKEN_FILE, value: /var/run/secrets/kubernetes.io/serviceaccount/token}
+        - {name: FLEETGATE_CA_FILE, value: /run/fleetgate/peers-ca.crt}
+        - {name: FLEETGATE_ADVERTISE, value: "$(POD).fleetgate.fleetgate-system.svc:17000"}
+        # Those that found the group. More replicas join through these: `kubectl scale --replicas=5` needs no change here.
+        - name: FLEETGATE_PEERS
+          value: fleetgate-0.fleetgate.fleetgate-system.svc:17000,fleetgate-1.fleetgate.fleetgate-system.svc:17000,fleetgate-2.fleetgate.fleetgate-system.svc:17000
+        ports:
+        - {name: raft, containerPort: 17000}
+        - {name: xds, containerPort: 18000}
+        - {name: certificates, containerPort: 18001}
+        - {name: admin, containerPort: 9901}
+        # Neither asks for a quorum or an API server: to restart a replica for want of either would make it worse.
+        startupProbe:
+          httpGet: {path: /livez, port: 9901, scheme: HTTPS}
+          periodSeconds: 2
+          timeoutSeconds: 5
+          failureThreshold: 300
+        livenessProbe:
+          httpGet: {path: /livez, port: 9901, scheme: HTTPS}
+          periodSeconds: 10
+          timeoutSeconds: 5
+          failureThreshold: 6
+        # Ready = has a vote, and has applied what was committed when it started. A rolling update and the PodDisruptionBudget wait for that, so that one disk is
+        # replaced at a time. A ready replica stays so without a leader: it serves proxies from its disk.
+        readinessProbe:
+          httpGet: {path: /readyz, port: 9901, scheme: HTTPS}
+          periodSeconds: 5
+          timeoutSeconds: 5 # a busy node is no reason to say that a replica is not ready
+        resources:
+          requests: {cpu: 200m, memory: 256Mi}
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          capabilities: {drop: [ALL]}
+        volumeMounts:
+        - {name: data, mountPath: /var/lib/fleetgate}
+        - {name: keys, mountPath: /run/fleetgate}
+        - {name: tmp, mountPath: /tmp}
+      volumes:
+      # The group's keys must not lie on the volume whose secrets they open. Memory outlives a restart of the container, which then needs no API server.
+      - name: keys
+        emptyDir: {medium: Memory, sizeLimit: 1Mi}
+      - name: tmp
+        emptyDir: {}
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec:
+      accessModes: [ReadWriteOnce]
+      resources: {requests: {storage: 10Gi}}
