@@ -109,7 +109,7 @@ func (b *backoff) next(lived time.Duration) time.Duration {
 func (s *Supervisor) once(ctx context.Context, p *Process) error {
 	cmd := exec.Command(p.Path, p.Args...)
 	cmd.Dir, cmd.Env = p.Dir, p.Env
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = childAttributes()
 	closeFiles, err := redirect(cmd, p)
 	if err != nil {
 		return err
