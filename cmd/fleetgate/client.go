@@ -51,8 +51,12 @@ func (a *replicaClient) servers() []string {
 	return []string{defaultAdmin}
 }
 
-// remote reports whether the replicas run in a cluster, where they authenticate clients.
+// remote reports whether the replicas run in a cluster, where they authenticate clients. As a plugin of kubectl,
+// fleetgate assumes so unless it knows of other replicas.
 func (a *replicaClient) remote() bool {
+	if a.plugin && a.server == "" && len(dev.AdminAddresses(dev.DefaultState)) == 0 {
+		return true
+	}
 	return a.person != (installation.CLIUser{Namespace: a.person.Namespace}) || a.tokenFile != ""
 }
 
@@ -96,7 +100,7 @@ func (a *replicaClient) explain(err error) error {
 
 // howToReach returns a hint for users who reached no replica.
 func (a *replicaClient) howToReach() string {
-	if a.person.Context == "" && a.person.Kubeconfig == "" {
+	if a.person.Context == "" && a.person.Kubeconfig == "" && !a.forwards() {
 		return "is it running? start one with fleetgate dev, or name one with --server"
 	}
 	kubectl := "kubectl"

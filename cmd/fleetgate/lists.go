@@ -28,6 +28,9 @@ type versionInfo struct {
 	Version    string `json:"version"`
 	Go         string `json:"go"`
 	Envoy      string `json:"envoy"` // the version that the configuration is generated for
+
+	Commit   string           `json:"commit,omitempty"`
+	Replicas []replicaVersion `json:"replicas,omitempty"` // only if one was reached
 }
 
 // listing describes one `list` command: which items it lists, and how its table shows them.

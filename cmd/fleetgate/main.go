@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -44,7 +45,7 @@ var errSilent = errors.New("failed")
 
 func main() {
 	os.Exit(run(context.Background(), os.Args[1:], terminal{in: os.Stdin, out: os.Stdout, err: os.Stderr, now: time.Now,
-		getenv: os.Getenv}))
+		getenv: os.Getenv, plugin: filepath.Base(os.Args[0]) == "kubectl-fleetgate"}))
 }
 
 // terminal is the environment of a command.
@@ -53,6 +54,7 @@ type terminal struct {
 	out, err io.Writer
 	now      func() time.Time
 	getenv   func(string) string
+	plugin   bool // it runs as `kubectl fleetgate`
 }
 
 // confirm asks a question, and returns an error unless the answer is yes. It does not ask if yes is already set.

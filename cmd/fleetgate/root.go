@@ -23,13 +23,16 @@ func newRootCommand(t terminal) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	if t.plugin {
+		root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl fleetgate"}
+	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usageError{withHint(err, "see "+cmd.CommandPath()+" --help")}
 	})
 	pf := root.PersistentFlags()
 	pf.StringVar(&a.server, "server", t.getenv("FLEETGATE_SERVER"), "comma-separated admin addresses of replicas, "+
 		"tried in order (default: those in the cluster of --context, else those that fleetgate dev started in this "+
-		"directory, else 127.0.0.1:9901)")
+		"directory, else 127.0.0.1:9901, or for kubectl fleetgate those of the current context)")
 	pf.StringVar(&a.person.Context, "context", "",
 		"kubeconfig context of the cluster where the replicas run; requests are authenticated as its user")
 	pf.StringVar(&a.person.Kubeconfig, "kubeconfig", "", "kubeconfig for --context (default: the one that kubectl uses)")
@@ -53,7 +56,7 @@ func newRootCommand(t terminal) *cobra.Command {
 		newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a), newProxyCommand(a),
 		newReplicaCommand(a), newShardCommand(a), newDeletionsCommand(a), newClusterCommand(a),
 		newUpgradeCommand(a),
-		newRecoverCommand(t), newTranslateCommand(t), newVersionCommand(t),
+		newRecoverCommand(t), newTranslateCommand(t), newVersionCommand(a),
 	)
 	return root
 }
