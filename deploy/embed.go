@@ -30,3 +30,8 @@ var Edge string
 //
 //go:embed voter/*.yaml access.yaml home-rbac.yaml replicas.yaml member/token-rbac.yaml
 var Voter embed.FS
+
+// Example contains the manifests that `fleetgate dev` writes where it finds none.
+//
+//go:embed examples/dev/*.yaml
+var Example embed.FS

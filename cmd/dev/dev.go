@@ -38,6 +38,8 @@ type Options struct {
 	Executable    string   // program to run replicas with; "" = this program
 	ServeSettings []string // NAME=VALUE: settings of `fleetgate serve` for every replica
 	RE2Program    int      // largest regular expression program that Envoys accept; 0 = their default
+
+	writeExample bool // the only directory of Manifests is still to be written: see UseExample
 }
 
 // Validate returns an error that lists all invalid options by the names of their flags.
@@ -51,9 +53,9 @@ func (o *Options) Validate() error {
 	}
 	names := map[string]string{}
 	for _, dir := range o.Manifests {
-		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-			errs = append(errs, fmt.Errorf("--dir %s is not a directory; name one with Gateway API manifests, such as "+
-				"deploy/examples/dev", dir))
+		if info, err := os.Stat(dir); (err != nil || !info.IsDir()) && !o.writeExample {
+			errs = append(errs, fmt.Errorf("--dir %s is not a directory; name one with Gateway API manifests, or "+
+				"leave --dir out to get an example", dir))
 		}
 		if readsAlso(dir, o.State) {
 			errs = append(errs, fmt.Errorf("--state %s lies in --dir %s, where it would be read as manifests; name "+
@@ -162,6 +164,12 @@ func prepare(o Options, out io.Writer) (*installation, error) {
 		if in.Executable, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)
 		}
+	}
+	if in.writeExample {
+		if err := writeExample(in.Manifests[0]); err != nil {
+			return nil, err
+		}
+		in.say("wrote the example to %s", in.shownManifests())
 	}
 	if err := in.openState(); err != nil {
 		return nil, err

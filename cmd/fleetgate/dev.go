@@ -1,8 +1,6 @@
 package main
 
 import (
-	"path/filepath"
-
 	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cmd/dev"
@@ -20,8 +18,9 @@ func newDevCommand(t terminal) *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	fs := cmd.Flags()
-	fs.StringArrayVar(&o.Manifests, "dir", []string{filepath.Join("deploy", "examples", "dev")},
-		"directory of manifests; if repeated, each directory is a member cluster with the directory's name")
+	fs.StringArrayVar(&o.Manifests, "dir", nil,
+		"directory of manifests; if repeated, each directory is a member cluster with the directory's name "+
+			"(default: deploy/examples/dev if it exists, else "+dev.ExampleDir+", which is written once)")
 	fs.StringVar(&o.State, "state", dev.DefaultState, "directory for state and logs")
 	fs.StringVar(&o.ListenAddress, "listen-address", "127.0.0.1",
 		"address that Envoys listen on; 0.0.0.0 lets other machines connect")
@@ -34,6 +33,9 @@ func newDevCommand(t terminal) *cobra.Command {
 	_ = fs.MarkHidden("executable")
 	_ = fs.MarkHidden("test-re2-program")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if len(o.Manifests) == 0 {
+			o.UseExample()
+		}
 		if err := o.Validate(); err != nil {
 			return usageError{err}
 		}

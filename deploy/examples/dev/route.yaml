@@ -1,4 +1,4 @@
-# Edit this while `make run` runs: a saved change is live in an instant, and so is a deleted file.
+# Edit this while `fleetgate dev` runs: a saved change is live in an instant, and so is a deleted file.
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata:

@@ -1,0 +1,54 @@
+package dev
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/deploy"
+)
+
+// ExampleDir is the directory, below the working directory, that the example is written to.
+const ExampleDir = "fleetgate-example"
+
+// UseExample makes the example the only directory of manifests. In the root of the repository, that is the one in
+// deploy/examples. Elsewhere it is ExampleDir, which Run creates if it does not exist.
+func (o *Options) UseExample() {
+	dir := filepath.Join("deploy", "examples", "dev")
+	if !fileExists(dir) {
+		dir = ExampleDir
+		_, err := os.Lstat(dir)
+		o.writeExample = errors.Is(err, fs.ErrNotExist)
+	}
+	o.Manifests = []string{dir}
+}
+
+// writeExample creates a directory with the example's manifests. The directory appears only when it is complete,
+// because later runs leave it as it is: they must not undo an edit, nor bring back a deleted file.
+func writeExample(dir string) error {
+	files, err := fs.Glob(deploy.Example, "examples/dev/*")
+	if err != nil {
+		return err
+	}
+	fresh, err := os.MkdirTemp(filepath.Dir(dir), ".new-*")
+	if err != nil {
+		return fmt.Errorf("writing the example: %w; run this in a directory that you may write, or set --dir", err)
+	}
+	defer func() { _ = os.RemoveAll(fresh) }() // nothing is left after the rename
+	for _, file := range files {
+		content, err := deploy.Example.ReadFile(file)
+		if err == nil {
+			err = atomicfile.Write(filepath.Join(fresh, filepath.Base(file)), content, 0o644)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := os.Chmod(fresh, 0o755); err != nil {
+		return err
+	}
+	return atomicfile.Rename(fresh, dir)
+}
