@@ -7,13 +7,10 @@ package image
 
 import (
 	"context"
-	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
-	"runtime/debug"
 	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -21,6 +18,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"golang.org/x/sys/unix"
+
+	"github.com/fleetgate/fleetgate/deploy/internal/program"
 )
 
 // Options are the settings of Build.
@@ -29,6 +28,7 @@ type Options struct {
 	Cache         string   // directory for what is downloaded and built, kept between builds
 	Layout        string   // directory of the OCI image layout, which is created or replaced
 	Architectures []string // as in GOARCH: amd64, arm64
+	Release       string   // such as v1.2.3; "" = the tag of the commit, if it has one
 	Progress      io.Writer
 }
 
@@ -37,6 +37,10 @@ const Nonroot = 65532
 
 // Build builds an image for each architecture, writes them to the layout, and returns the digest of their index.
 func Build(ctx context.Context, o Options) (v1.Hash, error) {
+	stamp, err := program.StampOf(ctx, o.Source, o.Release)
+	if err != nil {
+		return v1.Hash{}, err
+	}
 	unlock, err := lock(o.Cache)
 	if err != nil {
 		return v1.Hash{}, err
@@ -47,22 +51,17 @@ func Build(ctx context.Context, o Options) (v1.Hash, error) {
 		return v1.Hash{}, err
 	}
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
-	var labels map[string]string
+	labels := provenance(stamp)
 	for _, architecture := range o.Architectures {
 		parts, err := o.parts(ctx, architecture)
 		if err != nil {
 			return v1.Hash{}, err
 		}
-		program, err := o.program(ctx, architecture)
+		program, err := o.program(ctx, stamp, architecture)
 		if err != nil {
 			return v1.Hash{}, err
 		}
-		info, err := buildinfo.ReadFile(filepath.Join(program, programPath))
-		if err != nil {
-			return v1.Hash{}, fmt.Errorf("read how fleetgate was built: %w", err)
-		}
-		labels = provenance(info)
-		image, err := target.image(architecture, created(info), labels, parts, program)
+		image, err := target.image(architecture, stamp.Time, labels, parts, program)
 		if err != nil {
 			return v1.Hash{}, fmt.Errorf("build the image for %s: %w", architecture, err)
 		}
@@ -119,38 +118,19 @@ func (s *store) image(architecture string, created time.Time, labels map[string]
 	return image, nil
 }
 
-// provenance returns the image's labels (https://specs.opencontainers.org/image-spec/annotations). They contain what go
-// build recorded about the source of the program. The licences include those of the C library and the certificates.
-func provenance(info *debug.BuildInfo) map[string]string {
+// provenance returns the image's labels (https://specs.opencontainers.org/image-spec/annotations). The licences include
+// those of the C library and the certificates.
+func provenance(stamp program.Stamp) map[string]string {
 	labels := map[string]string{
 		"org.opencontainers.image.title":       "Fleetgate",
 		"org.opencontainers.image.description": "One control plane for the Envoy gateways of many Kubernetes clusters",
-		"org.opencontainers.image.source":      "https://" + info.Main.Path,
+		"org.opencontainers.image.source":      "https://github.com/fleetgate/fleetgate",
 		"org.opencontainers.image.licenses":    "Apache-2.0 AND LGPL-2.1-or-later AND MPL-2.0",
-		"org.opencontainers.image.version":     info.Main.Version,
+		"org.opencontainers.image.version":     stamp.Version(),
 	}
-	if revision := setting(info, "vcs.revision"); revision != "" {
-		labels["org.opencontainers.image.revision"] = revision
-		labels["org.opencontainers.image.created"] = created(info).Format(time.RFC3339)
+	if stamp.Commit != "" {
+		labels["org.opencontainers.image.revision"] = stamp.Commit
+		labels["org.opencontainers.image.created"] = stamp.Time.Format(time.RFC3339)
 	}
 	return labels
-}
-
-// created returns the time of the commit, since the time of the build would make each build different. Without a commit
-// it is the start of 1970.
-func created(info *debug.BuildInfo) time.Time {
-	t, err := time.Parse(time.RFC3339, setting(info, "vcs.time"))
-	if err != nil {
-		return time.Unix(0, 0).UTC()
-	}
-	return t.UTC()
-}
-
-func setting(info *debug.BuildInfo, key string) string {
-	for _, s := range info.Settings {
-		if s.Key == key {
-			return s.Value
-		}
-	}
-	return ""
 }

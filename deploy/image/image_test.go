@@ -61,7 +61,15 @@ func TestTheSameBytesTwice(t *testing.T) {
 	if err != nil || bytes.Contains(program, []byte(source)) {
 		t.Errorf("the program contains the path of this machine's repository (%v)", err)
 	}
-	for want, args := range map[string][]string{"fleetgate": {config.Entrypoint[0], "version"},
+	version := "fleetgate devel"
+	if _, err := os.Stat(filepath.Join(source, ".git")); err == nil {
+		commit, err := exec.Command("git", "rev-parse", "HEAD").Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		version = string(commit[:12])
+	}
+	for want, args := range map[string][]string{version: {config.Entrypoint[0], "version", "--client"},
 		"1.40.0": {"/usr/local/bin/envoy", "--version"}} {
 		// A user namespace, so that an ordinary user can change the root.
 		args = append([]string{"--map-root-user", "chroot", root}, args...)

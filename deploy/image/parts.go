@@ -12,20 +12,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/fleetgate/fleetgate/deploy/internal/program"
 )
 
 // programPath is the path of fleetgate in the image.
 const programPath = "usr/local/bin/fleetgate"
 
-// program builds fleetgate and returns a directory with the files of its layer. The binary contains no paths of this
-// machine (-trimpath), and no debug symbols.
-func (o Options) program(ctx context.Context, architecture string) (string, error) {
+// program builds fleetgate and returns a directory with the files of its layer.
+func (o Options) program(ctx context.Context, stamp program.Stamp, architecture string) (string, error) {
 	dir := filepath.Join(o.Cache, "program", architecture)
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=auto", "-ldflags=-s -w", "-o",
-		filepath.Join(dir, programPath), "./cmd/fleetgate")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOOS=linux", "GOARCH="+architecture, "GOAMD64=v1",
-		"GOARM64=v8.0")
-	return dir, o.run(cmd)
+	return dir, o.run(stamp.Command(ctx, "linux", architecture, filepath.Join(dir, programPath)))
 }
 
 // parts returns a directory with all other files of the image, for one architecture. It downloads them only once for
