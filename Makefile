@@ -8,6 +8,7 @@ SUM    := $(CACHE)/bin/gotestsum-1.13.0
 HELM   := $(CACHE)/helm-4.1.3/helm
 # Code that is newer than this commit must pass the linter.
 BASE   := 7663c32
+SYFT   := $(CACHE)/syft-1.44.0/syft
 
 # Go 1.27 and Envoy: those that are here, else the wheels pinned in deploy/tools.txt.
 HAVE_GO := $(shell v=$$(GOTOOLCHAIN=local go env GOVERSION 2>/dev/null); [ "$$(printf 'go1.27\n%s\n' "$$v" | sort -V | head -n1)" = go1.27 ] && command -v go)
@@ -23,6 +24,10 @@ export CGO_ENABLED := 0
 export FLEETGATE_ENVOY := $(ENVOY)
 export PYTHON
 FUZZ = .ci/fuzz $(or $(FUZZTIME),1m) $(PACKAGES)
+# What `fleetgate version` prints. deploy/internal/program does the same for the image and the archives.
+DESCRIBE = $(if $(wildcard .git),$(shell git describe $(1) 2>/dev/null))
+STAMP    = -X github.com/fleetgate/fleetgate/cmd/api.commit=$(call DESCRIBE,--always --dirty --abbrev=40 --exclude='*') \
+	-X github.com/fleetgate/fleetgate/cmd/api.release=$(call DESCRIBE,--tags --exact-match --match='v[0-9]*')
 
 help: ## Say what there is (this)
 	@awk -F':.*## ' '/^[a-z]+:.*## /{printf "  make %-11s %s\n", $$1, $$2}' Makefile
@@ -32,13 +37,16 @@ run: build $(ENVOY) ## Run it: three replicas, two Envoys, two backends, the exa
 
 build: $(GO) ## Build bin/fleetgate
 	@echo "build: bin/fleetgate (the first time takes some minutes)"
-	@$(GO) build -o bin/ ./cmd/fleetgate
+	@$(GO) build -ldflags "$(STAMP)" -o bin/ ./cmd/fleetgate
 
 kube: $(GO) ## Build bin/kube, which runs Kubernetes clusters on this machine
 	@$(GO) build -o bin/ ./loadtest/kube
 
 image: $(GO) ## Build the container image, for amd64 and arm64, into bin/fleetgate.oci (PUSH=registry.example/fleetgate:TAG also pushes it)
 	@$(GO) run ./cmd/image $(if $(PUSH),-push $(PUSH)) $(ARGS)
+
+release: $(GO) $(HELM) $(SYFT) ## Build a release into bin/release: image, chart, manifests, archives, SBOMs, checksums (VERSION=v1.2.3 IMAGE=registry.example/fleetgate)
+	@$(GO) run ./deploy/internal/release -helm $(HELM) -syft $(SYFT) -version '$(VERSION)' $(if $(IMAGE),-image '$(IMAGE)') $(ARGS)
 
 lint: $(GO) $(LINT) ## Check new code with gofmt and golangci-lint, and that go.mod is tidy
 	@BASE=$(BASE) LINT=$(LINT) .ci/lint
@@ -99,6 +107,9 @@ $(CACHE)/envoy/envoy:
 $(HELM):
 	@$(PYTHON) deploy/fetch.py helm $(@D)
 
+$(SYFT):
+	@$(PYTHON) deploy/fetch.py syft $(@D)
+
 $(KUBE): | $(GO)
 	@$(GO) run ./loadtest/kube build
 
@@ -109,5 +120,4 @@ $(LINT): | $(GO)
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: kube lint tools fuzz
-.PHONY: help run build image check test lab measure study bench conformance fmt clean
+.PHONY: help run build kube image release lint check test tools fuzz lab measure study bench conformance fmt clean
