@@ -42,7 +42,8 @@ func TestTimeoutLimitsTheWaitForOneReplica(t *testing.T) {
 	replica := replicaWith(t, `"live": true`)
 	for _, command := range [][]string{{"route", "list"}, {"health"}} {
 		for timeout, want := range map[string]int{"1ns": exitNotReached, "1h": exitFine, "0": exitUsage} {
-			if code, _, stderr := runHere(t, append(command, "--server", replica, "--timeout", timeout)...); code != want {
+			code, _, stderr := runHere(t, append(command, "--server", replica, "--timeout", timeout)...)
+			if code != want {
 				t.Errorf("%s --timeout %s: exit code %d, want %d: %s", command, timeout, code, want, stderr)
 			}
 		}
