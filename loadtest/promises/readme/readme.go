@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package readme extracts the commands of README.md and the output that it shows for them, so that tests can run the
-// commands verbatim and compare the output.
+// Package readme keeps the manual true: README.md and the pages in deploy/docs. It extracts their commands and the
+// output that they show, so that tests can run the commands verbatim and compare the output. It also writes the parts
+// of pages that are generated from the code.
 package readme
 
 import (
@@ -9,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -21,11 +23,23 @@ type Command struct {
 	Output []string
 }
 
-// Section returns the commands of the code blocks between a heading ("# Fleetgate", "## Try more") and the next one.
+var exitCode = regexp.MustCompile(`# exit code (\d+)`)
+
+// ExitCode returns the exit code that the command's comment names ("# exit code 2"), or else 0.
+func (c Command) ExitCode() int {
+	named := exitCode.FindStringSubmatch(c.Line)
+	if named == nil {
+		return 0
+	}
+	code, _ := strconv.Atoi(named[1])
+	return code
+}
+
+// Section returns the commands of the code blocks between a heading ("# Fleetgate", "## Test it") and the next one.
 func Section(file, heading string) ([]Command, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
-		return nil, fmt.Errorf("read the README: %w", err)
+		return nil, fmt.Errorf("read the page: %w", err)
 	}
 	commands := parse(string(data), heading)
 	if len(commands) == 0 {
