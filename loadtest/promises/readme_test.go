@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,11 +27,11 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 )
 
-// checkout is a directory in which the README's commands can be run: it has the Makefile, the examples and the built
-// program. Only the ports of the examples differ, because those of the README may be in use on this machine.
+// checkout is a directory in which the manual's commands can be run: it has the Makefile, the examples and the built
+// program. Only the ports of the examples differ, because those of the manual may be in use on this machine.
 type checkout struct {
 	*rig
-	// ports replaces the README's ports in commands and in their output.
+	// ports replaces the manual's ports in commands and in their output.
 	ports *strings.Replacer
 }
 
@@ -70,7 +71,7 @@ func (c checkout) must(err error) {
 	}
 }
 
-// shell prepares a line of the README. The program is already built, so make uses a compiler that does nothing.
+// shell prepares a line of a page. The program is already built, so make uses a compiler that does nothing.
 func (c checkout) shell(line string) *exec.Cmd {
 	nothing, err := exec.LookPath("true")
 	c.must(err)
@@ -78,7 +79,8 @@ func (c checkout) shell(line string) *exec.Cmd {
 	cmd.Dir = c.dir
 	// Reset MAKELEVEL: a nested make, such as one below the make that runs the tests, prints the directories that it
 	// enters.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=GO="+nothing, "MAKELEVEL=0")
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=GO="+nothing, "MAKELEVEL=0",
+		"PATH="+filepath.Join(c.dir, "bin")+":"+os.Getenv("PATH"))
 	return cmd
 }
 
@@ -136,7 +138,7 @@ func (c checkout) started(line string) (screen []string, interrupt func()) {
 	return screen, interrupt
 }
 
-// differs describes how the output of a command differs from what the README shows. It returns "" if it does not.
+// differs describes how the output of a command differs from what the page shows. It returns "" if it does not.
 func differs(command readme.Command, printed []string) string {
 	want, got := readme.Shape(command.Output), readme.Shape(printed)
 	without := func(all, others []string) []string {
@@ -145,65 +147,111 @@ func differs(command readme.Command, printed []string) string {
 	if slices.Equal(want, got) {
 		return ""
 	}
-	return fmt.Sprintf("the README says that `%s` prints\n%s\nwhich it does not; it prints\n%s", command.Line,
+	return fmt.Sprintf("the page says that `%s` prints\n%s\nwhich it does not; it prints\n%s", command.Line,
 		strings.Join(without(want, got), "\n"), strings.Join(without(got, want), "\n"))
 }
 
-func commandsBelow(t *testing.T, heading string) []readme.Command {
+// commandsBelow returns the commands of a section. page is relative to deploy/docs.
+func commandsBelow(t *testing.T, page, heading string) []readme.Command {
 	t.Helper()
-	commands, err := readme.Section("../../README.md", heading)
+	commands, err := readme.Section(filepath.Join("../../deploy/docs", page), heading)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return commands
 }
 
-// TestReadmeOnALaptop runs the session with which the README begins.
-func TestReadmeOnALaptop(t *testing.T) {
-	c := newCheckout(t)
-	commands := commandsBelow(t, "# Fleetgate")
-	screen, interrupt := c.started(commands[0].Line)
-	for range 2 { // on a busy machine, dev shows its screen after 20 seconds even if not everything is ready
-		if differs(commands[0], screen) != "" {
-			interrupt()
-			screen, interrupt = c.started(commands[0].Line)
+// date is what history prints before the time of a change, once midnight has passed.
+var date = regexp.MustCompile(`\d{4}-\d\d-\d\d `)
+
+// follows runs commands. Each must exit with its code, and print what the page shows, if it shows anything. The replica
+// that answers may lag, so a command that only reads is repeated until then.
+func (c checkout) follows(commands []readme.Command) {
+	c.t.Helper()
+	for _, command := range commands {
+		repeatable := len(command.Output) > 0 && !strings.Contains(command.Line, "rollback")
+		wrong := c.wrongWith(command)
+		for begin := time.Now(); wrong != "" && repeatable && time.Since(begin) < soon; {
+			wrong = c.wrongWith(command)
 		}
-	}
-	if d := differs(commands[0], screen); d != "" {
-		t.Error(d)
-	}
-	for _, command := range commands[1:] {
-		if d := differs(command, c.typed(command.Line)); d != "" {
-			t.Error(d)
+		if wrong != "" {
+			c.t.Fatal(wrong)
 		}
 	}
 }
 
-// TestReadmeTryMore runs the commands of "Try more". Those that test or measure take minutes, so the test only checks
-// that make knows their targets.
-func TestReadmeTryMore(t *testing.T) {
+// wrongWith runs a command, and describes how it differs from the page. It returns "" if it does not.
+func (c checkout) wrongWith(command readme.Command) string {
+	cmd := c.shell(command.Line)
+	var trouble strings.Builder
+	cmd.Stderr = &trouble
+	out, err := cmd.Output()
+	switch {
+	case cmd.ProcessState.ExitCode() != command.ExitCode():
+		return fmt.Sprintf("%s: %v, want exit code %d\n%s%s", command.Line, err, command.ExitCode(), out, &trouble)
+	case len(command.Output) == 0:
+		return ""
+	}
+	return differs(command, strings.Split(date.ReplaceAllString(string(out), ""), "\n"))
+}
+
+// TestReadmeOnALaptop runs the session with which the README begins, and then the sections of other pages that need
+// nothing but that installation.
+func TestReadmeOnALaptop(t *testing.T) {
+	c := newCheckout(t)
+	session := commandsBelow(t, "../../README.md", "# Fleetgate")
+	run := commandsBelow(t, "laptop.md", "# Run it on a laptop")
+	if len(run) != 1 || run[0].Line != session[0].Line {
+		t.Fatalf("the README begins with %q, and laptop.md with %v", session[0].Line, run)
+	}
+	screen, interrupt := c.started(run[0].Line)
+	for range 2 { // on a busy machine, dev shows its screen after 20 seconds even if not everything is ready
+		if differs(run[0], screen) != "" {
+			interrupt()
+			screen, interrupt = c.started(run[0].Line)
+		}
+	}
+	if d := differs(run[0], screen); d != "" {
+		t.Error(d)
+	}
+	c.follows(session[1:])
+	c.prints("nginx-gateway", commandsBelow(t, "admin-api.md", "# Admin API"))
+	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "laptop.md", "## Check manifests without a server"))
+	c.follows(commandsBelow(t, "high-availability.md", "## Maintenance"))
+}
+
+// prints runs commands whose output is too long for a page. That of each must contain a text.
+func (c checkout) prints(text string, commands []readme.Command) {
+	c.t.Helper()
+	for _, command := range commands {
+		if out := strings.Join(c.typed(command.Line), "\n"); !strings.Contains(out, text) {
+			c.t.Errorf("%s does not print %q:\n%.2000s", command.Line, text, out)
+		}
+	}
+}
+
+// TestMoreExamples runs each example of the laptop, and tries what the manual says of it.
+func TestMoreExamples(t *testing.T) {
 	long(t)
 	c := newCheckout(t)
 	examples := map[string]func(checkout){"splitting": splits, "headers": matchesHeaders, "grpc": matchesMethods,
-		"east": failsOver}
-	for _, command := range commandsBelow(t, "## Try more") {
-		_, example, runs := strings.Cut(command.Line, "--dir deploy/examples/")
+		"east": func(c checkout) { explainsChanges(c); failsOver(c) }}
+	for _, command := range commandsBelow(t, "laptop.md", "## More examples") {
+		_, example, _ := strings.Cut(command.Line, "--dir deploy/examples/")
 		example, _, _ = strings.Cut(example, " ")
-		switch {
-		case runs && examples[example] == nil:
-			t.Errorf("nothing here tries what the README says of %s", command.Line)
-		case runs:
-			_, interrupt := c.started(command.Line)
-			examples[example](c)
-			interrupt()
-		case strings.HasPrefix(command.Line, "make "):
-			c.typed(strings.Replace(command.Line, "make ", "make --dry-run ", 1))
-		default:
-			if out := strings.Join(c.typed(command.Line), "\n"); !strings.Contains(out,
-				"envoy.config.listener.v3.Listener") {
-				t.Errorf("%s prints no listener:\n%.2000s", command.Line, out)
-			}
+		if examples[example] == nil {
+			t.Fatalf("nothing here tries what the page says of %s", command.Line)
 		}
+		_, interrupt := c.started(command.Line)
+		examples[example](c)
+		interrupt()
+	}
+}
+
+func explainsChanges(c checkout) {
+	for _, heading := range []string{"## Why a request goes where it goes", "## What changed", "## Take a change back",
+		"## Are all clusters the same?"} {
+		c.follows(commandsBelow(c.t, "changes.md", heading))
 	}
 }
 
@@ -266,7 +314,7 @@ func matchesMethods(c checkout) {
 	})
 }
 
-// cluster sends a request to the Gateway that listens on a port of the README, and returns the cluster that responds.
+// cluster sends a request to the Gateway that listens on a port of the manual, and returns the cluster that responds.
 func (c checkout) cluster(port string) string {
 	response, err := patient.Get("http://localhost:" + c.ports.Replace(port))
 	if err != nil {

@@ -3,10 +3,10 @@
 package lab
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -14,12 +14,11 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 )
 
-// readmePrelude lets a shell run the README's commands verbatim on the cluster that is already running. The conformance
-// suite has its own test, so here make only has to know the target.
+// readmePrelude lets a shell run the manual's commands verbatim on the clusters that are already running. The programs
+// are built, so make only has to know its targets.
 const readmePrelude = `
 kube() { "$KUBE" --dir "$RIG" "$@"; }
-go() { # run ./loadtest/kube ...
-	shift 2
+bin/kube() {
 	[ "$1" = up ] || { kube "$@"; return; }
 	kube status && eval "$(kube status | grep ^export)"
 }
@@ -31,47 +30,61 @@ exits() { # WANT: checks the exit code of the command before it, and marks the e
 }
 `
 
-// readmeShows maps words of a README command to text that its output must contain.
-var readmeShows = map[string]string{
-	"kube up":                    "export KUBECONFIG=",
-	"describe gtw nginx-gateway": "2 of 2 proxies",
-	"wait httproute/nginx-route": "is live",
-	"--context c1 status":        "NotAllowedByListeners",
-	"run -- curl":                welcome,
+// operatorPrelude gives a shell what the reader of a page has: the programs, and a kubeconfig with all clusters.
+const operatorPrelude = `
+set -o pipefail
+eval "$(kube status | grep ^export)"
+PATH=$PWD/bin:$(printf %s: "$ROOT"/.cache/helm-*)$PATH
+export HELM_CACHE_HOME=$PWD/helm HELM_CONFIG_HOME=$PWD/helm HELM_DATA_HOME=$PWD/helm
+`
+
+// section is a section of a page in deploy/docs.
+type section struct {
+	page, heading string
+	// replace has pairs of a text of the page, such as the name of a cluster, and what stands for it in the test.
+	replace []string
+	// shows maps words of a command to text that its output must contain.
+	shows map[string]string
 }
 
-var exitCode = regexp.MustCompile(`# exit code (\d+)`)
-
-// followsReadme runs the commands of "Try it on Kubernetes". Each must exit with 0, or with the code in its comment.
-// The last commands stop the cluster, so this must be the last step.
-func followsReadme(b bench) {
-	commands, err := readme.Section("../../../README.md", "## Try it on Kubernetes, without Docker")
+// follows runs the commands of a section in one shell. Each must exit with 0, or with the code in its comment.
+func (b bench) follows(s section) {
+	b.Helper()
+	commands, err := readme.Section(deploy+"docs/"+s.page, s.heading)
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.wait("service/nginx-gateway-fleetgate", "delete") // the Service of the Gateway that the previous step deleted
-	script := readmePrelude
+	script := readmePrelude + operatorPrelude
 	for _, command := range commands {
-		want := "0"
-		if named := exitCode.FindStringSubmatch(command.Line); named != nil {
-			want = named[1]
-		}
-		script += command.Line + "\nexits " + want + "\n"
+		script += fmt.Sprintf("%s\nexits %d\n", strings.NewReplacer(s.replace...).Replace(command.Line), command.ExitCode())
 	}
 	out, err := b.shell(script)
 	printed := strings.Split(out, "\x1e")
 	if err != nil {
-		b.Fatalf("%s: %v\n%s", commands[max(0, len(printed)-2)].Line, err,
+		b.Fatalf("%s: %s: %v\n%s", s.page, commands[max(0, len(printed)-2)].Line, err,
 			strings.Join(printed[max(0, len(printed)-2):], ""))
 	}
-	for words, shown := range readmeShows {
+	for words, shown := range s.shows {
 		i := slices.IndexFunc(commands, func(c readme.Command) bool { return strings.Contains(c.Line, words) })
 		if i < 0 {
-			b.Errorf("the README has no command with %q any more", words)
+			b.Errorf("%s has no command with %q any more", s.page, words)
 		} else if !strings.Contains(printed[i], shown) {
 			b.Errorf("%s does not print %q:\n%s", commands[i].Line, shown, printed[i])
 		}
 	}
+}
+
+// followsReadme runs the commands of "Try it on Kubernetes". They stop the cluster, so this must be the last step.
+func followsReadme(b bench) {
+	b.wait("service/nginx-gateway-fleetgate", "delete") // the Service of the Gateway that the previous step deleted
+	b.follows(section{page: "local-kubernetes.md", heading: "# Try it on Kubernetes, without Docker",
+		shows: map[string]string{
+			"kube up":                    "export KUBECONFIG=",
+			"describe gtw nginx-gateway": "2 of 2 proxies",
+			"wait httproute/nginx-route": "is live",
+			"--context c1 status":        "NotAllowedByListeners",
+			"run -- curl":                welcome,
+		}})
 }
 
 // shell runs a script in a directory that looks like a checkout after `make build`.
@@ -106,7 +119,7 @@ func (b bench) shell(script string) (string, error) {
 	defer func() { _ = output.Close() }()
 	cmd := exec.CommandContext(b.Context(), "bash", "-c", script)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "KUBE="+kube, "RIG="+b.r.State().Dir)
+	cmd.Env = append(os.Environ(), "KUBE="+kube, "RIG="+b.r.State().Dir, "ROOT="+root)
 	cmd.Stdout, cmd.Stderr = output, output
 	ended := cmd.Run()
 	text, err := os.ReadFile(output.Name())
