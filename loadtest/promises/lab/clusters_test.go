@@ -122,7 +122,7 @@ func (c campaign) serves(in rig.Cluster) {
 	c.flows[in.Name] = fire([]yard{y}, 100, rate)
 }
 
-// joins registers a cluster as the README says.
+// joins registers a cluster as the manual says.
 func (c campaign) joins(in rig.Cluster, name string) {
 	c.Helper()
 	bench{c.T, c.r, in}.kubectl("apply", "--server-side", "-f", deploy+"crds")

@@ -74,14 +74,11 @@ func TestHomeClusterIsLost(t *testing.T) {
 	}
 }
 
-// getsEdge installs edge replicas as the README says, and waits until the cluster's Envoys use them.
+// getsEdge installs edge replicas as the manual says, and waits until the cluster's Envoys use them.
 func (y yard) getsEdge(home yard) {
 	y.Helper()
-	manifests, err := home.replica("fleetgate-0", "cluster", "edge", y.c.Name)
-	if err != nil {
-		y.Fatal(err, manifests)
-	}
-	y.applies(manifests)
+	y.follows(section{page: "high-availability.md", heading: "## Edge replicas",
+		replace: []string{"home", home.c.Name, "prod-eu", y.c.Name}})
 	y.kubectl("-n", install.Namespace, "rollout", "status", "statefulset/fleetgate-edge", patience)
 	name := y.kubectl("get", "deployment", "-l", ofFleet, "-o", "name")
 	y.until("the Envoys use the edge replicas", func() bool {

@@ -187,7 +187,7 @@ func TestFirstLab(t *testing.T) {
 		{"kubectl describe gtw tells what is wrong", tellsWhy},
 		{"traffic is back after restarts without an API server", survives},
 		{"a GatewayClass in use is held, and goes with its last Gateway", holdsClass},
-		{"the README's commands do what it says, and end the cluster", followsReadme},
+		{"the manual's commands do what it says, and end the cluster", followsReadme},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.do(bench{t, b.r, b.c}) }) {
 			out, _ := b.try("get", "pods,gatewayclasses,gateways,httproutes,events", "-A", "-o", "wide")

@@ -18,7 +18,7 @@ import (
 // wholeCluster lists the components of a cluster besides its pods.
 var wholeCluster = []string{"kube-controller-manager", "kube-scheduler", "kube-apiserver", "etcd"}
 
-// TestMeasureVoters: the replicas of an installation are spread over three clusters with the commands of the README.
+// TestMeasureVoters: the replicas of an installation are spread over three clusters with the commands of the manual.
 // Then each whole cluster is lost, beginning with that of the leader, and comes back. The Envoys of the other clusters
 // keep serving, and a route that is created there is live within seconds. Finally, the cluster where Fleetgate was
 // installed is lost permanently, and a fourth one gets a voter in its place. As a test, it ends after the first loss.
@@ -123,10 +123,10 @@ func (y yard) usesVoter() {
 	y.kubectl("rollout", "status", name, patience)
 }
 
-// spreads runs the commands of the README that give each cluster a replica.
+// spreads runs the commands of the manual that give each cluster a replica.
 func spreads(yards []yard) {
 	home := yards[0]
-	commands, err := readme.Section("../../../README.md", "### Voters in three clusters: when any of them is lost")
+	commands, err := readme.Section(deploy+"docs/high-availability.md", "## Voters in three clusters")
 	if err != nil {
 		home.Fatal(err)
 	}
