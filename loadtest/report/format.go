@@ -33,7 +33,7 @@ func scale(v float64, unit result.Unit) multiple {
 			return m
 		}
 	}
-	if v == 0 {
+	if v == 0 && unit != result.Bytes {
 		return all[0]
 	}
 	return all[len(all)-1]
