@@ -83,6 +83,9 @@ bench: $(GO) $(ENVOY) $(KUBE) ## The quick form of every study, with a table and
 conformance: kube $(ENVOY) ## Run the Gateway API's conformance suite against a local Kubernetes (ARGS="--test NAME")
 	@bin/kube conformance $(ARGS)
 
+docs: $(GO) ## Rewrite the generated parts of the README and of deploy/docs: references and figures
+	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report
+
 fmt: $(GO) ## Format the Go code
 	$(dir $(GO))gofmt -w cluster cmd loadtest shard translate xds
 
@@ -120,4 +123,4 @@ $(LINT): | $(GO)
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: help run build kube image release lint check test tools fuzz lab measure study bench conformance fmt clean
+.PHONY: help run build kube image release lint check test tools fuzz lab measure study bench conformance docs fmt clean
