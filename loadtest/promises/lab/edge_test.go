@@ -23,7 +23,9 @@ func TestHomeClusterIsLost(t *testing.T) {
 	home, away := installsForTwo(t)
 	away.serves("before")
 	away.kubectl("create", "namespace", install.Namespace) // as `fleetgate cluster add` does, but no Secret
-	away.getsEdge(home)
+	away.followsSection(section{page: "high-availability.md", heading: "## Edge replicas",
+		replace: []string{"home", home.c.Name, "prod-eu", away.c.Name}})
+	away.movesToEdge()
 	away.serves("by-edge")
 	away.wait("httproute/by-edge",
 		`jsonpath={.status.parents[0].conditions[?(@.type=="fleetgate.io/Programmed")].status}=True`)
@@ -77,8 +79,17 @@ func TestHomeClusterIsLost(t *testing.T) {
 // getsEdge installs edge replicas as the manual says, and waits until the cluster's Envoys use them.
 func (y yard) getsEdge(home yard) {
 	y.Helper()
-	y.follows(section{page: "high-availability.md", heading: "## Edge replicas",
-		replace: []string{"home", home.c.Name, "prod-eu", y.c.Name}})
+	manifests, err := home.replica("fleetgate-0", "cluster", "edge", y.c.Name)
+	if err != nil {
+		y.Fatal(err, manifests)
+	}
+	y.applies(manifests)
+	y.movesToEdge()
+}
+
+// movesToEdge waits until the cluster's Envoys use its new edge replicas.
+func (y yard) movesToEdge() {
+	y.Helper()
 	y.kubectl("-n", install.Namespace, "rollout", "status", "statefulset/fleetgate-edge", patience)
 	name := y.kubectl("get", "deployment", "-l", ofFleet, "-o", "name")
 	y.until("the Envoys use the edge replicas", func() bool {

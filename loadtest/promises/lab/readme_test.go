@@ -47,8 +47,8 @@ type section struct {
 	shows map[string]string
 }
 
-// follows runs the commands of a section in one shell. Each must exit with 0, or with the code in its comment.
-func (b bench) follows(s section) {
+// followsSection runs the commands of a section in one shell. Each must exit with 0, or the code in its comment.
+func (b bench) followsSection(s section) {
 	b.Helper()
 	commands, err := readme.Section(deploy+"docs/"+s.page, s.heading)
 	if err != nil {
@@ -77,7 +77,7 @@ func (b bench) follows(s section) {
 // followsReadme runs the commands of "Try it on Kubernetes". They stop the cluster, so this must be the last step.
 func followsReadme(b bench) {
 	b.wait("service/nginx-gateway-fleetgate", "delete") // the Service of the Gateway that the previous step deleted
-	b.follows(section{page: "local-kubernetes.md", heading: "# Try it on Kubernetes, without Docker",
+	b.followsSection(section{page: "local-kubernetes.md", heading: "# Try it on Kubernetes, without Docker",
 		shows: map[string]string{
 			"kube up":                    "export KUBECONFIG=",
 			"describe gtw nginx-gateway": "2 of 2 proxies",

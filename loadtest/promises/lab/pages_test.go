@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/kube/install"
+	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
+)
+
+// TestPagesFromInstallToUninstall follows the manual as an operator with two empty clusters does. Its steps build on
+// each other, so it ends with the first that fails.
+func TestPagesFromInstallToUninstall(t *testing.T) {
+	t.Parallel()
+	b := startClusters(t, 2)
+	for _, step := range []struct {
+		name string
+		do   func(bench)
+	}{
+		{"Helm installs it", installsWithHelm},
+		{"the manifests of the pages are valid", acceptsManifestsOfPages},
+		{"it can be looked at and scraped", isLookedAt},
+		{"a cluster is added, managed and removed", managesCluster},
+		{"Helm uninstalls it", func(b bench) {
+			b.followsSection(section{page: "install.md", heading: "## Uninstall"})
+			b.wait("crd/envoyfleets.fleetgate.io", "delete")
+		}},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.do(bench{t, b.r, b.c}) }) {
+			out, _ := b.try("get", "pods,services,events", "-A", "-o", "wide")
+			t.Fatal(out)
+		}
+	}
+}
+
+func installsWithHelm(b bench) {
+	b.followsSection(section{page: "install.md", heading: "## Install the Gateway API"})
+	b.followsSection(section{page: "install.md", heading: "## Install with Helm",
+		replace: []string{"registry.example/fleetgate@sha256:...", "fleetgate"}})
+	b.followsSection(section{page: "install.md", heading: "## Create a GatewayClass"})
+	b.allWell(3)
+}
+
+// acceptsManifestsOfPages: the API server would create every object that a page shows, and their GatewayClass exists.
+func acceptsManifestsOfPages(b bench) {
+	pages, err := readme.Pages(deploy + "..")
+	if err != nil {
+		b.Fatal(err)
+	}
+	manifests := ""
+	for _, page := range pages {
+		for _, block := range page.Blocks {
+			if block.Language == "yaml" && strings.HasPrefix(block.Text, "apiVersion:") {
+				manifests += "---\n" + block.Text
+			}
+		}
+	}
+	file := filepath.Join(b.TempDir(), "pages.yaml")
+	if err := os.WriteFile(file, []byte(manifests), 0o600); err != nil {
+		b.Fatal(err)
+	}
+	classes := b.kubectl("create", "--dry-run=server", "--validate=strict", "-f", file, "-o",
+		"jsonpath={.spec.gatewayClassName} ")
+	b.kubectl(append([]string{"get", "gatewayclass"}, strings.Fields(classes)...)...)
+}
+
+func isLookedAt(b bench) {
+	b.followsSection(section{page: "troubleshooting.md", heading: "## Find the problem",
+		shows: map[string]string{"status": "replicas live", "replica list": "Leader"}})
+	b.kubectl("create", "namespace", "monitoring")
+	authority := filepath.Join(b.TempDir(), "ca.crt")
+	b.followsSection(section{page: "metrics.md", heading: "## Scrape the replicas",
+		replace: []string{"fleetgate-ca.crt", authority}})
+	if pem, err := os.ReadFile(authority); !strings.Contains(string(pem), "BEGIN CERTIFICATE") {
+		b.Errorf("the file of the CA contains %q: %v", pem, err)
+	}
+	b.until("Prometheus may read the metrics", func() bool {
+		_, err := b.try("auth", "can-i", "get", "/metrics", "--as=system:serviceaccount:monitoring:prometheus")
+		return err == nil
+	})
+}
+
+func managesCluster(b bench) {
+	member := b.r.Cluster(1)
+	names := []string{"home", b.c.Name, "prod-eu", member.Name}
+	b.followsSection(section{page: "clusters.md", heading: "## Prepare the clusters", replace: names})
+	const service, ingress = "service/fleetgate-elsewhere", "jsonpath={.status.loadBalancer.ingress[0].ip}"
+	b.kubectl("-n", install.Namespace, "wait", service, "--for="+ingress, patience)
+	names = append(names, "fleetgate.example.com", b.kubectl("-n", install.Namespace, "get", service, "-o", ingress),
+		"cluster add", "cluster add --yes --api-server https://"+member.NodeIP.String()+":6443",
+		"cluster remove", "cluster remove --yes", "FILE", member.NodeKubeconfig)
+
+	b.followsSection(section{page: "clusters.md", heading: "## Add a cluster", replace: names,
+		shows: map[string]string{"cluster add": "is a member cluster"}})
+	b.until("the load balancer forwards to the replicas", func() bool {
+		_, err := b.replica("fleetgate-0", "cluster", "check", member.Name)
+		return err == nil
+	})
+	b.followsSection(section{page: "clusters.md", heading: "## Check, pause and remove a cluster", replace: names,
+		shows: map[string]string{"cluster list": member.Name, "cluster pause": "is paused",
+			"cluster resume": "applied again", "cluster rotate": "new token", "cluster remove": "is removed"}})
+
+	b.followsSection(section{page: "clusters.md", heading: "## Register a cluster with a Secret", replace: names})
+	b.until("the Secret has registered the cluster", func() bool {
+		out, _ := b.replica("fleetgate-0", "cluster", "show", member.Name)
+		return strings.Contains(out, "Synced") && strings.Contains(out, "Secret")
+	})
+}

@@ -1,0 +1,61 @@
+# For each section of the manual that has a shell block: the test that runs its commands, or "not run: REASON".
+# "*" stands for all sections of a page. Whether run or not, command lines are parsed and make targets looked up.
+
+README.md:
+  "# Fleetgate": TestReadmeOnALaptop
+  "## Test it": "not run: it is the command that runs these tests"
+
+deploy/conformance/README.md:
+  "# Results of the Gateway API's conformance suite": "not run: each takes minutes; TestConformance runs the same suite"
+  "## On any other cluster, such as kind": "not run: it needs a cluster whose load balancers this machine can reach"
+
+deploy/docs/admin-api.md:
+  "# Admin API": TestReadmeOnALaptop
+
+deploy/docs/changes.md:
+  "## Why a request goes where it goes": TestMoreExamples
+  "## What changed": TestMoreExamples
+  "## Take a change back": TestMoreExamples
+  "## Are all clusters the same?": TestMoreExamples
+
+deploy/docs/clusters.md:
+  "## Prepare the clusters": TestPagesFromInstallToUninstall
+  "## Add a cluster": TestPagesFromInstallToUninstall
+  "## Check, pause and remove a cluster": TestPagesFromInstallToUninstall
+  "## Register a cluster with a Secret": TestPagesFromInstallToUninstall
+
+deploy/docs/commands.md:
+  "*": "not run: these are the examples of --help, which name objects and clusters that do not exist"
+
+deploy/docs/development.md:
+  "## Tests": "not run: these are the commands that run the tests"
+  "## The manual": "not run: it rewrites the checkout; the tests that it runs check the same text without writing"
+
+deploy/docs/high-availability.md:
+  "## Edge replicas": TestHomeClusterIsLost
+  "## Voters in three clusters": TestMeasureVoters
+  "## Maintenance": TestReadmeOnALaptop
+
+deploy/docs/install.md:
+  "## Build an image": "not run: it needs a registry, and minutes for two architectures; deploy/image has its tests"
+  "## Install the Gateway API": TestPagesFromInstallToUninstall
+  "## Install with Helm": TestPagesFromInstallToUninstall
+  "## Create a GatewayClass": TestPagesFromInstallToUninstall
+  "## Uninstall": TestPagesFromInstallToUninstall
+
+deploy/docs/laptop.md:
+  "# Run it on a laptop": TestReadmeOnALaptop
+  "## More examples": TestMoreExamples
+  "## Check manifests without a server": TestReadmeOnALaptop
+
+deploy/docs/local-kubernetes.md:
+  "# Try it on Kubernetes, without Docker": TestFirstLab
+
+deploy/docs/metrics.md:
+  "## Scrape the replicas": TestPagesFromInstallToUninstall
+
+deploy/docs/performance.md:
+  "## Measure it yourself": "not run: studies take minutes to hours; the tests of cmd/loadtest run short ones"
+
+deploy/docs/troubleshooting.md:
+  "## Find the problem": TestPagesFromInstallToUninstall
