@@ -17,9 +17,9 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
-// TestUpgrade installs 7663c32 with a second cluster and edge replicas, and upgrades it with the commands of the manual,
+// TestMeasureUpgrade installs 7663c32 with a second cluster and edge replicas, and upgrades it with the commands of the manual,
 // while requests flow and routes change. make measure also goes back, and forward again.
-func TestUpgrade(t *testing.T) {
+func TestMeasureUpgrade(t *testing.T) {
 	t.Parallel()
 	u := installsEarlier(t, "7663c32", 2)
 	u.kubectl("apply", "-f", deploy+"examples/clusters/load-balancer.yaml")
