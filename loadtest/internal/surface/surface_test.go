@@ -1,0 +1,150 @@
+package surface
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const root = "../../.."
+
+// TestNothingReleasedIsGone compares the working tree with every release.
+func TestNothingReleasedIsGone(t *testing.T) {
+	for _, problem := range problems(t, root) {
+		t.Error(problem)
+	}
+}
+
+// problems returns what the tree in dir has lost since any release without an exception, and the exceptions that
+// excuse nothing.
+func problems(t *testing.T, dir string) []string {
+	releases, err := Releases("released")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tree, err := Read(t.Context(), dir, routesOf(releases))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var found []string
+	used := exceptions(t)
+	for _, r := range releases {
+		lost, err := tree.Lost(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, item := range lost {
+			name, _, _ := strings.Cut(r.Name+" "+item, ": ")
+			name, _, _ = strings.Cut(name, ", method set of")
+			if _, excused := used[name]; excused {
+				used[name] = true
+			} else {
+				found = append(found, "released in "+r.Name+", and now gone: "+item)
+			}
+		}
+	}
+	for name, excuses := range used {
+		if !excuses {
+			found = append(found, "not gone, so delete it from released/exceptions.txt: "+name)
+		}
+	}
+	return found
+}
+
+func routesOf(releases []Release) []string {
+	var routes []string
+	for _, r := range releases {
+		for _, item := range r.Items {
+			if route, ok := strings.CutPrefix(item, "route "); ok && !slices.Contains(routes, route) {
+				routes = append(routes, route)
+			}
+		}
+	}
+	return routes
+}
+
+// exceptions returns the names in released/exceptions.txt, each after its release, kind and package.
+func exceptions(t *testing.T) map[string]bool {
+	b, err := os.ReadFile("released/exceptions.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := map[string]bool{}
+	for line := range strings.Lines(string(b)) {
+		if where, list, ok := strings.Cut(line, ": "); ok && !strings.HasPrefix(line, "#") {
+			for name := range strings.FieldsSeq(list) {
+				names[where+" "+name] = false
+			}
+		}
+	}
+	return names
+}
+
+// TestMeasureRemovalsAreFound removes one thing of each kind from a copy of the tree, and adds others. Exactly the
+// removals must be reported.
+func TestMeasureRemovalsAreFound(t *testing.T) {
+	if os.Getenv("FLEETGATE_MEASURE") != "1" {
+		t.Skip("compiles a changed copy of the tree: make measure does")
+	}
+	dir := t.TempDir()
+	cp := exec.Command("cp", "-R", "cluster", "cmd", "deploy", "loadtest", "shard", "translate", "xds", "go.mod",
+		"go.sum", dir)
+	cp.Dir = root
+	if out, err := cp.CombinedOutput(); err != nil {
+		t.Fatalf("copying the tree: %v\n%s", err, out)
+	}
+	removed := []string{"file deploy/examples/west/route.yaml"}
+	if err := os.Remove(filepath.Join(dir, "deploy/examples/west/route.yaml")); err != nil {
+		t.Fatal(err)
+	}
+	for _, edit := range []struct{ files, old, new, lost string }{
+		{"cmd/fleetgate/*.go", "newHealthCommand(a),", "", "command fleetgate health"},
+		{"cmd/fleetgate/*.go", `"fresh"`, `"anew"`, "flag fleetgate dev --fresh"},
+		{"cmd/fleetgate/*.go", "return exitNoLeader", "return exitFailed", "exit NoLeader 4"},
+		{"cmd/api/*.go", `json:"stateHash"`, `json:"hash"`, "json view.stateHash string"},
+		{"cmd/replica/*.go", `/v1/hash"`, `/v1/digest"`, "route GET /v1/hash"},
+		{"cmd/replica/*.go", "fleetgate_xds_streams", "fleetgate_streams", "metric fleetgate_xds_streams gauge"},
+		{"deploy/chart/*.json", `"className"`, `"class"`, "value .storage.className"},
+		{"deploy/crds/fleetgate.io_*", " connectionLimit:", " limit:", "crd EnvoyFleet v1alpha1 .spec.connectionLimit"},
+		{"cluster/enroll/*.go", "const Longest", "const Other", "go cluster/enroll Longest: removed"},
+		{"cmd/api/*.go", "type ReleaseAnswer struct {", "type ReleaseAnswer struct {\nAdded []string", ""},
+	} {
+		replace(t, filepath.Join(dir, edit.files), edit.old, edit.new)
+		if edit.lost != "" {
+			removed = append(removed, edit.lost)
+		}
+	}
+	var got []string
+	for _, problem := range problems(t, dir) {
+		t.Log(problem)
+		_, item, _ := strings.Cut(problem, "now gone: ")
+		got = append(got, item)
+	}
+	slices.Sort(got)
+	slices.Sort(removed)
+	if got = slices.Compact(got); !slices.Equal(got, removed) {
+		t.Errorf("reported:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(removed, "\n"))
+	}
+}
+
+// replace replaces a text in the files that match a pattern, of which at least one must contain it.
+func replace(t *testing.T, pattern, old, new string) {
+	files, _ := filepath.Glob(pattern)
+	found := false
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found = found || strings.Contains(string(b), old)
+		if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(b), old, new)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !found {
+		t.Fatalf("no file %s contains %q: choose another edit", pattern, old)
+	}
+}
