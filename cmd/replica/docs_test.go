@@ -30,7 +30,7 @@ type routeDoc struct {
 var routeDocs = map[string]routeDoc{
 	"GET /livez":   {about: "200 while the process runs."},
 	"GET /healthz": {about: "The same as `/livez`."},
-	"GET /readyz":  {about: "200 once the replica has a vote and has caught up, else 503. It stays ready without a leader."},
+	"GET /readyz":  {about: "200 once it has a vote and has caught up, else 503. It stays ready without a leader."},
 	"GET /metrics": {about: "[Metrics](metrics.md) for Prometheus."},
 
 	"GET /debug/pprof/":        {about: "The profiles of the Go runtime, for `go tool pprof`."},
