@@ -15,6 +15,8 @@ import (
 	"net/http"
 	"os"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/pki"
 )
 
 // Client requests certificates from inside a pod.
@@ -52,7 +54,7 @@ func (c *Client) Get(ctx context.Context, have *tls.Certificate) (certPEM, keyPE
 }
 
 func (c *Client) requestCertificate(ctx context.Context, csr []byte, have *tls.Certificate) ([]byte, error) {
-	body, err := json.Marshal(request{Cluster: c.Cluster, CSR: csr})
+	body, err := json.Marshal(request{Cluster: c.Cluster, CSR: csr, Trusts: c.trusts()})
 	if err != nil {
 		return nil, err
 	}
@@ -63,6 +65,24 @@ func (c *Client) requestCertificate(ctx context.Context, csr []byte, have *tls.C
 	var got response
 	err = json.Unmarshal(text, &got)
 	return []byte(got.Certificate), err
+}
+
+// authorities returns the authorities that the pod trusts.
+func (c *Client) authorities() ([]*x509.Certificate, error) {
+	raw, err := os.ReadFile(c.Authority)
+	if err != nil {
+		return nil, err
+	}
+	return pki.ParseCertificates(raw)
+}
+
+// trusts returns the fingerprints of the authorities that the pod trusts. Post reports a file that cannot be read.
+func (c *Client) trusts() (fingerprints []string) {
+	all, _ := c.authorities()
+	for _, ca := range all {
+		fingerprints = append(fingerprints, pki.Fingerprint(ca))
+	}
+	return fingerprints
 }
 
 // Post sends a request with the pod's token, and returns the body of the response.

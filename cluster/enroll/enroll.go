@@ -45,6 +45,8 @@ type Pod struct {
 type request struct {
 	Cluster string `json:"cluster"`
 	CSR     []byte `json:"csr"` // DER
+	// Trusts are the fingerprints of the authorities that the pod trusts.
+	Trusts []string `json:"trusts,omitempty"`
 }
 
 // response holds a PEM certificate.

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/pki"
 )
 
 // Names of the files in a generation, and of the link to the current generation.
@@ -91,9 +92,9 @@ func (k *Renewer) get(ctx context.Context, have *tls.Certificate) error {
 	}
 }
 
-// Run keeps the certificate valid until ctx ends. It renews it after about half of its life, or when its authority is
-// no longer trusted, as after a reinstallation of Fleetgate. It also stores the trusted authorities again when their
-// file changes.
+// Run keeps the certificate valid until ctx ends. It renews it after about half of its life, when its authority is
+// being rotated, or when that is no longer trusted, as after a reinstallation of Fleetgate. It also stores the trusted
+// authorities again when their file changes.
 func (k *Renewer) Run(ctx context.Context) {
 	tick := time.NewTicker(k.Poll)
 	defer tick.Stop()
@@ -107,6 +108,9 @@ func (k *Renewer) Run(ctx context.Context) {
 		case k.untrusted(have.Leaf):
 			k.Log.Info("the authority of the certificate has been replaced")
 			err = k.get(ctx, nil)
+		case k.superseded(have.Leaf):
+			k.Log.Info("the authority of the certificate is being rotated")
+			err = k.get(ctx, have)
 		case k.trustChanged():
 			err = k.restore()
 		case k.Now().After(due(have.Leaf, share)):
@@ -168,6 +172,12 @@ func (k *Renewer) untrusted(leaf *x509.Certificate) bool {
 		}
 	}
 	return false // unknown: the authority's file cannot be read
+}
+
+// superseded reports whether the pod trusts a successor of the authority that has signed a certificate.
+func (k *Renewer) superseded(leaf *x509.Certificate) bool {
+	all, err := k.Client.authorities()
+	return err == nil && pki.Superseded(leaf, all)
 }
 
 func (k *Renewer) trustChanged() bool {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -26,6 +27,9 @@ const skew = time.Hour
 type Server struct {
 	// Sign returns a client certificate for a public key.
 	Sign func(key any, who *url.URL, from, until time.Time) (pem []byte, err error)
+	// Authority, if it is set, takes the place of Sign. It returns the authority for a pod that trusts those with the
+	// given fingerprints.
+	Authority func(trusted []string) (*pki.Authority, error)
 	// Review asks the API server of a member cluster which pod a token belongs to. It returns ErrDenied if the token is
 	// invalid, and another error if the API server is unavailable.
 	Review func(ctx context.Context, cluster, token string) (Pod, error)
@@ -139,7 +143,15 @@ func (s *Server) issue(r *http.Request) ([]byte, xds.Identity, error) {
 	if err != nil {
 		return nil, who, err
 	}
-	cert, err := s.Sign(csr.PublicKey, who.URI(), from, until)
+	sign := s.Sign
+	if s.Authority != nil {
+		authority, err := s.Authority(req.Trusts)
+		if err != nil {
+			return nil, who, err
+		}
+		sign = authority.Sign
+	}
+	cert, err := sign(csr.PublicKey, who.URI(), from, until)
 	return cert, who, err
 }
 

@@ -6,13 +6,14 @@ package installation
 import (
 	"context"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
-	"maps"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/rest"
 
@@ -57,18 +58,47 @@ func (n *Namespace) Secret(ctx context.Context, name string, make func() (map[st
 		if err != nil {
 			return nil, err
 		}
-		encoded := map[string]any{}
-		for k, v := range maps.All(data) {
-			encoded[k] = base64.StdEncoding.EncodeToString(v)
-		}
 		_, err = client.Create(ctx, &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": "v1", "kind": "Secret", "type": "Opaque", "metadata": map[string]any{"name": name},
-			"data": encoded,
+			"data": encodeData(data),
 		}}, metav1.CreateOptions{})
 		if err != nil && !apierrors.IsAlreadyExists(err) {
 			return nil, fmt.Errorf("creating Secret %s/%s: %w", n.namespace, name, err)
 		}
 	}
+}
+
+// ChangeSecret reads a Secret, and replaces its content with the result of change, unless that is nil. It fails if the
+// Secret was changed in between.
+func (n *Namespace) ChangeSecret(ctx context.Context, name string,
+	change func(map[string][]byte) (map[string][]byte, error)) error {
+	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	defer cancel()
+	client := n.client.Resource(secrets).Namespace(n.namespace)
+	secret, err := client.Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return fmt.Errorf("reading Secret %s/%s: %w", n.namespace, name, err)
+	}
+	data, err := secretData(secret)
+	if err == nil {
+		data, err = change(data)
+	}
+	if err != nil || data == nil {
+		return err
+	}
+	secret.Object["data"] = encodeData(data)
+	if _, err := client.Update(ctx, secret, metav1.UpdateOptions{}); err != nil {
+		return fmt.Errorf("writing Secret %s/%s: %w", n.namespace, name, err)
+	}
+	return nil
+}
+
+func encodeData(data map[string][]byte) map[string]any {
+	encoded := map[string]any{}
+	for k, v := range data {
+		encoded[k] = base64.StdEncoding.EncodeToString(v)
+	}
+	return encoded
 }
 
 func secretData(s *unstructured.Unstructured) (map[string][]byte, error) {
@@ -128,6 +158,21 @@ func (n *Namespace) Publish(ctx context.Context, name string, data map[string]st
 	_, err := client.Create(ctx, want, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		_, err = client.Update(ctx, want, metav1.UpdateOptions{})
+	}
+	if err != nil {
+		return fmt.Errorf("writing ConfigMap %s/%s: %w", n.namespace, name, err)
+	}
+	return nil
+}
+
+// SetEntry sets one entry of an existing ConfigMap.
+func (n *Namespace) SetEntry(ctx context.Context, name, key, value string) error {
+	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	defer cancel()
+	patch, err := json.Marshal(map[string]any{"data": map[string]string{key: value}})
+	if err == nil {
+		_, err = n.client.Resource(configMaps).Namespace(n.namespace).Patch(ctx, name, types.MergePatchType, patch,
+			metav1.PatchOptions{})
 	}
 	if err != nil {
 		return fmt.Errorf("writing ConfigMap %s/%s: %w", n.namespace, name, err)

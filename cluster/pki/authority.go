@@ -26,6 +26,9 @@ const (
 	leafLife      = 365 * 24 * time.Hour
 )
 
+// backdating is how long before their creation certificates become valid, to tolerate clock skew.
+const backdating = time.Hour
+
 // ReplicaURI returns the URI SAN of a replica's peer certificate. A certificate with such a URI is valid for that pod
 // only; one without any is valid for every replica that holds it.
 func ReplicaURI(pod string) string { return "spiffe://fleetgate/replica/" + pod }
@@ -41,7 +44,7 @@ type Authority struct {
 	key               *ecdsa.PrivateKey
 }
 
-// OpenAuthority loads an authority from its two PEM files.
+// OpenAuthority loads an authority from its two PEM files. If they hold several, it is that of the first key.
 func OpenAuthority(certFile, keyFile string) (*Authority, error) {
 	a := &Authority{certFile: certFile, keyFile: keyFile}
 	if err := a.load(); err != nil {
@@ -147,7 +150,7 @@ func template(name string, life time.Duration) (*x509.Certificate, error) {
 	return &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: name, Organization: []string{"Fleetgate"}},
-		NotBefore:    now.Add(-time.Hour), // tolerates clock skew
+		NotBefore:    now.Add(-backdating),
 		NotAfter:     now.Add(life),
 	}, nil
 }
@@ -156,57 +159,53 @@ func (a *Authority) create(name string) error {
 	if err := os.MkdirAll(filepath.Dir(a.certFile), 0o700); err != nil {
 		return err
 	}
-	c, err := template("Fleetgate "+name, authorityLife)
+	cert, key, err := newRoot(name, "")
 	if err != nil {
 		return err
 	}
+	a.cert, a.key = cert, key
+	return writePair(a.certFile, cert.Raw, a.keyFile, key)
+}
+
+// newRoot generates an authority. replaces is the fingerprint of its predecessor, "" = there is none.
+func newRoot(name, replaces string) (*x509.Certificate, *ecdsa.PrivateKey, error) {
+	c, err := template("Fleetgate "+name, authorityLife)
+	if err != nil {
+		return nil, nil, err
+	}
+	c.Subject.SerialNumber = replaces
 	c.IsCA, c.BasicConstraintsValid, c.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	raw, err := x509.CreateCertificate(rand.Reader, c, c, &key.PublicKey, key)
-	if err != nil {
-		return err
-	}
-	if a.cert, err = x509.ParseCertificate(raw); err != nil {
-		return err
-	}
-	a.key = key
-	return writePair(a.certFile, raw, a.keyFile, key)
+	cert, _, err := sign(c, c, &key.PublicKey, key)
+	return cert, key, err
 }
 
+// load reads the authority of the first key in keyFile.
 func (a *Authority) load() error {
+	pairs, err := a.readPairs()
+	if err == nil {
+		a.cert, a.key = pairs[0].Certificate, pairs[0].key
+	}
+	return err
+}
+
+func (a *Authority) readPairs() ([]Pair, error) {
 	certPEM, err := os.ReadFile(a.certFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	keyPEM, err := os.ReadFile(a.keyFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	certBlock, _ := pem.Decode(certPEM)
-	keyBlock, _ := pem.Decode(keyPEM)
-	if certBlock == nil || keyBlock == nil {
-		return fmt.Errorf("%w: %s and %s: %w: delete both, and a new authority is created", ErrInvalidCertificate,
-			a.certFile,
-			a.keyFile, errNoPEM)
-	}
-	if a.cert, err = x509.ParseCertificate(certBlock.Bytes); err != nil {
-		return fmt.Errorf("%s: %w: delete it and its key, and a new authority is created", a.certFile, err)
-	}
-	key, err := x509.ParsePKCS8PrivateKey(keyBlock.Bytes)
+	pairs, err := ParsePairs(certPEM, keyPEM)
 	if err != nil {
-		return fmt.Errorf("%s: %w: delete it and its certificate, and a new authority is created", a.keyFile, err)
+		return nil, fmt.Errorf("%s and %s: %w: delete both, and a new authority is created", a.certFile, a.keyFile, err)
 	}
-	private, ok := key.(*ecdsa.PrivateKey)
-	if !ok || !private.PublicKey.Equal(a.cert.PublicKey) {
-		return fmt.Errorf("%w: %s is not the key of %s: delete both, and a new authority is created",
-			ErrInvalidCertificate,
-			a.keyFile, a.certFile)
-	}
-	a.key = private
-	return nil
+	return pairs, nil
 }
 
 func writePair(certFile string, cert []byte, keyFile string, key *ecdsa.PrivateKey) error {

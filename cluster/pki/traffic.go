@@ -15,6 +15,7 @@ import (
 	"math/big"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -27,7 +28,7 @@ import (
 type Traffic struct {
 	cert  *x509.Certificate
 	key   *ecdsa.PrivateKey
-	root  []byte // PEM
+	root  []byte // PEM of the roots to trust, beginning with that of this authority
 	chain []byte // PEM of the intermediate authority; empty = the root issues the certificates
 }
 
@@ -116,18 +117,22 @@ func OpenTraffic(delegated []byte) (*Traffic, error) {
 	return &Traffic{cert: parsed, key: own, root: root, chain: pem.EncodeToMemory(cert)}, err
 }
 
-// ID returns an identifier of the root, which is the same on all replicas of a group.
+// Trusting returns the same authority, whose proxies also accept the certificates of another.
+func (t *Traffic) Trusting(other *Traffic) *Traffic {
+	both := *t
+	both.root = slices.Concat(t.root, other.root)
+	return &both
+}
+
+// ID returns an identifier of the roots, which is the same on all replicas of a group.
 func (t *Traffic) ID() string {
-	block, _ := pem.Decode(t.root)
-	if block == nil {
-		return ""
+	roots, _ := ParseCertificates(t.root)
+	ids := make([]string, len(roots))
+	for i, root := range roots {
+		sum := sha256.Sum256(root.RawSubjectPublicKeyInfo)
+		ids[i] = hex.EncodeToString(sum[:8])
 	}
-	root, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return ""
-	}
-	sum := sha256.Sum256(root.RawSubjectPublicKeyInfo)
-	return hex.EncodeToString(sum[:8])
+	return strings.Join(ids, "+")
 }
 
 func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
@@ -135,7 +140,7 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw}), err
 }
 
-// Root returns the root certificate in PEM.
+// Root returns the root certificates to trust, in PEM.
 func (t *Traffic) Root() []byte { return t.root }
 
 // Issue returns a new certificate with its chain, and its key, both in PEM. The certificate carries the SPIFFE ID id,

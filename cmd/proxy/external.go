@@ -40,8 +40,8 @@ func (e External) Bootstrap() ([]byte, error) {
 
 // issue writes the certificate, and the files through which Envoy reads it.
 func (e External) issue(c xds.BootstrapConfig) error {
-	authority, err := pki.OpenAuthority(filepath.Join(e.Authority, "proxies-ca.crt"),
-		filepath.Join(e.Authority, "proxies-ca.key"))
+	authority, err := pki.OpenNewest(filepath.Join(e.Authority, "proxies-ca.crt"),
+		filepath.Join(e.Authority, "proxies-ca.key"), func(string) bool { return true }) // trust.pem gets all of them
 	if err != nil {
 		return fmt.Errorf("--authority: %w", err)
 	}
