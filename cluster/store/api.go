@@ -128,7 +128,8 @@ type Command struct {
 	Drain         *DrainCommand
 	Rollback      *RollbackCommand
 
-	Level *LevelCommand `cbor:",omitempty" level:"2"`
+	Level   *LevelCommand   `cbor:",omitempty" level:"2"`
+	Rewrite *RewriteCommand `cbor:",omitempty" level:"2"`
 }
 
 // PutCommand writes records of one shard. It is idempotent by (Shard, Epoch, Seq): a Seq that is not above the last

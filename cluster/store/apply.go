@@ -147,6 +147,8 @@ func (st *step) command(c Command) (Result, error) {
 		return st.drain(c.Drain)
 	case c.Rollback != nil:
 		return st.rollback(c.Rollback)
+	case c.Rewrite != nil:
+		return Result{}, st.rewrite(c.Rewrite)
 	case c.Level != nil:
 		return Result{}, st.raise(c.Level.Level)
 	}

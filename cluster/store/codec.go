@@ -109,6 +109,8 @@ func (c Command) storable() bool {
 			})
 	case c.Pin != nil:
 		return !long(c.Pin.Key) && len(c.Pin.Fleet) <= maxName
+	case c.Rewrite != nil:
+		return !slices.ContainsFunc(c.Rewrite.Records, func(w Rewrite) bool { return long(w.Key) })
 	case c.Rollback != nil:
 		return !long(c.Rollback.Key)
 	case c.Replica != nil:
@@ -127,7 +129,7 @@ func (c Command) fields() int {
 	n := 0
 	for _, set := range []bool{c.Put != nil, c.Table != nil, c.Replica != nil, c.Identity != nil, c.Fleet != nil,
 		c.Pin != nil, c.Unpin != nil, c.Bootstrap != nil, c.Check != nil, c.RemoveCluster != nil,
-		c.Cluster != nil, c.Drain != nil, c.Rollback != nil, c.Level != nil} {
+		c.Cluster != nil, c.Drain != nil, c.Rollback != nil, c.Level != nil, c.Rewrite != nil} {
 		if set {
 			n++
 		}

@@ -1,0 +1,59 @@
+package store
+
+import "strings"
+
+// RewriteCommand replaces the payloads of records by others that mean the same, such as secrets that are sealed with
+// another key. Unlike a put, it needs no shard, keeps pins, and leaves no entry in the history.
+type RewriteCommand struct {
+	Records []Rewrite
+}
+
+// Rewrite holds the new payloads of one record. It has no effect if the record has changed.
+type Rewrite struct {
+	Key       Key
+	Expect    uint64 // Record.Modified
+	Cur, Prev []byte
+}
+
+func (st *step) rewrite(c *RewriteCommand) error {
+	for _, w := range c.Records {
+		old, err := st.get(w.Key)
+		if err == nil && old != nil && old.Modified == w.Expect {
+			err = st.rewriteRecord(old, w)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (st *step) rewriteRecord(old *Record, w Rewrite) error {
+	next := *old
+	next.Modified, next.Cur.Payload, next.Cur.Hash = st.index, w.Cur, contentHash(w.Cur)
+	if old.Prev != nil {
+		prev := *old.Prev
+		prev.Payload, prev.Hash = w.Prev, contentHash(w.Prev)
+		next.Prev = &prev
+	}
+	st.m.unindex(old)
+	if err := st.save(&next); err != nil {
+		return err
+	}
+	for _, p := range st.m.pinsOf(w.Key) {
+		if form, ok := strings.CutPrefix(p.Hash, old.Cur.Hash); ok {
+			p.Hash = next.Cur.Hash + form
+			if err := st.pin(p, true); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Epoch returns the highest epoch that a shard has ever had.
+func (s *Store) Epoch() uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.mem.epoch
+}
