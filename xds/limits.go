@@ -3,6 +3,7 @@ package xds
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"net"
 	"slices"
 	"strconv"
@@ -256,6 +257,8 @@ type connection struct {
 	owner  Identity // zero for all clients without an identity
 	closed bool     // guarded by all.mu
 
+	authority *x509.Certificate // that verified the client's certificate
+
 	writing sync.Mutex
 	records *bytes.Buffer // collects what is written; nil = it is sent at once
 }
@@ -263,6 +266,7 @@ type connection struct {
 func (c *connections) add(conn *connection, info credentials.AuthInfo) {
 	if t, ok := info.(credentials.TLSInfo); ok {
 		conn.owner, _ = c.identify(&t.State) // streams without an identity are refused later, with the reason
+		conn.authority = authorityOf(info)
 	}
 	c.mu.Lock()
 	all := c.open[conn.owner]

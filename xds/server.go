@@ -129,6 +129,8 @@ func (c Config) withDefaults() Config {
 
 // Server holds the resources of all fleets and serves their streams.
 type Server struct {
+	connections atomic.Pointer[connections] // nil until Serve is called with TLS
+
 	cfg   Config
 	stats counters
 
@@ -494,6 +496,7 @@ func (s *Server) Serve(ctx context.Context, lis net.Listener, tlsConfig *tls.Con
 	opts := s.ServerOptions()
 	if tlsConfig != nil {
 		open := &connections{identify: s.cfg.Identify, open: map[Identity][]*connection{}}
+		s.connections.Store(open)
 		opts = append(opts, grpc.Creds(limited{credentials.NewTLS(tlsConfig), &handshake.Limiter{}, open}))
 	}
 	g := grpc.NewServer(opts...)

@@ -62,6 +62,8 @@ type stream struct {
 	overdue  map[overdueKey]overdue
 	reporter reporter
 	last     atomic.Pointer[Report]
+
+	secretsAcked atomic.Uint64 // see noteSecrets
 }
 
 type overdueKey struct {
@@ -246,6 +248,7 @@ func (s *stream) flush(now time.Time) error {
 		}
 	}
 	s.report(now)
+	s.noteSecrets()
 	return nil
 }
 

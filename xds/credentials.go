@@ -1,0 +1,85 @@
+package xds
+
+import (
+	"crypto/x509"
+	"math"
+
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// Credentials describes the certificates of one stream's proxy.
+type Credentials struct {
+	Identity
+	Authority    *x509.Certificate // that verified its client certificate, nil = it has shown none
+	SecretsAcked bool              // it has accepted the current version of all secrets that it uses
+}
+
+// Credentials returns the credentials of all streams.
+func (s *Server) Credentials() (out []Credentials) {
+	s.eachStream(func(st *stream) {
+		secrets := &st.fleet.tables[resource.Secret]
+		c := Credentials{Identity: st.id,
+			SecretsAcked: secrets.live == 0 || st.secretsAcked.Load() >= secrets.lastChange()}
+		if p, ok := peer.FromContext(st.grpc.Context()); ok {
+			c.Authority = authorityOf(p.AuthInfo)
+		}
+		out = append(out, c)
+	})
+	return out
+}
+
+// lastChange returns the seq of the table's last change.
+func (t *table) lastChange() uint64 {
+	if len(t.log) == 0 {
+		return t.logFrom
+	}
+	return t.log[len(t.log)-1].seq
+}
+
+// noteSecrets records up to which update of the fleet the client has accepted all secrets. Report.Acked does not tell,
+// because certificates are also replaced without a new index.
+func (s *stream) noteSecrets() {
+	var seq uint64
+	switch sub := &s.types[resource.Secret]; {
+	case !sub.started && s.acked > 0: // its configuration refers to none
+		seq = math.MaxUint64
+	case sub.started && sub.idle() && len(sub.rejected) == 0:
+		seq = sub.sent
+	}
+	s.secretsAcked.Store(seq)
+}
+
+// Disconnect closes the connections whose client certificates come from authorities for which outdated returns true. A
+// proxy shows a new certificate only on a new connection.
+func (s *Server) Disconnect(outdated func(authority *x509.Certificate) bool) {
+	all := s.connections.Load()
+	if all == nil {
+		return
+	}
+	var closing []*connection
+	all.mu.Lock()
+	for _, ofProxy := range all.open {
+		for _, c := range ofProxy {
+			if c.authority != nil && outdated(c.authority) {
+				closing = append(closing, c)
+			}
+		}
+	}
+	all.mu.Unlock()
+	for _, c := range closing {
+		_ = c.Close()
+	}
+}
+
+// authorityOf returns the root that verified a client's certificate, or nil if there is none.
+func authorityOf(info credentials.AuthInfo) *x509.Certificate {
+	t, _ := info.(credentials.TLSInfo)
+	if len(t.State.VerifiedChains) == 0 {
+		return nil
+	}
+	chain := t.State.VerifiedChains[0]
+	return chain[len(chain)-1]
+}
