@@ -78,12 +78,14 @@ type followerMessage struct {
 	Offer   *Offer       `cbor:",omitempty"` // once it serves
 	Reports []xds.Report `cbor:",omitempty"` // of its proxies
 	Ask     uint64       `cbor:",omitempty"` // number of a request to catch up with what is committed now, 0 = none
+	Keys    []byte       `cbor:",omitempty"` // see Follower.KeyReport
 }
 
 // feedMessage is a message from the feeding replica.
 type feedMessage struct {
-	// Traffic is the authority for traffic between this cluster and others, in the first message.
+	// Traffic is the authority for traffic between this cluster and others, in the first message and when Keys changes.
 	Traffic []byte         `cbor:",omitempty"`
+	Keys    []byte         `cbor:",omitempty"` // see Feed.Keys
 	Group   string         `cbor:",omitempty"`
 	Index   uint64         `cbor:",omitempty"` // 0 = the message contains no changes
 	Changes []store.Change `cbor:",omitempty"`

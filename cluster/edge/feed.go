@@ -25,6 +25,8 @@ type Feed struct {
 	Open func(store.Change) (store.Change, error)
 	// Traffic returns the authority for traffic between a cluster and others.
 	Traffic func(cluster string) ([]byte, error)
+	// Keys returns the notice about the keys of the group (keys.go); nil = there is none.
+	Keys func() []byte
 	// Committed returns the index up to which the group has committed.
 	Committed func(context.Context) (uint64, error)
 	// Offer makes the proxies of a cluster use its edge replicas.
@@ -118,6 +120,9 @@ type session struct {
 	catchUps chan catchUp
 	proxies  map[string]xds.Report // the last reports of connected proxies, by fleet and proxy
 
+	keyNotice []byte // the last one sent, nil = none yet
+	keyReport []byte // the last one received; guarded by mu
+
 	part    *part
 	seen    uint64    // index of the last event that was processed
 	waiting []catchUp // requests that are not answered yet
@@ -158,6 +163,7 @@ func (s *session) listen(ctx context.Context) error {
 		if err := s.receive(&m); err != nil {
 			return err
 		}
+		s.noteKeyReport(m.Keys)
 		for _, r := range m.Reports {
 			s.report(r)
 		}
@@ -233,18 +239,15 @@ func (s *session) feed(ctx context.Context, have []byte) error {
 
 // begin sends the differences between the part and what the edge replica has, once the store has the whole
 // configuration of the cluster. Any earlier, the edge replica would delete records that the store does not have yet.
+// From then on, it sends only changes of the keys.
 func (s *session) begin(have []byte) error {
 	if s.part != nil {
-		return nil
+		return s.sendKeys()
 	}
 	if complete, err := s.Store.IsComplete(s.cluster); err != nil || !complete {
 		return err
 	}
-	traffic, err := s.Traffic(s.cluster)
-	if err == nil {
-		err = s.send(feedMessage{Traffic: traffic})
-	}
-	if err != nil {
+	if err := s.sendKeys(); err != nil {
 		return err
 	}
 	had := digests(have)

@@ -33,6 +33,9 @@ type Follower struct {
 	Seal func(store.Change) (store.Change, error)
 	// Traffic receives the authority for traffic between this cluster and others.
 	Traffic func([]byte) error
+	// Keys receives the notice about the keys of the group, and KeyReport returns the answer (keys.go). Both may be nil.
+	Keys      func([]byte) error
+	KeyReport func() []byte
 	// Reports returns the reports of this replica's proxies: all of them, or only new ones. Reported delivers a value when
 	// there are new ones.
 	Reports  func(all bool) []xds.Report
@@ -113,10 +116,8 @@ func (f *Follower) follow(ctx context.Context) error {
 			}
 			return err
 		}
-		if len(a.Traffic) > 0 {
-			if err := f.Traffic(a.Traffic); err != nil {
-				return err
-			}
+		if err := f.takeKeys(a); err != nil {
+			return err
 		}
 		if a.Index == 0 {
 			continue
@@ -239,6 +240,9 @@ func (f *Follower) sendReports(ctx context.Context, l *link, begun <-chan struct
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-tick.C:
+			if f.KeyReport != nil {
+				next.Keys = f.KeyReport()
+			}
 		case <-f.Reported:
 			next.Reports = f.Reports(false)
 		case <-again.C:
