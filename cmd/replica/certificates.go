@@ -9,6 +9,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,15 +48,14 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 	if r.cfg.ProxyCAKey == "" {
 		return func() {}, nil
 	}
-	authority, err := pki.OpenAuthority(r.cfg.ProxyCA, r.cfg.ProxyCAKey)
-	if err != nil {
+	if _, err := r.proxyAuthority(nil); err != nil {
 		return nil, fmt.Errorf("--proxy-ca, --proxy-ca-key: %w", err)
 	}
 	lis, err := listen("certificate port", "--certificates-listen", r.cfg.CertificatesListen)
 	if err != nil {
 		return nil, err
 	}
-	issuer := &enroll.Server{Sign: authority.Sign, Review: r.review, Gateway: r.gatewayOfAccount,
+	issuer := &enroll.Server{Authority: r.proxyAuthority, Review: r.review, Gateway: r.gatewayOfAccount,
 		Gone: r.departed.has, Now: time.Now, Log: r.log}
 	pages := http.NewServeMux()
 	pages.Handle("/", issuer)
@@ -67,6 +67,12 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 	server := certificateServer(pages)
 	go func() { _ = server.Serve(tls.NewListener(lis, enroll.TLS(r.proxies.ServerConfig("http/1.1")))) }()
 	return func() { _ = server.Close() }, nil
+}
+
+// proxyAuthority returns the authority for a pod that trusts those with the given fingerprints. It reads the files each
+// time, since they change in a rotation.
+func (r *replica) proxyAuthority(trusted []string) (*pki.Authority, error) {
+	return pki.OpenNewest(r.cfg.ProxyCA, r.cfg.ProxyCAKey, func(f string) bool { return slices.Contains(trusted, f) })
 }
 
 func certificateServer(h http.Handler) *http.Server {

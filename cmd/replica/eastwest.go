@@ -13,6 +13,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -34,9 +35,24 @@ func (r *replica) newIssuer() (*issuer, error) {
 	if r.cfg.EdgeOf != "" {
 		return i, r.readTraffic(i)
 	}
-	authority, err := pki.NewTraffic(r.key.Derived())
+	authority, err := trafficAuthority(r.key)
 	i.authority.Store(authority)
 	return i, err
+}
+
+// trafficAuthority derives the authority from the key that seals. Proxies also trust those of the ring's other keys.
+func trafficAuthority(ring *seal.Key) (authority *pki.Traffic, err error) {
+	for _, key := range ring.Split() {
+		next, err := pki.NewTraffic(key.Derived())
+		if err != nil {
+			return nil, err
+		}
+		if authority != nil {
+			next = authority.Trusting(next)
+		}
+		authority = next
+	}
+	return authority, nil
 }
 
 // period returns the number of the current period.

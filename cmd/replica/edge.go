@@ -70,7 +70,7 @@ func (r *replica) openCopy() (records []*store.Record, err error) {
 		TLS:     func() (*tls.Config, error) { return enroll.Trust(r.cfg.GroupCA, pki.ServerName) },
 		Seal:    func(c store.Change) (store.Change, error) { return recode(c, r.key.Seal) },
 		Reports: func(all bool) []xds.Report { return r.acks.take("", all).Reports }, Reported: r.acks.wake,
-		Traffic: r.takeTraffic, Offer: r.edgeOffer, Log: r.log}
+		Traffic: r.takeTraffic, Keys: r.takeKeyNotice, KeyReport: r.keyReport, Offer: r.edgeOffer, Log: r.log}
 	return r.withoutUnsealable(cluster, records)
 }
 
@@ -109,6 +109,9 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 		return nil
 	})
 	run("comparing endpoints with those of the group", endpoints.run)
+	if r.cfg.HomeNamespace != "" {
+		run("following the authorities of the group", r.followGroupCA)
+	}
 	run("checking for deleted pods", r.checkPods)
 	r.log.Info("edge replica is up", "cluster", c.Name, "xds", r.cfg.XDSListen, "group", r.cfg.EdgeOf)
 	return nil

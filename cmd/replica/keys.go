@@ -18,6 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 )
 
 // Names of the objects that replicas share in the namespace in which they run.
@@ -30,7 +31,7 @@ const (
 // keyFiles are the files that hold a group's keys: two separate authorities, and the key that seals secrets.
 var keyFiles = []string{"peers-ca.crt", "peers-ca.key", "proxies-ca.crt", "proxies-ca.key", sealKeyFile}
 
-const sealKeyFile = "seal.key"
+const sealKeyFile = keyset.SealEntry
 
 // deriveKeyPaths fills in the settings that follow from --home-namespace. The keys that the group shares are in a
 // Secret of that namespace. Each replica keeps a copy of them in --keys-dir, with the certificates that it issues to
@@ -48,6 +49,14 @@ func (c *Config) deriveKeyPaths() {
 			*at = filepath.Join(c.KeysDir, name)
 		}
 	}
+}
+
+// managesKeys reports whether all keys of this replica come from the Secret, so that the group can rotate them.
+func (c *Config) managesKeys() bool {
+	own := Config{HomeNamespace: c.HomeNamespace, DataDir: c.DataDir, KeysDir: c.KeysDir}
+	own.deriveKeyPaths()
+	return c.HomeNamespace != "" && c.SealKeyFile == own.SealKeyFile && c.PeerCA == own.PeerCA &&
+		c.ProxyCA == own.ProxyCA && c.PeerCert == own.PeerCert && c.ProxyCert == own.ProxyCert
 }
 
 // keyProblems returns an error for each key that is on the volume of the data directory. A copy of that volume, whether
@@ -140,12 +149,22 @@ func (c *Config) moveKeysOffVolume() error {
 
 // checkKeys returns an error if the group's keys in a directory are missing or invalid.
 func checkKeys(dir string) error {
-	_, err := pki.OpenAuthorities(dir)
-	if err != nil {
-		return err
-	}
-	_, err = seal.Load(filepath.Join(dir, sealKeyFile))
+	_, err := readKeys(dir)
 	return err
+}
+
+// readKeys reads the copy of the Secret in a directory.
+func readKeys(dir string) (*keyset.Set, error) {
+	entries := map[string][]byte{}
+	for _, name := range append(slices.Clip(keyFiles), keyset.StateEntry) {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		if err == nil {
+			entries[name] = text
+		} else if name != keyset.StateEntry || !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return keyset.Parse(entries)
 }
 
 // fetchKeys returns the group's keys from the Secret, which it creates if necessary. It retries until the API server
@@ -206,7 +225,11 @@ func (c *Config) storeKeys(keys map[string][]byte) error {
 			return fmt.Errorf("storing the keys: %w", err)
 		}
 	}
-	return nil
+	file := filepath.Join(c.KeysDir, keyset.StateEntry)
+	if state, ok := keys[keyset.StateEntry]; ok {
+		return atomicfile.Write(file, state, 0o600)
+	}
+	return os.RemoveAll(file)
 }
 
 // issueOwn issues this replica's own certificates.
@@ -228,6 +251,8 @@ func (c *Config) issueOwn() error {
 // handshake uses the new certificates.
 func (r *replica) renewOwn(ctx context.Context) error {
 	every(ctx, 24*time.Hour, func() {
+		r.keys.mu.Lock()
+		defer r.keys.mu.Unlock()
 		if err := r.cfg.issueOwn(); err != nil {
 			r.log.Error("renewing this replica's certificates failed", "err", err)
 		}

@@ -191,16 +191,13 @@ func (r *replica) serveKeys(pods *enroll.Server) http.HandlerFunc {
 		if !ok {
 			return
 		}
-		keys := map[string][]byte{}
-		for _, name := range keyFiles {
-			var err error
-			if keys[name], err = os.ReadFile(filepath.Join(r.cfg.KeysDir, name)); err != nil {
-				http.Error(w, "this replica cannot read the keys of the group", http.StatusServiceUnavailable)
-				return
-			}
+		keys, err := readKeys(r.cfg.KeysDir)
+		if err != nil {
+			http.Error(w, "this replica cannot read the keys of the group", http.StatusServiceUnavailable)
+			return
 		}
 		r.log.Info("a voter gets the keys of the group", "cluster", cluster, "pod", pod.Name)
-		respond(w, keys)
+		respond(w, keys.Entries)
 	}
 }
 

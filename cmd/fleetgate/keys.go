@@ -1,0 +1,162 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/client"
+	"github.com/fleetgate/fleetgate/cmd/table"
+)
+
+// newKeysCommand returns `fleetgate keys`.
+func newKeysCommand(a *replicaClient) *cobra.Command {
+	cmd := &cobra.Command{Use: "keys", Short: "Show and rotate the seal key and the certificate authorities",
+		Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	cmd.AddCommand(newKeysList(a), newKeysRotate(a))
+	return cmd
+}
+
+func newKeysList(a *replicaClient) *cobra.Command {
+	var f listFlags
+	cmd := &cobra.Command{Use: "list", Short: "List the keys, and what a rotation waits for", Args: cobra.NoArgs,
+		Long: "List the keys of the group with their fingerprints, and what a rotation waits for. On Kubernetes, your\n" +
+			"user needs the ClusterRole fleetgate-operate."}
+	f.add(cmd, "json, yaml, wide")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		found, _, err := readList[api.Key](cmd.Context(), a, &f, "KeyList", "/v1/keys")
+		if err != nil {
+			return err
+		}
+		return printList(a.out, f.format, found, keysTable(found.Items, time.Now(), f.format == "wide"), "")
+	}
+	return cmd
+}
+
+func keysTable(keys []api.Key, now time.Time, all bool) *table.Table {
+	t := &table.Table{Head: []string{"NAME", "FINGERPRINT", "AGE", "EXPIRES", "ALSO ACCEPTED", "PHASE", "WAITS FOR"}}
+	for _, k := range keys {
+		age, expires := table.Age(now, 0), "never"
+		if !k.Created.IsZero() {
+			age = table.Age(now, k.Created.Unix())
+		}
+		if !k.Expires.IsZero() {
+			expires = k.Expires.UTC().Format(time.DateOnly)
+		}
+		waits := waitsFor(k)
+		if len(waits) == 0 {
+			waits = []string{orNone("")}
+		}
+		addDetails(t, []string{k.Name, k.Fingerprint, age, expires, orNone(strings.Join(k.Others, ",")),
+			orNone(k.Phase)}, waits, all)
+	}
+	return t
+}
+
+// waitsFor returns what a rotation waits for, without control characters: edge replicas supply some of the text.
+func waitsFor(k api.Key) (out []string) {
+	for _, who := range k.WaitsFor {
+		if strings.ContainsFunc(who, func(r rune) bool { return !strconv.IsPrint(r) }) {
+			who = strconv.Quote(who)
+		}
+		out = append(out, who)
+	}
+	return out
+}
+
+func newKeysRotate(a *replicaClient) *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{Use: "rotate seal|peers|proxies", Short: "Replace a key while traffic flows",
+		Long: "Replace the key that seals secrets, the certificate authority of the replicas, or that of the proxies.\n" +
+			"The group takes each step once all who use the key have confirmed the one before, and continues\n" +
+			"without this command. If the key is already being rotated, the command waits for that rotation.\n" +
+			"Your user needs the ClusterRole fleetgate-operate.",
+		Example:   "  fleetgate keys rotate seal",
+		ValidArgs: []string{"seal", "peers", "proxies"}, Args: cobra.ExactArgs(1)}
+	cmd.Flags().DurationVar(&timeout, "timeout", 30*time.Minute, "how long to wait; 0 = only start the rotation")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !slices.Contains(cmd.ValidArgs, args[0]) {
+			return usageError{fmt.Errorf("there is no key %q: want seal, peers or proxies", args[0])}
+		}
+		old, err := a.startRotation(cmd.Context(), args[0])
+		if err != nil || timeout <= 0 {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+		defer cancel()
+		return a.awaitRotation(ctx, old)
+	}
+	return cmd
+}
+
+// key returns one of the group's keys.
+func (a *replicaClient) key(ctx context.Context, name string) (api.Key, error) {
+	var keys []api.Key
+	if err := a.client().Read(ctx, "/v1/keys", &keys); err != nil {
+		return api.Key{}, err
+	}
+	i := slices.IndexFunc(keys, func(k api.Key) bool { return k.Name == name })
+	if i < 0 {
+		return api.Key{}, fmt.Errorf("the replicas have no key %s", name)
+	}
+	return keys[i], nil
+}
+
+// startRotation starts a rotation unless one is in progress, and returns the key as it was before.
+func (a *replicaClient) startRotation(ctx context.Context, name string) (api.Key, error) {
+	old, err := a.key(ctx, name)
+	if err != nil {
+		return old, a.explain(err)
+	}
+	if _, err := a.change(ctx, "/v1/keys/rotate", api.RotateKeyRequest{Name: name,
+		Fingerprint: old.Fingerprint}); err != nil {
+		return old, err
+	}
+	_, err = fmt.Fprintf(a.out, "%s: the rotation is in progress, and continues if you interrupt this command\n", name)
+	return old, err
+}
+
+// awaitRotation prints the progress of a rotation until it has ended.
+func (a *replicaClient) awaitRotation(ctx context.Context, old api.Key) error {
+	for shown := ""; ; {
+		k, err := a.key(ctx, old.Name)
+		if err == nil && k.Phase == "" && (old.Phase != "" || k.Fingerprint != old.Fingerprint) {
+			_, err = fmt.Fprintf(a.out, "%s: rotated, the key is now %s\n", k.Name, k.Fingerprint)
+			return err
+		}
+		if err != nil { // the token may have expired, or the authority of the admin port may have been replaced
+			a.group = client.Client{}
+		}
+		if line := rotationProgress(k, err); line != shown && ctx.Err() == nil {
+			shown = line
+			_, _ = fmt.Fprintf(a.out, "%s: %s\n", old.Name, line)
+		}
+		select {
+		case <-ctx.Done():
+			return errors.New("the rotation has not ended yet, and continues: see fleetgate keys list -o wide")
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func rotationProgress(k api.Key, err error) string {
+	switch waits := waitsFor(k); {
+	case err != nil:
+		return "retrying: " + strings.Join(strings.Fields(err.Error()), " ")
+	case k.Phase == "":
+		return "the leader does not know of this rotation: see fleetgate keys list"
+	case len(waits) == 0:
+		return "phase " + k.Phase
+	case len(waits) == 1:
+		return fmt.Sprintf("phase %s waits for %s", k.Phase, waits[0])
+	default:
+		return fmt.Sprintf("phase %s waits for %s (and %d more)", k.Phase, waits[0], len(waits)-1)
+	}
+}

@@ -1,0 +1,193 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"github.com/fleetgate/fleetgate/cluster/seal"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// rotation is what the leader knows about a rotation beyond the Secret. A new leader begins without it.
+type rotation struct {
+	resealed atomic.Pointer[resealed]
+	stuck    atomic.Pointer[error] // why the last attempt at a step failed
+}
+
+// resealed says that everything is sealed with the key in use of a set, from an index of the log on.
+type resealed struct {
+	version keyset.Version
+	index   uint64
+}
+
+func (r *rotation) reset() {
+	r.resealed.Store(nil)
+	r.stuck.Store(nil)
+}
+
+func (r *rotation) note(err error) {
+	if err == nil {
+		r.stuck.Store(nil)
+		return
+	}
+	r.stuck.Store(&err)
+}
+
+// resealedAt returns keyset.Survey.Resealed for a set.
+func (r *rotation) resealedAt(v keyset.Version) uint64 {
+	if done := r.resealed.Load(); done != nil && done.version == v {
+		return done.index
+	}
+	return 0
+}
+
+// resealAll seals all stored values with the key that all replicas now use. It works from the store alone, so member
+// clusters may be paused or unreachable.
+//
+// Compilers keep what they have sealed, and may propose it at any time. So they are restarted, which also rejects their
+// proposals in flight. Since the secrets are resealed before that, the new compilers find nothing to change, and the
+// history gets no entries.
+func (r *replica) resealAll(ctx context.Context, set *keyset.Set) error {
+	for restarted := false; ; restarted = true {
+		stale, err := r.sealedOtherwise(set.Ring)
+		if err != nil {
+			return err
+		}
+		if restarted && stale.none() {
+			r.rotation.resealed.Store(&resealed{set.Version, r.db.Applied()})
+			return nil
+		}
+		for _, c := range stale.commands() {
+			if _, err := r.commit(ctx, c); err != nil {
+				return fmt.Errorf("resealing: %w", err)
+			}
+		}
+		if !restarted {
+			if err := r.restartCompilers(ctx); err != nil {
+				return fmt.Errorf("restarting the compilers: %w", err)
+			}
+		}
+	}
+}
+
+// resealing holds the new form of the values that are not sealed with the key in use.
+type resealing struct {
+	secrets  []store.Rewrite
+	clusters []store.Cluster
+}
+
+func (s resealing) none() bool { return len(s.secrets)+len(s.clusters) == 0 }
+
+// sealedOtherwise finds the stored values that a ring opens with a key other than its first. The history keeps no
+// sealed values, and only routes are rolled back.
+func (r *replica) sealedOtherwise(ring *seal.Key) (out resealing, err error) {
+	for _, c := range r.db.Clusters() {
+		if sealed, _, ok := reseal(ring, c.Access, accessContext(c.Name)); ok {
+			c.Access = sealed
+			out.clusters = append(out.clusters, c)
+		}
+	}
+	secrets, err := r.db.List(record.KindSecret, "")
+	for _, rec := range secrets {
+		cur, curChanged := resealSecret(ring, rec.Key, rec.Cur.Payload)
+		prev, prevChanged := resealSecret(ring, rec.Key, payloadOf(rec.Prev))
+		if curChanged || prevChanged {
+			out.secrets = append(out.secrets, store.Rewrite{Key: rec.Key, Expect: rec.Modified, Cur: cur, Prev: prev})
+		}
+	}
+	return out, err
+}
+
+// reseal seals a value with the first key of a ring, if another key of the ring has sealed it.
+func reseal(ring *seal.Key, old, additional []byte) (sealed, plain []byte, ok bool) {
+	plain, err := ring.Open(old, additional)
+	if err != nil {
+		return nil, nil, false
+	}
+	if _, err := ring.Split()[0].Open(old, additional); err == nil {
+		return nil, nil, false
+	}
+	sealed, err = ring.Seal(plain, additional)
+	return sealed, plain, err == nil
+}
+
+// resealSecret returns the payload of a secret as a compiler with the first key of a ring would make it.
+func resealSecret(ring *seal.Key, k store.Key, payload []byte) (out []byte, changed bool) {
+	var s record.Secret
+	if record.Unmarshal(payload, &s) != nil {
+		return payload, false
+	}
+	sealed, plain, ok := reseal(ring, s.Sealed, translate.SecretContext(k))
+	if !ok {
+		return payload, false
+	}
+	s.Sealed, s.Version = sealed, ring.Version(plain)
+	out, _ = record.Marshal(s) // it was decoded from the same type
+	return out, true
+}
+
+// resealBatch is the size in bytes above which an entry of the log takes no further secret.
+const resealBatch = 256 << 10
+
+// commands returns the commands that store the values. They skip those that have changed in the meantime.
+func (s resealing) commands() (out []store.Command) {
+	for _, c := range s.clusters {
+		out = append(out, store.Command{Cluster: &store.ClusterCommand{Cluster: c, Expect: c.Modified}})
+	}
+	for rest := s.secrets; len(rest) > 0; {
+		n := 0
+		for size := 0; n < len(rest) && size < resealBatch; n++ {
+			size += len(rest[n].Cur) + len(rest[n].Prev)
+		}
+		out, rest = append(out, store.Command{Rewrite: &store.RewriteCommand{Records: rest[:n]}}), rest[n:]
+	}
+	return out
+}
+
+// restartCompilers gives all shards new epochs.
+func (r *replica) restartCompilers(ctx context.Context) error {
+	version, shards := r.db.Table()
+	epoch := r.db.Epoch()
+	for i := range shards {
+		epoch++
+		shards[i].Epoch = epoch
+	}
+	res, err := r.commit(ctx, store.Command{Table: &store.TableCommand{Expect: version, Shards: shards}})
+	if err == nil && res.Code != "" {
+		err = errors.New(res.Message)
+	}
+	return err
+}
+
+// commit proposes a command, and waits until this replica has applied it.
+func (r *replica) commit(ctx context.Context, c store.Command) (store.Result, error) {
+	res, err := r.group.Propose(ctx, c)
+	if err == nil {
+		err = r.db.WaitApplied(ctx, res.Index)
+	}
+	return res, err
+}
+
+// checkRing returns an error if a ring from a file does not open all that this replica's key opens.
+func (r *replica) checkRing(ring *seal.Key) error {
+	for _, k := range r.key.Split() {
+		if slices.ContainsFunc(ring.Split(), func(o *seal.Key) bool { return o.Fingerprint() == k.Fingerprint() }) {
+			continue
+		}
+		stale, err := r.sealedOtherwise(ring.Split()[0].With(k))
+		if err != nil {
+			return err
+		}
+		if !stale.none() {
+			return fmt.Errorf("%s lacks seal key %s, with which values are still sealed: add it again, below the new key",
+				r.cfg.SealKeyFile, k.Fingerprint())
+		}
+	}
+	return nil
+}
