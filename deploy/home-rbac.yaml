@@ -12,7 +12,7 @@ rules:
 - apiGroups: [""]
   resources: [secrets]
   resourceNames: [fleetgate-keys]
-  verbs: [get]
+  verbs: [get, update] # a rotation changes them
 # Secrets with the label fleetgate.io/cluster register member clusters.
 - apiGroups: [""]
   resources: [secrets]

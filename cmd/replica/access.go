@@ -5,10 +5,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
@@ -76,29 +74,3 @@ func withToken(h http.Handler, check checkAccess) http.Handler {
 type statusOnly struct{ http.ResponseWriter }
 
 func (statusOnly) Write(b []byte) (int, error) { return len(b), nil }
-
-// publishAuthority writes the CA certificate of the replicas to a ConfigMap, where users and scrapers find it. It
-// retries until that succeeds.
-func (r *replica) publishAuthority(ctx context.Context) error {
-	home, err := r.cfg.home()
-	if err != nil {
-		return err
-	}
-	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
-		authority, err := os.ReadFile(r.cfg.PeerCA)
-		if err == nil {
-			err = home.Publish(ctx, installation.AuthorityMap,
-				map[string]string{installation.AuthorityKey: string(authority)})
-		}
-		if err == nil || ctx.Err() != nil {
-			return nil
-		}
-		r.log.Warn("publishing the CA certificate of the admin port failed, retrying", "in", pause.String(), "err",
-			err)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
-	}
-}

@@ -169,6 +169,8 @@ func (r *replica) admin() http.Handler {
 	mux.HandleFunc("POST /v1/replicas/drain", r.postDrain)
 	mux.HandleFunc("POST /v1/rollback", r.postRollback)
 	mux.HandleFunc("POST /v1/upgrade/finish", r.postFinish)
+	mux.HandleFunc("GET /v1/keys", r.askLeaderAboutKeys(listKeysCall))
+	mux.HandleFunc("POST /v1/keys/rotate", r.askLeaderAboutKeys(rotateKeyCall))
 	for action := range r.clusterCalls() {
 		mux.HandleFunc("POST /v1/clusters/"+action, r.postCluster(action))
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 
@@ -19,12 +18,7 @@ import (
 )
 
 // provision reconciles the fleets of all member clusters that have an API server, while this replica leads.
-func (r *replica) provision(ctx context.Context) {
-	authority, err := os.ReadFile(r.cfg.ProxyCA)
-	if err != nil {
-		r.log.Error("fleets are not provisioned: cannot read their certificate authority", "err", err)
-		return
-	}
+func (r *replica) provision(ctx context.Context, authority []byte) {
 	rollout := &envoyRollout{r: r, wake: make(chan struct{}, 1)}
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -50,6 +50,9 @@ type replica struct {
 	log         *slog.Logger
 	db          *store.Store
 	key         *seal.Key
+	keys        keyring
+	edgeKeys    edgeKeys
+	rotation    rotation // used only while this replica leads
 	pipe        *pipeline
 	xds         *xds.Server
 	group       *group.Group
@@ -159,8 +162,11 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 		run("renewing own certificates", r.renewOwn)
 	}
 	if r.cfg.HomeNamespace != "" && r.cfg.EdgeOf == "" {
-		run("publishing the replicas' CA certificate", r.publishAuthority)
 		run("following the address of this replica", r.followAddress)
+	}
+	if r.cfg.EdgeOf == "" {
+		run("following changes of the keys", r.followKeys)
+		run("reconnecting proxies with old certificates", r.reconnectProxies)
 	}
 	var err error
 	if r.cfg.EdgeOf != "" {
@@ -234,11 +240,9 @@ func listen(what, flag, address string) (net.Listener, error) {
 
 // openStore opens the route store and returns all records. A damaged store is replaced by a copy of the group's.
 func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
-	key, err := seal.Load(r.cfg.SealKeyFile)
-	if err != nil {
+	if err := r.openKeys(); err != nil {
 		return nil, err
 	}
-	r.key = key
 	r.makeStatus()
 	if r.cfg.EdgeOf != "" {
 		return r.openCopy()
@@ -249,6 +253,7 @@ func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
 		}
 		var records []*store.Record
 		visit := func(rec *store.Record) { records = append(records, rec) }
+		var err error
 		r.db, err = store.Open(config.StoreDir, store.Options{Logger: r.log, Visit: visit})
 		if !errors.Is(err, store.ErrCorrupt) {
 			return records, err
@@ -268,7 +273,7 @@ func (r *replica) checkSealed(rec *store.Record) error {
 	if err := record.Unmarshal(rec.Cur.Payload, &s); err != nil || len(s.Sealed) == 0 {
 		return nil // an unreadable record is set aside, and affects no other
 	}
-	if _, err := r.key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil {
+	if _, err := r.key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !r.awaitsResealing() {
 		return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file)",
 			rec.Key, err)
 	}
@@ -449,7 +454,8 @@ func (r *replica) lead(ctx context.Context) {
 	wg.Go(func() { r.watchProxies(ctx) })
 	wg.Go(func() { r.maintainPins(ctx) })
 	wg.Go(func() { r.writeStatus(ctx) })
-	wg.Go(func() { r.provision(ctx) })
+	wg.Go(func() { r.withFleetBundle(ctx, r.provision) })
+	wg.Go(func() { r.rotateKeys(ctx) })
 	wg.Go(func() { r.selectPods(ctx) })
 	wg.Go(func() { r.maintainHold(ctx) })
 	wg.Go(func() { r.members.each(ctx, r.recordIdentity) })
@@ -566,6 +572,7 @@ func (r *replica) handle() {
 	r.group.Handle("endpoints", r.handleEndpoints)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
+	r.handleKeys()
 	r.group.Handle(finishCall, r.handleFinish)
 	r.group.Handle(fileCall, r.handleFileCall)
 	r.group.Handle("release", func(_ context.Context, _ string, body []byte) ([]byte, error) {

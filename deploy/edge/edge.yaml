@@ -70,6 +70,11 @@ rules:
   resources: [secrets]
   resourceNames: [fleetgate-edge-keys]
   verbs: [get]
+# The authority of the group, when it is rotated.
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [fleetgate-edge]
+  verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
