@@ -1,0 +1,35 @@
+package group
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+)
+
+// CheckStore inspects the store in a directory.
+func CheckStore(storeDir string) (store.Summary, error) {
+	f, err := os.Open(filepath.Join(storeDir, store.FileName))
+	if err != nil {
+		return store.Summary{}, err
+	}
+	defer func() { _ = f.Close() }()
+	return store.Inspect(f)
+}
+
+// CheckDirectory checks that the files in a stopped replica's Config.Dir fit a store of the given group. It writes
+// nothing, and therefore does not open the log. It may return ErrNewer or ErrDamaged.
+func CheckDirectory(dir, group string) error {
+	m, err := (&directory{path: dir}).membership()
+	if err != nil {
+		return err
+	}
+	if reason := damage(dir); reason != nil {
+		return fmt.Errorf("%w: its replica has found: %q", ErrDamaged, reason.Error())
+	}
+	if m.ClusterID != "" && group != "" && m.ClusterID != group {
+		return fmt.Errorf("%w: its log belongs to group %q, and its store to group %q", ErrDamaged, m.ClusterID, group)
+	}
+	return nil
+}

@@ -1,0 +1,149 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/store"
+)
+
+// A group whose disks are all lost can continue with the store of a backup. RequestRestore puts that store beside the
+// empty one of a replica, and Restore moves it into place at the replica's next start. To Raft, it is a snapshot in
+// which this replica is the only voter, so the log continues above its index, and the others join as new replicas. As
+// after a recovery, the group keeps its ID and gets a new generation.
+
+// ErrHasState means that a backup is not restored, because that would replace the state of a group.
+var ErrHasState = errors.New("a backup is restored only into a new installation, and this one is in use")
+
+func restoreDir(storeDir string) string { return storeDir + ".restore" }
+
+// RequestRestore makes the replica whose Config.StoreDir is storeDir begin with a store's file, which has passed
+// store.Inspect.
+func RequestRestore(storeDir string, file io.Reader) error {
+	unfinished := restoreDir(storeDir) + ".new"
+	defer func() { _ = os.RemoveAll(unfinished) }()
+	if err := errors.Join(os.RemoveAll(unfinished), os.MkdirAll(unfinished, 0o700)); err != nil {
+		return fmt.Errorf("requesting a restore: %w", err)
+	}
+	err := atomicfile.Stream(filepath.Join(unfinished, store.FileName), 0o600, func(w io.Writer) error {
+		_, err := io.Copy(w, file)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := store.MarkOutdated(unfinished); err != nil {
+		return err
+	}
+	return atomicfile.Rename(unfinished, restoreDir(storeDir))
+}
+
+// CheckRestore returns an error unless a backup may be restored on the running replica that c describes. All peers must
+// answer, and none may have any state. Only the first peer accepts a backup, so that two cannot be restored at once.
+func CheckRestore(ctx context.Context, c Config) error {
+	c, err := c.withDefaults()
+	if err != nil {
+		return err
+	}
+	answers, silent := survey(ctx, c, c.Peers)
+	if err := checkEmpty(answers); err != nil {
+		return err
+	}
+	if c.Advertise != c.Peers[0] {
+		return fmt.Errorf("only the first replica, %s, accepts a backup", c.Peers[0])
+	}
+	if missing := unanswered(c.Peers, answers); len(missing) > 0 {
+		return fmt.Errorf("a backup is restored once all replicas answer; missing: %s (%s)",
+			strings.Join(missing, ", "), reasons(silent))
+	}
+	return nil
+}
+
+func checkEmpty(answers []hello) error {
+	for _, h := range answers {
+		if last := max(h.Applied, h.Last.Index); last > 0 {
+			return fmt.Errorf("%w: %s has the state of group %s, up to index %d", ErrHasState, podOf(h.ID),
+				h.ClusterID, last)
+		}
+	}
+	return nil
+}
+
+// Restore carries out a requested restore. Call it before opening the store. If this replica or another one has any
+// state by now, Restore drops the request and returns ErrHasState.
+func Restore(ctx context.Context, c Config) error {
+	if _, err := os.Stat(restoreDir(c.StoreDir)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	c, err := c.withDefaults()
+	if err != nil {
+		return err
+	}
+	dir, err := openDirectory(c.Dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.close() }()
+	own, err := CheckStore(c.StoreDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("restoring a backup: %w", err)
+	}
+	answers, _ := survey(ctx, c, c.others())
+	if err := checkEmpty(append(answers, hello{ID: c.Pod + "-00000000", ClusterID: own.Group,
+		Applied: own.Index})); err != nil {
+		return errors.Join(fmt.Errorf("%w; the request is dropped, and the next start continues without the backup",
+			err), os.RemoveAll(restoreDir(c.StoreDir)))
+	}
+	if err := adopt(c, dir); err != nil {
+		return fmt.Errorf("restoring a backup: %w", err)
+	}
+	return nil
+}
+
+// restoredTerm is the term of a restored store. No replica has an earlier log to compare it with.
+const restoredTerm = 1
+
+// adopt makes the requested store that of this replica. The store moves last: after a crash, the next start repeats
+// everything.
+func adopt(c Config, dir *directory) error {
+	incarnation, err := dir.incarnation()
+	if err != nil {
+		return err
+	}
+	db, err := store.Open(restoreDir(c.StoreDir), store.Options{Logger: c.Logger})
+	if err != nil {
+		return err
+	}
+	group, index := db.ClusterID(), db.Applied()
+	alone, err := json.Marshal(configuration{Index: index, Servers: []raft.Server{{Suffrage: raft.Voter,
+		ID: raft.ServerID(c.Pod + "-" + incarnation), Address: raft.ServerAddress(c.Advertise + "#" + incarnation)}}})
+	if err == nil {
+		err = db.SetConfig(alone)
+	}
+	if err := errors.Join(err, db.Close()); err != nil {
+		return err
+	}
+	snapshot, err := json.Marshal([]received{{Index: index, Term: restoredTerm}})
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(atomicfile.Write(dir.file("received.json"), snapshot, 0o600),
+		dir.save(membership{Version: formatVersion, Pod: c.Pod, ClusterID: group, Joined: true,
+			Generation: uint64(time.Now().UnixMilli())}), os.RemoveAll(c.StoreDir)); err != nil {
+		return err
+	}
+	c.Logger.Warn("a backup is restored with this replica as the only voter; the others join it", "group", group,
+		"index", index)
+	return atomicfile.Rename(restoreDir(c.StoreDir), c.StoreDir)
+}

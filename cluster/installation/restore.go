@@ -1,0 +1,99 @@
+package installation
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/tools/clientcmd"
+)
+
+// Identity is what makes a new installation the successor of a lost one, to its proxies and edge replicas. Replicas that
+// find it in their namespace generate no keys, and wait for the group's state instead of bootstrapping a new group.
+type Identity struct {
+	Secret string // name of the Secret with the keys
+	Keys   map[string][]byte
+	Marker string // name of the ConfigMap with the group's ID
+	Group  string
+}
+
+// ErrOtherIdentity means that a namespace has other keys, or belongs to another group.
+var ErrOtherIdentity = errors.New("the namespace has another installation")
+
+// Home returns the namespace of the installation, with the user's credentials.
+func (p CLIUser) Home() (*Namespace, error) {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = p.Kubeconfig
+	c, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
+		&clientcmd.ConfigOverrides{CurrentContext: p.Context}).ClientConfig()
+	if err != nil {
+		return nil, fmt.Errorf("reading the kubeconfig: %w", err)
+	}
+	client, err := dynamic.NewForConfig(c)
+	if err != nil {
+		return nil, fmt.Errorf("kubeconfig: %w", err)
+	}
+	return &Namespace{client: client, namespace: p.Namespace}, nil
+}
+
+var errNoSecret = errors.New("the Secret does not exist")
+
+// SecretData returns the content of a Secret that must exist.
+func (n *Namespace) SecretData(ctx context.Context, name string) (map[string][]byte, error) {
+	return n.Secret(ctx, name, func() (map[string][]byte, error) {
+		return nil, fmt.Errorf("%s/%s: %w", n.namespace, name, errNoSecret)
+	})
+}
+
+// CheckIdentity returns ErrOtherIdentity if the namespace has anything that differs from id.
+func (n *Namespace) CheckIdentity(ctx context.Context, id Identity) error {
+	marker, err := n.client.Resource(configMaps).Namespace(n.namespace).Get(ctx, id.Marker, metav1.GetOptions{})
+	if err == nil {
+		value, _, _ := unstructured.NestedString(marker.Object, "data", markerKey)
+		if group, _, _ := strings.Cut(value, "/"); group != id.Group {
+			return fmt.Errorf("%w: ConfigMap %s/%s names group %q, not %q", ErrOtherIdentity, n.namespace, id.Marker,
+				group, id.Group)
+		}
+	} else if !apierrors.IsNotFound(err) {
+		return fmt.Errorf("reading ConfigMap %s/%s: %w", n.namespace, id.Marker, err)
+	}
+	keys, err := n.SecretData(ctx, id.Secret)
+	if errors.Is(err, errNoSecret) {
+		return nil
+	}
+	if err == nil && !maps.EqualFunc(keys, id.Keys, bytes.Equal) {
+		return fmt.Errorf("%w: Secret %s/%s has other keys", ErrOtherIdentity, n.namespace, id.Secret)
+	}
+	return err
+}
+
+// CreateIdentity creates the namespace and the objects of id, as far as they are missing. It never changes an object.
+func (n *Namespace) CreateIdentity(ctx context.Context, id Identity) error {
+	if err := n.CheckIdentity(ctx, id); err != nil {
+		return err
+	}
+	_, err := n.client.Resource(namespaces).Get(ctx, n.namespace, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		_, err = n.client.Resource(namespaces).Create(ctx, &unstructured.Unstructured{Object: map[string]any{
+			"apiVersion": "v1", "kind": "Namespace", "metadata": map[string]any{"name": n.namespace},
+		}}, metav1.CreateOptions{})
+	}
+	if err != nil && !apierrors.IsAlreadyExists(err) {
+		return fmt.Errorf("creating namespace %s: %w", n.namespace, err)
+	}
+	// The marker comes first: replicas that had the keys without it would bootstrap an empty group that proxies trust.
+	if _, _, err := (Marker{Namespace: n, Name: id.Marker}).Create(ctx, id.Group); err != nil {
+		return err
+	}
+	if _, err := n.Secret(ctx, id.Secret, func() (map[string][]byte, error) { return id.Keys, nil }); err != nil {
+		return err
+	}
+	return n.CheckIdentity(ctx, id) // a replica may have been faster
+}
