@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// Stream is like Change, for bodies that do not fit in memory. send writes the request, once for each replica that is
+// tried. The caller closes the response.
+func (c *Client) Stream(ctx context.Context, page, contentType string, send func(io.Writer) error) (io.ReadCloser,
+	error) {
+	client, err := c.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var errs []error
+	answered := false
+	for _, server := range c.Servers {
+		url := c.baseURL(server) + page
+		resp, err := post(ctx, client, url, contentType, send)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		if resp.StatusCode/100 == 2 {
+			return resp.Body, nil
+		}
+		why, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
+		_ = resp.Body.Close()
+		err = fmt.Errorf("%s answered %s: %s", url, resp.Status, strings.TrimSpace(string(why)))
+		if resp.StatusCode/100 == 4 {
+			return nil, Refusal{err}
+		}
+		errs, answered = append(errs, err), true
+	}
+	if !answered {
+		return nil, fmt.Errorf("%w: %w", ErrNotReached, errors.Join(errs...))
+	}
+	return nil, errors.Join(errs...)
+}
+
+func post(ctx context.Context, client *http.Client, url, contentType string, send func(io.Writer) error) (
+	*http.Response, error) {
+	body, w := io.Pipe()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, body)
+	if err != nil {
+		return nil, fmt.Errorf("asking %s: %w", url, err)
+	}
+	req.Header.Set("Content-Type", contentType)
+	go func() { _ = w.CloseWithError(send(w)) }() // ends at the latest when Do closes the body
+	return client.Do(req)
+}

@@ -1,0 +1,84 @@
+package backup
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+)
+
+// Backup is an unpacked backup. Its store is in a temporary file without a name, so that nothing is left of it however
+// the process ends.
+type Backup struct {
+	Header
+	Summary store.Summary // set only by Open
+
+	file *os.File
+	size int64
+}
+
+func newBackup() (*Backup, error) {
+	f, err := os.CreateTemp("", "fleetgate-backup-")
+	if err != nil {
+		return nil, fmt.Errorf("%w; set TMPDIR to a directory with room for the store", err)
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &Backup{file: f}, nil
+}
+
+// Take copies an open store as of one index. The copy keeps a slow reader from holding a transaction open.
+func Take(db *store.Store) (*Backup, error) {
+	b, err := newBackup()
+	if err != nil {
+		return nil, err
+	}
+	w := bufio.NewWriterSize(b.file, 1<<20)
+	if _, err = db.WriteSnapshot(w); err == nil {
+		err = w.Flush()
+	}
+	if err == nil {
+		b.size, err = b.file.Seek(-sha256.Size, io.SeekEnd) // the archive has checksums of its own
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// Open unpacks an archive, and verifies it and every value of its store.
+func Open(archive io.Reader) (*Backup, error) {
+	b, err := newBackup()
+	if err != nil {
+		return nil, err
+	}
+	err = Read(archive, func(h Header, store io.Reader, size int64) error {
+		b.Header, b.size = h, size
+		_, err := io.Copy(b.file, store)
+		return err
+	})
+	if err == nil {
+		b.Summary, err = store.Inspect(b.file)
+	}
+	if err == nil && b.Summary.Group == "" {
+		err = fmt.Errorf("%w: its store belongs to no group", ErrForeign)
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// Store returns a new reader of the store's file.
+func (b *Backup) Store() io.Reader { return io.NewSectionReader(b.file, 0, b.size) }
+
+// Archive writes the backup as an archive.
+func (b *Backup) Archive(w io.Writer) error { return Write(w, b.Header, b.Store(), b.size) }
+
+// Close deletes the temporary file.
+func (b *Backup) Close() error { return b.file.Close() }

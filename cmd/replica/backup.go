@@ -1,0 +1,108 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+)
+
+// Limits of a backup: for the wait until this replica is current, and for the transfer.
+const currentTimeout, transferTimeout = 10 * time.Second, 30 * time.Minute
+
+// postBackup returns the handler of POST /v1/backup, which responds with an archive. It is a POST because the archive
+// has the group's keys, which a permission to read pages must not give. One backup runs at a time, because each needs
+// temporary space for the store.
+func (r *replica) postBackup() http.HandlerFunc {
+	turn := make(chan struct{}, 1)
+	return func(w http.ResponseWriter, req *http.Request) {
+		var q api.BackupRequest
+		if !readJSON(w, req, &q) {
+			return
+		}
+		if r.cfg.EdgeOf != "" {
+			http.Error(w, "an edge replica has only a part of the state: ask a replica of the group", http.StatusConflict)
+			return
+		}
+		select {
+		case turn <- struct{}{}:
+			defer func() { <-turn }()
+		case <-req.Context().Done():
+			return
+		}
+		b, err := r.takeBackup(req.Context(), q)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		defer func() { _ = b.Close() }()
+		r.log.Info("sending a backup", "to", req.RemoteAddr, "keys", len(b.Keys))
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTimeout))
+		w.Header().Set("Content-Type", "application/x-tar")
+		if err := b.Archive(w); err != nil { // the client notices that the archive has no end
+			r.log.Warn("a backup was not sent completely", "err", err)
+		}
+	}
+}
+
+func (r *replica) takeBackup(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {
+	if err := r.awaitCurrent(ctx); err != nil && !q.Stale {
+		return nil, fmt.Errorf("this replica may lack the newest changes (--stale accepts that): %w", err)
+	}
+	if r.db.ClusterID() == "" {
+		return nil, errors.New("this replica has no state yet")
+	}
+	keys, err := r.cfg.sharedKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b, err := backup.Take(r.db)
+	if err != nil {
+		return nil, err
+	}
+	b.Header = backup.Header{Created: time.Now().UTC().Truncate(time.Second), Version: api.BuildVersion(), Keys: keys}
+	now, err := r.cfg.sharedKeys(ctx)
+	if err == nil && !maps.EqualFunc(keys, now, bytes.Equal) {
+		err = errors.New("the keys of the group have changed during the backup: try again")
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// awaitCurrent waits until the store has everything that the group has committed by now.
+func (r *replica) awaitCurrent(ctx context.Context) error {
+	if !r.joined() {
+		return errors.New("it is not a member of the group yet")
+	}
+	if err := r.group.Trouble(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
+	defer cancel()
+	index, err := r.group.AskCommitIndex(ctx)
+	if err != nil {
+		return err
+	}
+	return r.db.WaitApplied(ctx, index)
+}
+
+// sharedKeys returns all entries of the Secret with the group's keys. Outside of Kubernetes it returns none: there the
+// admin port authenticates nobody, so the command line reads the key files with the rights of its user.
+func (c *Config) sharedKeys(ctx context.Context) (map[string][]byte, error) {
+	if c.HomeNamespace == "" {
+		return nil, nil
+	}
+	home, err := c.home()
+	if err != nil {
+		return nil, err
+	}
+	return home.SecretData(ctx, c.secretName())
+}

@@ -1,0 +1,116 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+)
+
+// Identity returns the objects that the namespace of a new installation must have before its replicas start, so that
+// they can continue a group.
+func Identity(group string, keys map[string][]byte) installation.Identity {
+	return installation.Identity{Secret: keysSecret, Keys: keys, Marker: groupMap, Group: group}
+}
+
+// DataDir is the data directory of a replica that does not run.
+type DataDir string
+
+func (d DataDir) store() string { return filepath.Join(string(d), "store") }
+
+// Check inspects the directory without changing it.
+func (d DataDir) Check() (store.Summary, error) {
+	s, err := group.CheckStore(d.store())
+	if err != nil {
+		return s, err
+	}
+	return s, group.CheckDirectory(filepath.Join(string(d), "raft"), s.Group)
+}
+
+// RequestRestore makes the replica begin with a store's file at its next start.
+func (d DataDir) RequestRestore(file io.Reader) error { return group.RequestRestore(d.store(), file) }
+
+// CheckUnused returns an error unless a directory is missing or empty.
+func CheckUnused(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, e := range entries {
+		if e.Name() != "lost+found" { // the root of a new volume has it
+			return fmt.Errorf("%w: %s is not empty; name a new directory", group.ErrHasState, dir)
+		}
+	}
+	return nil
+}
+
+// postRestore returns the handler of POST /v1/restore, whose body is an archive. If the installation is new, this
+// replica restarts with the archive's store.
+func (r *replica) postRestore() http.HandlerFunc {
+	var restoring sync.Mutex // stays locked once a backup is accepted
+	return func(w http.ResponseWriter, req *http.Request) {
+		if r.cfg.HomeNamespace == "" || r.cfg.EdgeOf != "" || r.cfg.VoterIn != "" {
+			http.Error(w, "only replicas in a home cluster accept a backup; elsewhere, use fleetgate restore --data-dir",
+				http.StatusConflict)
+			return
+		}
+		if !restoring.TryLock() {
+			http.Error(w, "another backup is being restored", http.StatusServiceUnavailable)
+			return
+		}
+		if status, err := r.acceptBackup(req.Context(), req.Body); err != nil {
+			restoring.Unlock()
+			http.Error(w, err.Error(), status)
+			return
+		}
+		w.WriteHeader(http.StatusNoContent)
+		_ = http.NewResponseController(w).Flush()
+		r.log.Warn("this replica restarts to restore a backup", "from", req.RemoteAddr)
+		r.stopFor(group.ErrRecover)
+	}
+}
+
+// acceptBackup requests the restore of an archive. With an error it returns the HTTP status, which is 503 if another
+// attempt may succeed.
+func (r *replica) acceptBackup(ctx context.Context, archive io.Reader) (status int, err error) {
+	if err := group.CheckRestore(ctx, r.groupConfig()); errors.Is(err, group.ErrHasState) {
+		return http.StatusConflict, err
+	} else if err != nil {
+		return http.StatusServiceUnavailable, err
+	}
+	b, err := backup.Open(archive)
+	if err != nil {
+		return http.StatusUnprocessableEntity, err
+	}
+	defer func() { _ = b.Close() }()
+	for _, c := range b.Summary.Clusters {
+		if _, err := r.unsealAccess(c); err != nil && c.Registered() {
+			return http.StatusConflict, fmt.Errorf("this replica was started with other keys than the backup's: "+
+				"delete its pod (%w)", err)
+		}
+	}
+	marker, err := r.cfg.marker()
+	if err != nil {
+		return http.StatusServiceUnavailable, err
+	}
+	_, existing, err := marker.Create(ctx, b.Summary.Group)
+	if err != nil {
+		return http.StatusServiceUnavailable, err
+	}
+	if of, _, _ := strings.Cut(existing, "/"); of != b.Summary.Group {
+		return http.StatusConflict, fmt.Errorf("this installation belongs to group %q, and the backup to group %q", of,
+			b.Summary.Group)
+	}
+	return http.StatusServiceUnavailable, DataDir(r.cfg.DataDir).RequestRestore(b.Store())
+}
