@@ -19,7 +19,9 @@ var internal = map[string][]string{
 	"cmd/fleetgate": {"cluster/fleet", "cluster/group", "cluster/installation", "cluster/kubeclient",
 		"cluster/member/directory", "cluster/pki", "cluster/registration", "cluster/scope", "cluster/suggest",
 		"cmd/api", "cmd/client", "cmd/dev", "cmd/proxy",
+		"cluster/atomicfile", "cluster/store", "cmd/internal/backup",
 		"cmd/replica", "cmd/rollout", "cmd/table", "cmd/translation", "translate/record", "xds"},
+	"cmd/internal/backup": {"cluster/atomicfile", "cluster/store"},
 	"cmd/dev": {"cluster/atomicfile", "cluster/fleet/v1alpha1", "cluster/member", "cluster/member/directory",
 		"cluster/pki", "cluster/seal", "cluster/store", "cmd/api", "cmd/client", "cmd/supervisor", "cmd/table",
 		"deploy", "translate/record", "xds"},
@@ -30,7 +32,7 @@ var internal = map[string][]string{
 		"cluster/handshake", "cluster/installation", "cluster/kubeclient", "cluster/member",
 		"cluster/member/directory", "cluster/member/kube", "cluster/member/provision", "cluster/pki",
 		"cluster/registration", "cluster/scope", "cluster/seal", "cluster/status", "cluster/store", "cluster/xbackend",
-		"cmd/api", "cmd/loopback", "cmd/replica/internal/keyset",
+		"cmd/api", "cmd/internal/backup", "cmd/loopback", "cmd/replica/internal/keyset",
 		"shard", "translate", "translate/assemble", "translate/changes", "translate/envoy", "translate/event",
 		"translate/explain", "translate/format", "translate/record", "xds", "xds/resource"},
 	"cmd/replica/internal/keyset": {"cluster/pki", "cluster/seal"},
@@ -103,6 +105,7 @@ var confined = []struct {
 		"cluster/member/provision", "cluster/registration"}, "the rest knows objects, not API servers"},
 	{"k8s.io/apiextensions-apiserver", []string{"cluster/member/manifest"}, "API servers validate all other objects"},
 	{"go.etcd.io/bbolt", []string{"cluster/store"}, "others see a store, not a file"},
+	{"filippo.io/age", []string{"cmd/internal/backup"}, "others see a backup, not its encryption"},
 	{"github.com/spf13/cobra", []string{"cmd/fleetgate"}, "only the command has a command line"},
 }
 

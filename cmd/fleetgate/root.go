@@ -55,7 +55,7 @@ func newRootCommand(t terminal) *cobra.Command {
 		newExplainCommand(a), newDriftCommand(a), newHistoryCommand(a), newRollbackCommand(a),
 		newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a), newProxyCommand(a),
 		newReplicaCommand(a), newShardCommand(a), newDeletionsCommand(a), newClusterCommand(a),
-		newUpgradeCommand(a), newKeysCommand(a),
+		newUpgradeCommand(a), newKeysCommand(a), newBackupCommand(a), newRestoreCommand(a), newStoreCommand(t),
 		newRecoverCommand(t), newTranslateCommand(t), newVersionCommand(a),
 	)
 	return root

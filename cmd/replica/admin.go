@@ -171,6 +171,8 @@ func (r *replica) admin() http.Handler {
 	mux.HandleFunc("POST /v1/upgrade/finish", r.postFinish)
 	mux.HandleFunc("GET /v1/keys", r.askLeaderAboutKeys(listKeysCall))
 	mux.HandleFunc("POST /v1/keys/rotate", r.askLeaderAboutKeys(rotateKeyCall))
+	mux.HandleFunc("POST /v1/backup", r.postBackup())
+	mux.HandleFunc("POST /v1/restore", r.postRestore())
 	for action := range r.clusterCalls() {
 		mux.HandleFunc("POST /v1/clusters/"+action, r.postCluster(action))
 	}

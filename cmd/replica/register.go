@@ -118,7 +118,7 @@ func (r *replica) checkRegistration(q api.RegisterRequest, known store.Cluster, 
 	switch {
 	case known.Removing:
 		return fmt.Errorf("member cluster %s is being removed: try again when it is gone", q.Cluster)
-	case known.Registered() && known.Origin != origin:
+	case known.Registered() && known.Origin != origin && !known.Reclaims(origin):
 		return fmt.Errorf("member cluster %s is registered by %s: change it there, or choose another name", q.Cluster,
 			originName(known.Origin))
 	}

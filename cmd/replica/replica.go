@@ -247,6 +247,9 @@ func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
 	if r.cfg.EdgeOf != "" {
 		return r.openCopy()
 	}
+	if err := group.Restore(ctx, r.groupConfig()); err != nil {
+		return nil, err
+	}
 	for config := r.groupConfig(); ; {
 		if _, err := group.SetAside(ctx, config); err != nil {
 			return nil, err
