@@ -25,7 +25,7 @@ func TestMeasureRestore(t *testing.T) {
 	if !measuring {
 		t.Skip("takes some minutes: make measure runs it")
 	}
-	t.Run("added by a person, with edge replicas", func(t *testing.T) {
+	t.Run("added by a person using edge replicas", func(t *testing.T) {
 		d := newDesk(t)
 		defer d.end()
 		other := d.r.Cluster(1)
