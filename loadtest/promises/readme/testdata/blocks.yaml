@@ -59,3 +59,29 @@ deploy/docs/performance.md:
 
 deploy/docs/troubleshooting.md:
   "## Find the problem": TestPagesFromInstallToUninstall
+
+deploy/docs/backup.md:
+  "## Take a backup": TestMeasureRestore
+  "## Take one every day": TestMeasureRestore
+  "## Restore on Kubernetes": TestMeasureRestore
+  "## Back up and restore without Kubernetes": TestBackupOfDev
+
+deploy/docs/keys.md:
+  "## Rotate a key": TestMeasureKeyRotations
+
+deploy/docs/release.md:
+  "## Install the command line": "not run: it needs a published release; TestArchive and TestMeasureGoInstall install a local one"
+  "## Make a release": "not run: it tags the repository and pushes an image; TestMeasureRelease builds a release"
+  "## Verify a release": "not run: it needs the files of a release, which take a quarter of an hour to build"
+
+deploy/docs/upgrade.md:
+  "## Upgrade": TestUpgrade
+  "## Finish": TestUpgrade
+  "## Go back": TestUpgrade # only in make measure
+  "## After the upgrade is finished": TestUpgrade # only in make measure
+  "## From ff09fa4": TestMeasureUpgradeOfTheFirstRelease
+
+deploy/docs/upgrade-clusters.md:
+  "## Member clusters and edge replicas": TestMeasureEnvoyRollout
+  "## Envoys": TestMeasureEnvoyRollout
+  "### When a rollout stops": TestMeasureEnvoyRollout
