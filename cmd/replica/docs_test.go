@@ -60,6 +60,9 @@ var routeDocs = map[string]routeDoc{
 	"POST /v1/backup":  {"Returns the archive of a [backup](backup.md), with the group's keys.", api.BackupRequest{}, nil},
 	"POST /v1/restore": {about: "Gives a new installation the store of the archive in the body."},
 
+	"GET /v1/keys":         {about: "The group's [keys](keys.md), and how far a rotation is.", answer: []api.Key{}},
+	"POST /v1/keys/rotate": {"Begins the rotation of a key.", api.RotateKeyRequest{}, nil},
+
 	"POST /v1/clusters/register": {"Registers a member cluster, or changes its registration.", api.RegisterRequest{}, nil},
 	"POST /v1/clusters/pause":    {"Stops applying the changes of a member cluster.", api.ClusterRequest{}, nil},
 	"POST /v1/clusters/resume":   {"Ends the pause of a member cluster.", api.ClusterRequest{}, nil},
