@@ -89,7 +89,7 @@ func (d desk) losesAndRestores() {
 		later = append(later, p)
 	}
 	d.until("no Envoy is still stopping", func() bool {
-		return !strings.Contains(away.kubectl("get", "pods", "-l", ofFleet), "Terminating")
+		return away.kubectl("get", "pods", "-l", ofFleet, "-o", "jsonpath={..deletionTimestamp}") == ""
 	})
 	proxies, address := home.proxyPods()+away.proxyPods(), d.balancer()
 
