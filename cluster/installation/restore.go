@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// Identity is what makes a new installation the successor of a lost one, to its proxies and edge replicas. Replicas that
-// find it in their namespace generate no keys, and wait for the group's state instead of bootstrapping a new group.
+// Identity is what makes a new installation the successor of a lost one, to its proxies and edge replicas. Replicas
+// that find it in their namespace generate no keys, and wait for the group's state instead of bootstrapping a group.
 type Identity struct {
 	Secret string // name of the Secret with the keys
 	Keys   map[string][]byte

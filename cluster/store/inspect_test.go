@@ -56,6 +56,7 @@ func inspect(t *testing.T, file string) (Summary, error) {
 }
 
 func TestInspect(t *testing.T) {
+	page := os.Getpagesize()
 	inBytes := func(change func([]byte) []byte) func(string) error {
 		return func(file string) error {
 			b, err := os.ReadFile(file)
@@ -81,9 +82,9 @@ func TestInspect(t *testing.T) {
 		"intact":                 {func(string) error { return nil }, nil},
 		"without later buckets":  {inBolt(func(tx *bolt.Tx) error { return tx.DeleteBucket(bucketHistory) }), nil},
 		"empty":                  {inBytes(func([]byte) []byte { return nil }), ErrCorrupt},
-		"truncated":              {inBytes(func(b []byte) []byte { return b[:4*os.Getpagesize()] }), ErrCorrupt},
-		"text":                   {inBytes(func([]byte) []byte { return bytes.Repeat([]byte("text"), 1<<16) }), ErrCorrupt},
-		"pages overwritten":      {inBytes(func(b []byte) []byte { clear(b[2*os.Getpagesize():]); return b }), ErrCorrupt},
+		"truncated":              {inBytes(func(b []byte) []byte { return b[:4*page] }), ErrCorrupt},
+		"zeros":                  {inBytes(func([]byte) []byte { return make([]byte, 1<<16) }), ErrCorrupt},
+		"pages overwritten":      {inBytes(func(b []byte) []byte { clear(b[2*page:]); return b }), ErrCorrupt},
 		"a record is altered":    {replace("second route", "second rOute"), ErrCorrupt},
 		"a cluster is altered":   {replace("ns/declared", "ns/deClared"), ErrCorrupt},
 		"a bucket is misnamed":   {replace("history", "hiStory"), ErrCorrupt},
@@ -104,7 +105,8 @@ func TestInspect(t *testing.T) {
 			if !errors.Is(err, c.want) || c.want == ErrNewer && errors.Is(err, ErrCorrupt) {
 				t.Fatalf("got %v, want %v", err, c.want)
 			}
-			if err == nil && (s.Group != "g" || s.Index != 8 || s.Records != 4 || s.Rollbacks != 1 || len(s.Clusters) != 3) {
+			if err == nil && (s.Group != "g" || s.Index != 8 || s.Records != 4 || s.Rollbacks != 1 ||
+				len(s.Clusters) != 3) {
 				t.Errorf("summary: %+v", s)
 			}
 		})

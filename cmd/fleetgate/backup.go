@@ -36,7 +36,7 @@ func newBackupCommand(a *replicaClient) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Write the state and the keys of a running group to an encrypted file",
 		Long: "Write the state of a running group, as of one index, and its keys to an encrypted file. The file is\n" +
-			"replaced only by a complete backup. If FILE is a directory, the backup gets a name with the time there.\n" +
+			"replaced only by a complete backup. If FILE is a directory, the backup in it is named by the time.\n" +
 			"If it is -, the backup goes to standard output.",
 		Example: "  fleetgate --context home backup fleetgate.backup --passphrase-file passphrase",
 		Args:    cobra.ExactArgs(1),

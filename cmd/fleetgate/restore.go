@@ -34,7 +34,7 @@ func newRestoreCommand(a *replicaClient) *cobra.Command {
 		Short: "Let a new installation continue with a backup",
 		Long: "Let a new installation continue with a backup (- for standard input). The whole backup is verified\n" +
 			"first, and an installation that has any state is never changed.\n\n" +
-			"On Kubernetes, the keys must be in place before the replicas start for the first time: run this command\n" +
+			"On Kubernetes, the keys must be in place before the replicas first start: run this command\n" +
 			"with --keys-only, install Fleetgate, and run it again without that flag. Elsewhere, name the empty\n" +
 			"--data-dir of one replica, or a new --state for fleetgate dev.",
 		Example: "  fleetgate --context home restore fleetgate.backup --passphrase-file passphrase --keys-only\n" +
@@ -45,7 +45,7 @@ func newRestoreCommand(a *replicaClient) *cobra.Command {
 	fs := cmd.Flags()
 	o.key.add(fs)
 	fs.BoolVar(&o.keysOnly, "keys-only", false, "on Kubernetes: create only the namespace with the group's keys and ID")
-	fs.StringVar(&o.dataDir, "data-dir", "", "outside of Kubernetes: empty data directory of the replica that starts first")
+	fs.StringVar(&o.dataDir, "data-dir", "", "outside of Kubernetes: empty data directory of the first replica")
 	fs.StringVar(&o.keysDir, "keys-dir", "", "with --data-dir: directory to which the backup's key files are written")
 	fs.StringVar(&o.state, "state", "", "new state directory for fleetgate dev")
 	fs.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
@@ -179,7 +179,8 @@ func (o restoreOptions) intoCluster(ctx context.Context, a *replicaClient, b *ba
 		return err
 	}
 	if o.keysOnly {
-		_, _ = fmt.Fprintln(a.out, "\nThe keys are in place. Install Fleetgate, and run this command without --keys-only.")
+		_, _ = fmt.Fprintln(a.out, "\nThe keys are in place. Install Fleetgate, and run this command without "+
+			"--keys-only.")
 		return nil
 	}
 	_, _ = fmt.Fprintln(a.err, "\nThe keys are in place. Waiting for the replicas: install Fleetgate, if you have not.")
@@ -207,8 +208,8 @@ func sendBackup(ctx context.Context, a *replicaClient, b *backup.Backup) error {
 	}); err != nil {
 		return fmt.Errorf("the first replica has accepted the backup, and its log says why it does not lead: %w", err)
 	}
-	_, _ = fmt.Fprintln(a.out, "\nThe backup is restored. Envoys keep their configuration until their cluster has been "+
-		"read again: see fleetgate status.")
+	_, _ = fmt.Fprintln(a.out, "\nThe backup is restored. Envoys keep their configuration until their cluster has "+
+		"been read again: see fleetgate status.")
 	return nil
 }
 

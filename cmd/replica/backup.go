@@ -27,7 +27,8 @@ func (r *replica) postBackup() http.HandlerFunc {
 			return
 		}
 		if r.cfg.EdgeOf != "" {
-			http.Error(w, "an edge replica has only a part of the state: ask a replica of the group", http.StatusConflict)
+			http.Error(w, "an edge replica has only a part of the state: ask a replica of the group",
+				http.StatusConflict)
 			return
 		}
 		select {

@@ -61,7 +61,7 @@ func (r *replica) postRestore() http.HandlerFunc {
 	var restoring sync.Mutex // stays locked once a backup is accepted
 	return func(w http.ResponseWriter, req *http.Request) {
 		if r.cfg.HomeNamespace == "" || r.cfg.EdgeOf != "" || r.cfg.VoterIn != "" {
-			http.Error(w, "only replicas in a home cluster accept a backup; elsewhere, use fleetgate restore --data-dir",
+			http.Error(w, "only replicas in a home cluster accept a backup; elsewhere, use restore --data-dir",
 				http.StatusConflict)
 			return
 		}

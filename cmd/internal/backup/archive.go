@@ -1,6 +1,6 @@
 // Package backup reads and writes backups. A backup is a tar archive with a store and the keys of its group. Replicas
-// send and receive that archive over TLS. In a file it is compressed, and encrypted with age, because routes can contain
-// credentials too. deploy/docs/backup.md describes the format.
+// send and receive that archive over TLS. In a file it is compressed, and encrypted with age, because routes can
+// contain credentials too. deploy/docs/backup.md describes the format.
 package backup
 
 import (
@@ -152,7 +152,7 @@ func (r *reader) header() (Header, error) {
 	case m.Kind != manifestKind:
 		return m.Header, ErrForeign
 	case m.Format > formatVersion:
-		return m.Header, fmt.Errorf("%w (format %d, this build supports %d): use version %q of Fleetgate, or a newer one",
+		return m.Header, fmt.Errorf("%w (format %d, this build supports %d): use version %q, or a newer one",
 			ErrNewer, m.Format, formatVersion, m.Version)
 	case malformed != nil || m.Format < 1:
 		return m.Header, fmt.Errorf("%w: %s is malformed", ErrDamaged, manifestFile)

@@ -49,8 +49,8 @@ func fixture(t *testing.T) *Backup {
 func TestFormat1OpensWhole(t *testing.T) {
 	b := fixture(t)
 	s := b.Summary
-	summary := fmt.Sprintf("group %s, level %d, index %d, %d records, %d changes, %d rollback, taken %s by %s\n", s.Group,
-		s.Level, s.Index, s.Records, s.History, s.Rollbacks, b.Created.Format(time.RFC3339), b.Version)
+	summary := fmt.Sprintf("group %s, level %d, index %d, %d records, %d changes, %d rollback, taken %s by %s\n",
+		s.Group, s.Level, s.Index, s.Records, s.History, s.Rollbacks, b.Created.Format(time.RFC3339), b.Version)
 	if want := string(must(os.ReadFile("testdata/format1.txt"))); summary != want {
 		t.Errorf("got  %swant %s", summary, want)
 	}
@@ -113,7 +113,8 @@ func TestFileIsRefused(t *testing.T) {
 	refuses("another file of age", key, text.Bytes(), ErrForeign)
 
 	var unfinished bytes.Buffer
-	if lock.Encrypt(&unfinished, func(w io.Writer) error { return errors.Join(b.Archive(w), io.ErrClosedPipe) }) == nil {
+	fails := func(w io.Writer) error { return errors.Join(b.Archive(w), io.ErrClosedPipe) }
+	if lock.Encrypt(&unfinished, fails) == nil {
 		t.Error("Encrypt hides the error")
 	}
 	refuses("its writer failed at the end", key, unfinished.Bytes(), ErrDamaged)

@@ -14,7 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// keyName matches the names of keys: those that a Secret allows, except for hidden files. None leads out of a directory.
+// keyName matches the names of keys: those that a Secret allows, except for hidden files. None is a path.
 var keyName = regexp.MustCompile(`^[-\w][-.\w]{0,252}$`)
 
 func validNames(keys map[string][]byte) bool {

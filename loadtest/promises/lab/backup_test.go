@@ -42,7 +42,9 @@ func TestMeasureRestore(t *testing.T) {
 		d.serves(other)
 		d.backsUpDaily()
 		d.losesAndRestores()
-		restored := func() bool { return strings.Contains(d.person("cluster", "show", other.Name), "the backup of Secret") }
+		restored := func() bool {
+			return strings.Contains(d.person("cluster", "show", other.Name), "the backup of Secret")
+		}
 		if !restored() {
 			t.Error("the cluster is not shown as restored")
 		}
@@ -183,14 +185,16 @@ func (d desk) backsUpDaily() {
 	if strings.Contains(said, "fleetgate:") {
 		d.Errorf("the job has failed: %s", said)
 	}
-	d.kubectl("create", "clusterrolebinding", "viewer", "--clusterrole=fleetgate-view", "--serviceaccount=default:default")
+	d.kubectl("create", "clusterrolebinding", "viewer", "--clusterrole=fleetgate-view",
+		"--serviceaccount=default:default")
 	out, code := d.run(`kubectl --context home create token default > token &&
 		kubectl --context home config view --minify --flatten > viewer &&
 		kubectl --kubeconfig viewer config set-credentials viewer --token "$(cat token)" &&
 		kubectl --kubeconfig viewer config set-context --current --user viewer &&
 		kubectl --context home -n fleetgate-system create role reach --verb=get,list,create \
 			--resource=configmaps,pods,pods/portforward &&
-		kubectl --context home -n fleetgate-system create rolebinding reach --role=reach --serviceaccount=default:default &&
+		kubectl --context home -n fleetgate-system create rolebinding reach --role=reach \
+			--serviceaccount=default:default &&
 		fleetgate --kubeconfig viewer backup refused --recipient ` + id.Recipient().String())
 	if code != 1 || !strings.Contains(out, "may not post /v1/backup") {
 		d.Errorf("the backup of a viewer ends with exit code %d:\n%s", code, out)
@@ -205,7 +209,8 @@ func (d desk) balancer() string {
 
 // declares registers a cluster by a Secret.
 func (d desk) declares(c rig.Cluster) {
-	d.kubectl("-n", install.Namespace, "create", "secret", "generic", c.Name, "--from-file=kubeconfig="+c.NodeKubeconfig)
+	d.kubectl("-n", install.Namespace, "create", "secret", "generic", c.Name,
+		"--from-file=kubeconfig="+c.NodeKubeconfig)
 	d.kubectl("-n", install.Namespace, "annotate", "secret", c.Name, "fleetgate.io/xds="+d.balancer()+":18000")
 	d.kubectl("-n", install.Namespace, "label", "secret", c.Name, "fleetgate.io/cluster="+c.Name)
 }
@@ -229,8 +234,8 @@ func (d desk) explains() {
 	}
 	k := install.Kubectl{Rig: d.r, Cluster: d.c, Progress: os.Stderr}
 	_ = k.Do(context.Background(), "get", "pods", "-A")
-	_ = k.Do(context.Background(), "-n", install.Namespace, "logs", "-l", "app.kubernetes.io/name=fleetgate", "--prefix",
-		"--tail=30")
+	_ = k.Do(context.Background(), "-n", install.Namespace, "logs", "-l", "app.kubernetes.io/name=fleetgate",
+		"--prefix", "--tail=30")
 }
 
 // replacesPods moves the example's Service to new pods, and deletes the old ones after drain has returned.
