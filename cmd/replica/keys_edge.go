@@ -63,7 +63,7 @@ func (r *replica) hasGroupCA(n *keyNotice) bool {
 	return err == nil && bytes.Equal(bytes.TrimSpace(have), bytes.TrimSpace(n.Authority))
 }
 
-// followGroupCA writes the authorities of the group to the ConfigMap of the edge replicas, where new pods find them too.
+// followGroupCA writes the group's authorities to the ConfigMap of the edge replicas, where new pods find them too.
 func (r *replica) followGroupCA(ctx context.Context) error {
 	home, err := r.cfg.home()
 	if err != nil {

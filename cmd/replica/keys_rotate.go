@@ -82,8 +82,8 @@ func (r *replica) listKeys(ctx context.Context) (out []api.Key) {
 	return out
 }
 
-var errRotationLevel = errors.New("replicas, edge replicas or proxies of an earlier release may still run, and cannot " +
-	"follow a rotation: run fleetgate upgrade finish first")
+var errRotationLevel = errors.New("replicas, edge replicas or proxies of an earlier release may still run, and " +
+	"cannot follow a rotation: run fleetgate upgrade finish first")
 
 // beginRotation takes the first step of a rotation, on the leader.
 func (r *replica) beginRotation(ctx context.Context, q api.RotateKeyRequest) error {
