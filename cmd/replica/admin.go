@@ -168,9 +168,9 @@ func (r *replica) admin() http.Handler {
 	mux.HandleFunc("POST /v1/shards/place", r.postPlace)
 	mux.HandleFunc("POST /v1/replicas/drain", r.postDrain)
 	mux.HandleFunc("POST /v1/rollback", r.postRollback)
-	mux.HandleFunc("POST /v1/upgrade/finish", r.postFinish)
-	mux.HandleFunc("GET /v1/keys", r.askLeaderAboutKeys(listKeysCall))
-	mux.HandleFunc("POST /v1/keys/rotate", r.askLeaderAboutKeys(rotateKeyCall))
+	mux.HandleFunc("POST /v1/upgrade/finish", r.passToLeader(finishCall))
+	mux.HandleFunc("GET /v1/keys", r.passToLeader(listKeysCall))
+	mux.HandleFunc("POST /v1/keys/rotate", r.passToLeader(rotateKeyCall))
 	mux.HandleFunc("POST /v1/backup", r.postBackup())
 	mux.HandleFunc("POST /v1/restore", r.postRestore())
 	for action := range r.clusterCalls() {

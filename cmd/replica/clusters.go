@@ -78,14 +78,14 @@ func (r *replica) handleClusters() {
 
 // postCluster returns the handler of POST /v1/clusters/ACTION, which passes the request to the leader.
 func (r *replica) postCluster(action string) http.HandlerFunc {
-	return r.postToLeader(clusterCall(action))
+	return r.passToLeader(clusterCall(action))
 }
 
-// postToLeader returns a handler that passes a request in JSON to a call of the leader.
-func (r *replica) postToLeader(call string) http.HandlerFunc {
+// passToLeader returns a handler that passes a request, with its JSON if it is a POST, to a call of the leader.
+func (r *replica) passToLeader(call string) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		var body json.RawMessage
-		if !readJSON(w, req, &body) {
+		if req.Method == http.MethodPost && !readJSON(w, req, &body) {
 			return
 		}
 		if !r.joined() {

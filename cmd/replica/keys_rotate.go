@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -34,30 +32,6 @@ func (r *replica) handleKeys() {
 		}
 		return []byte("{}"), r.beginRotation(ctx, q)
 	})
-}
-
-// askLeaderAboutKeys returns a handler of the admin port that passes a request to the leader.
-func (r *replica) askLeaderAboutKeys(call string) http.HandlerFunc {
-	return func(w http.ResponseWriter, req *http.Request) {
-		var body json.RawMessage
-		if req.Method == http.MethodPost && !readJSON(w, req, &body) {
-			return
-		}
-		if !r.joined() {
-			http.Error(w, "this replica is not a member of the group yet", http.StatusServiceUnavailable)
-			return
-		}
-		ctx, cancel := context.WithTimeout(req.Context(), time.Minute)
-		defer cancel()
-		switch answer, err := r.group.CallLeader(ctx, call, body); {
-		case errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached):
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		case err != nil:
-			http.Error(w, err.Error(), http.StatusConflict)
-		default:
-			respond(w, json.RawMessage(answer))
-		}
-	}
 }
 
 // listKeys describes the keys, on the leader.
@@ -89,7 +63,7 @@ var errRotationLevel = errors.New("replicas, edge replicas or proxies of an earl
 func (r *replica) beginRotation(ctx context.Context, q api.RotateKeyRequest) error {
 	set, name := r.keys.set.Load(), keyset.Name(q.Name)
 	switch {
-	case r.db.Level() < format.Recompiling:
+	case r.db.Level() < format.Rotating:
 		return errRotationLevel
 	case set.Entries == nil:
 		return errors.New("these replicas read their keys from files, which they do not change: replace the files as " +
@@ -116,7 +90,7 @@ func (r *replica) rotateKeys(ctx context.Context) {
 	for {
 		changed := r.keys.changed.Wait()
 		set := r.keys.set.Load()
-		if r.db.Level() >= format.Recompiling && (set.Entries != nil || set.Key != "") {
+		if r.db.Level() >= format.Rotating && (set.Entries != nil || set.Key != "") {
 			r.rotation.note(r.advanceRotation(ctx, set))
 		}
 		pause := time.Second

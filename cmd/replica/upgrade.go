@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -78,11 +77,6 @@ func laggingProxies(proxies []xds.Report, target int) (out []api.Laggard) {
 }
 
 const finishCall = "finish-upgrade"
-
-// postFinish handles POST /v1/upgrade/finish.
-func (r *replica) postFinish(w http.ResponseWriter, req *http.Request) {
-	r.postToLeader(finishCall)(w, req)
-}
 
 // handleFinish raises the format level, on the leader.
 func (r *replica) handleFinish(ctx context.Context, _ string, body []byte) ([]byte, error) {

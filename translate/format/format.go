@@ -21,10 +21,12 @@ import (
 const (
 	// Oldest is the level of releases that know no levels.
 	Oldest = 1
-	// Recompiling lets the log say that a change comes from a new compiler, and allows keys to be rotated.
+	// Recompiling lets the log say that a change comes from a new compiler.
 	Recompiling = 2
+	// Rotating allows keys to be rotated.
+	Rotating = 2
 	// Newest is the highest level that this build supports.
-	Newest = Recompiling
+	Newest = 2
 )
 
 // Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.

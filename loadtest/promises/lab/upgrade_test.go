@@ -184,7 +184,7 @@ type memory struct {
 func (u *upgrade) memory() (m memory) {
 	var changes struct{ Items []api.Change }
 	var clusters struct{ Items []api.MemberCluster }
-	u.decodes(&changes, "history", "--limit", "5000")
+	u.decodes(&changes, "history", "--limit", "4000")
 	u.decodes(&clusters, "cluster", "list")
 	m.history = slices.DeleteFunc(changes.Items, func(c api.Change) bool {
 		isNew := strings.HasPrefix(c.Name, "new-") && c.Action == api.Created
