@@ -41,8 +41,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fxamacker/cbor/v2"
-
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -172,5 +170,5 @@ func (l *link) receive(v any) error {
 	if len(b) < int(n) {
 		return io.ErrUnexpectedEOF
 	}
-	return cbor.Unmarshal(b, v) // a newer release may add fields to messages; for records, see session.readable
+	return record.Unmarshal(b, v) // a newer release may add fields to messages; for records, see session.readable
 }

@@ -155,7 +155,7 @@ func recode(c store.Change, f func(b, additional []byte) ([]byte, error)) (store
 
 func recodeSecret(k store.Key, c store.Content, f func(b, additional []byte) ([]byte, error)) (store.Content, error) {
 	var s record.Secret
-	if err := record.Unmarshal(c.Payload, &s); err != nil || len(s.Sealed) == 0 {
+	if err := record.UnmarshalWhole(c.Payload, &s); err != nil || len(s.Sealed) == 0 {
 		return c, nil // an unreadable record is set aside, and affects no other
 	}
 	var err error

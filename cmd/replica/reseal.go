@@ -120,7 +120,7 @@ func reseal(ring *seal.Key, old, additional []byte) (sealed, plain []byte, ok bo
 // resealSecret returns the payload of a secret as a compiler with the first key of a ring would make it.
 func resealSecret(ring *seal.Key, k store.Key, payload []byte) (out []byte, changed bool) {
 	var s record.Secret
-	if record.Unmarshal(payload, &s) != nil {
+	if record.UnmarshalWhole(payload, &s) != nil {
 		return payload, false
 	}
 	sealed, plain, ok := reseal(ring, s.Sealed, translate.SecretContext(k))

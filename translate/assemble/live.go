@@ -97,7 +97,7 @@ func (s *State) decodeAll(changes []Change) []Change {
 // that many of them have in common are shared.
 func readRoute(payload []byte) (*record.Route, error) {
 	r := new(record.Route)
-	err := record.Unmarshal(payload, r)
+	err := record.UnmarshalWhole(payload, r)
 	for i := range r.Rules {
 		for j := range r.Rules[i].Matches {
 			m := &r.Rules[i].Matches[j]

@@ -24,14 +24,16 @@ func must[T any](v T, err error) T {
 // Marshal returns the deterministic encoding of a record's payload.
 func Marshal(v any) ([]byte, error) { return encMode.Marshal(v) }
 
-var (
-	strict  = must(cbor.DecOptions{ExtraReturnErrors: cbor.ExtraDecErrorUnknownField}.DecMode())
-	lenient = must(cbor.DecOptions{}.DecMode())
-)
+var strict = must(cbor.DecOptions{ExtraReturnErrors: cbor.ExtraDecErrorUnknownField}.DecMode())
 
-// Unmarshal decodes the result of Marshal. It returns ErrNewer if there is a field that v lacks.
-func Unmarshal(b []byte, v any) error {
-	err := strict.Unmarshal(b, v)
+// Unmarshal decodes the result of Marshal, and ignores the fields that v lacks.
+func Unmarshal(b []byte, v any) error { return decodingError(v, cbor.Unmarshal(b, v)) }
+
+// UnmarshalWhole is like Unmarshal, but returns ErrNewer if there is a field that v lacks. Whatever is served or written
+// again must be decoded with it.
+func UnmarshalWhole(b []byte, v any) error { return decodingError(v, strict.Unmarshal(b, v)) }
+
+func decodingError(v any, err error) error {
 	if _, unknown := errors.AsType[*cbor.UnknownFieldError](err); unknown {
 		err = ErrNewer
 	}
@@ -48,7 +50,7 @@ func Decode(kind Kind, payload []byte) (any, error) {
 	if v == nil {
 		return nil, nil
 	}
-	return v, Unmarshal(payload, v)
+	return v, UnmarshalWhole(payload, v)
 }
 
 func newValue(kind Kind) any {

@@ -21,7 +21,7 @@ func Needs(kind Kind, payload []byte) int {
 	if v == nil || format.Highest(reflect.TypeOf(v)) == format.Oldest {
 		return format.Oldest
 	}
-	if errors.Is(Unmarshal(payload, v), ErrNewer) {
+	if errors.Is(UnmarshalWhole(payload, v), ErrNewer) {
 		return format.Newest + 1
 	}
 	return format.Needs(v)
@@ -31,6 +31,6 @@ func Needs(kind Kind, payload []byte) int {
 // real one, for an invalid payload and for kinds that do not store their object.
 func ObjectIn(payload []byte) Object {
 	var v struct{ Object Object }
-	_ = lenient.Unmarshal(payload, &v)
+	_ = Unmarshal(payload, &v)
 	return v.Object
 }

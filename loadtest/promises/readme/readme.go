@@ -50,15 +50,15 @@ func Section(file, heading string) ([]Command, error) {
 
 func parse(text, heading string) []Command {
 	var commands []Command
-	inSection, inBlock, session := false, false, false
+	inSection, inBlock, shell, session := false, false, false, false
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
 		switch {
 		case strings.HasPrefix(line, "```"):
-			inBlock, session = !inBlock, false
+			inBlock, shell, session = !inBlock, Block{Language: line[3:]}.IsShell(), false
 		case !inBlock:
 			inSection = line == heading || inSection && !strings.HasPrefix(line, "#")
-		case !inSection:
+		case !inSection || !shell:
 		case strings.HasPrefix(line, "$ "):
 			session = true
 			commands = append(commands, Command{Line: line[2:]})

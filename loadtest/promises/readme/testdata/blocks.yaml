@@ -75,10 +75,10 @@ deploy/docs/release.md:
   "## Verify a release": "not run: it needs the files of a release, which take a quarter of an hour to build"
 
 deploy/docs/upgrade.md:
-  "## Upgrade": TestUpgrade
-  "## Finish": TestUpgrade
-  "## Go back": TestUpgrade # only in make measure
-  "## After the upgrade is finished": TestUpgrade # only in make measure
+  "## Upgrade": TestMeasureUpgrade
+  "## Finish": TestMeasureUpgrade
+  "## Go back": TestMeasureUpgrade # only in make measure
+  "## After the upgrade is finished": TestMeasureUpgrade # only in make measure
   "## From ff09fa4": TestMeasureUpgradeOfTheFirstRelease
 
 deploy/docs/upgrade-clusters.md:
