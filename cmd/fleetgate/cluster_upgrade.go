@@ -143,7 +143,7 @@ func (u *clusterUpgrade) awaitOneVersion(ctx context.Context) error {
 	}
 	if own := api.BuildVersion(); own != versions[0] {
 		_, _ = fmt.Fprintf(u.err, "notice: this command has version %s, and the replicas have %s. It applies its own "+
-			"permissions, which do not suffice for newer replicas\n", own, versions[0])
+			"permissions, so it must be the newer of the two\n", own, versions[0])
 	}
 	return nil
 }

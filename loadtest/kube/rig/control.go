@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -125,6 +126,11 @@ func SendPacket(c *net.UnixConn, v any, files ...*os.File) error {
 func ReceivePacket(c *net.UnixConn, v any) ([]*os.File, error) {
 	data, oob := make([]byte, MaxPacket), make([]byte, unix.CmsgSpace(8*4))
 	n, oobn, flags, _, err := c.ReadMsgUnix(data, oob)
+	if errors.Is(err, io.EOF) {
+		// Linux looks for a packet first, and for the end of the connection second. A peer that sends and closes in
+		// between seems to have sent nothing.
+		n, oobn, flags, _, err = c.ReadMsgUnix(data, oob)
+	}
 	if err != nil {
 		return nil, err
 	}
