@@ -222,11 +222,26 @@ func compileEndpoints(v *view, k record.Key) compiled {
 		if len(found) == 0 && v.slicesFollow(k.Namespace, serviceOfKey(k)) {
 			return compiled{}
 		}
-		for _, s := range found {
+		for _, s := range inPrimaryFamily(fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)), found) {
 			endpoints = append(endpoints, s.endpoints(port)...)
 		}
 	}
 	return compiled{value: v.permittedEndpoints(k, endpoints)}
+}
+
+// inPrimaryFamily returns the slices of a Service that proxies use. A dual-stack Service lists each pod once for each
+// family, and a pod need not listen on both. The other family is used only if the primary one has no ready endpoint.
+func inPrimaryFamily(service *serviceFact, all []*sliceFact) []*sliceFact {
+	if service == nil || service.family == "" {
+		return all
+	}
+	primary := slices.DeleteFunc(slices.Clone(all), func(s *sliceFact) bool {
+		return s.family != service.family || len(s.addresses) == 0
+	})
+	if len(primary) == 0 {
+		return all
+	}
+	return primary
 }
 
 // permittedEndpoints returns the endpoints record without addresses that must not receive traffic. The API server

@@ -62,6 +62,7 @@ type serviceFact struct {
 	selects   bool // has a selector for pods
 	generated bool // created by Fleetgate for an XBackend
 	headless  bool
+	family    string // the primary one of a dual-stack Service: IPv4, IPv6; "" = it has only one
 	affinity  sessionAffinity
 	ports     []servicePort
 }
@@ -82,6 +83,7 @@ type servicePort struct {
 
 type sliceFact struct {
 	service   string // or, for an XBackend, xbackendPrefix and the value of LabelXBackend
+	family    string // IPv4, IPv6
 	ports     []slicePort
 	addresses []string // of ready endpoints
 }
@@ -200,6 +202,9 @@ func serviceOf(s *corev1.Service) *serviceFact {
 	f := &serviceFact{external: s.Spec.Type == corev1.ServiceTypeExternalName, selects: len(s.Spec.Selector) > 0,
 		generated: s.Labels[v1alpha1.LabelXBackend] != "", headless: s.Spec.ClusterIP == corev1.ClusterIPNone,
 		affinity: affinityOf(s)}
+	if len(s.Spec.IPFamilies) > 1 {
+		f.family = string(s.Spec.IPFamilies[0])
+	}
 	for _, p := range s.Spec.Ports {
 		port := servicePort{name: p.Name, port: p.Port, protocol: protocolOf(&p.Protocol)}
 		if p.AppProtocol != nil {
@@ -221,11 +226,11 @@ func affinityOf(s *corev1.Service) (out sessionAffinity) {
 	return out
 }
 
-// sliceOf returns the fact of an EndpointSlice. It keeps addresses that are ready and serving; an unset condition means
-// true. It omits invalid IP addresses and ports, because one of them would make Envoy reject the whole response,
-// including the endpoints of other Services.
+// sliceOf returns the fact of an EndpointSlice. It keeps addresses that are ready, which with publishNotReadyAddresses
+// includes those that are not serving; an unset condition means true. It omits invalid IP addresses and ports, because
+// one of them would make Envoy reject the whole response, including the endpoints of other Services.
 func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
-	f := &sliceFact{service: s.Labels[discoveryv1.LabelServiceName]}
+	f := &sliceFact{service: s.Labels[discoveryv1.LabelServiceName], family: string(s.AddressType)}
 	if of := s.Labels[v1alpha1.LabelXBackend]; of != "" {
 		f.service = xbackendPrefix + of
 	}
@@ -240,7 +245,7 @@ func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
 		f.ports = append(f.ports, port)
 	}
 	for _, e := range s.Endpoints {
-		if !trueByDefault(e.Conditions.Ready) || !trueByDefault(e.Conditions.Serving) {
+		if !trueByDefault(e.Conditions.Ready) {
 			continue
 		}
 		for _, a := range e.Addresses {
