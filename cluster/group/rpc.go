@@ -7,11 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/rpc"
 	"runtime/debug"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -57,10 +55,6 @@ const (
 	callJoin  = "group/join"
 )
 
-// silence is how long a call waits for its answer before it pings the replica, and how long it then waits for a sign of
-// life.
-const silence = 2 * time.Second
-
 // kinds are the errors that callers can still test for after a call.
 var kinds = map[string]error{"no-leader": ErrNoLeader, "too-large": ErrTooLarge, "closed": ErrClosed,
 	"level": store.ErrLevel}
@@ -79,14 +73,6 @@ type caller struct {
 	mu       sync.RWMutex
 	handlers map[string]Handler
 	links    map[string]*link // by host:port
-}
-
-// link is a connection to another replica, which carries any number of calls at the same time.
-type link struct {
-	dialed chan struct{} // closed when the other fields are set
-	err    error
-	client *rpc.Client
-	read   *atomic.Int64 // bytes
 }
 
 // newClient returns a caller that answers no calls.
@@ -263,7 +249,7 @@ func (c *caller) link(hostport string) (l *link, isNew bool) {
 	if l = c.links[hostport]; l != nil {
 		return l, false
 	}
-	l = &link{dialed: make(chan struct{}), read: new(atomic.Int64)}
+	l = &link{dialed: make(chan struct{})}
 	c.links[hostport] = l
 	go c.dial(l, hostport)
 	return l, true
@@ -279,7 +265,7 @@ func (c *caller) dial(l *link, hostport string) {
 		c.firstRelease.Do(func() { c.log.Error(firstReleaseAdvice, "replica", hostport) })
 	}
 	if l.err = err; err == nil {
-		l.client = rpc.NewClient(counted{conn, l.read})
+		l.conn, l.client = conn.NetConn(), rpc.NewClient(counted{conn, &l.progress})
 	}
 }
 
@@ -291,56 +277,6 @@ func (c *caller) drop(hostport string, l *link) {
 	}
 	c.mu.Unlock()
 	l.close()
-}
-
-func (l *link) close() {
-	<-l.dialed
-	if l.client != nil {
-		_ = l.client.Close()
-	}
-}
-
-// exchange sends a request and waits for the answer. It gives up on a replica that is silent for too long.
-func (l *link) exchange(ctx context.Context, r CallRequest) (CallAnswer, error) {
-	a := new(CallAnswer) // written to until the call is done, which may be later than ctx
-	call := l.client.Go(serviceName+".Call", r, a, make(chan *rpc.Call, 1))
-	for {
-		select {
-		case <-call.Done:
-			return *a, call.Error
-		case <-ctx.Done():
-			return CallAnswer{}, ctx.Err()
-		case <-time.After(silence):
-		}
-		if !l.isAlive() {
-			return CallAnswer{}, fmt.Errorf("no sign of life in %v", silence)
-		}
-	}
-}
-
-// isAlive pings the replica, and reports whether anything arrives from it.
-func (l *link) isAlive() bool {
-	before := l.read.Load()
-	ping := l.client.Go(serviceName+".Ping", true, new(bool), make(chan *rpc.Call, 1))
-	select {
-	case <-ping.Done:
-		return ping.Error == nil
-	case <-time.After(silence):
-		return l.read.Load() != before // a long answer may be on its way
-	}
-}
-
-// counted is a connection that counts what it reads.
-type counted struct {
-	net.Conn
-	read *atomic.Int64
-}
-
-// Read implements net.Conn.
-func (c counted) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	c.read.Add(int64(n))
-	return n, err
 }
 
 // disconnect closes all connections to other replicas.
