@@ -41,6 +41,9 @@ func ownDirectory(path string, who fs.FileMode) (string, error) {
 		if errors.Is(err, fs.ErrNotExist) { // a file that was deleted meanwhile
 			return nil
 		}
+		if file == filepath.Join(path, "lost+found") && e.IsDir() { // the file system's own, which only root may read
+			return fs.SkipDir
+		}
 		if err != nil {
 			return fmt.Errorf("checking the permissions of %s: %w", file, err)
 		}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -59,5 +60,18 @@ func TestStateIsClosedToOthers(t *testing.T) {
 	}
 	if _, err := ownDirectory(link, thisUser); err == nil || !strings.Contains(err.Error(), "belongs to user 12345") {
 		t.Errorf("a stranger's link is followed: %v", err)
+	}
+}
+
+// TestLostAndFoundIsLeftAlone: on an ext4 volume it belongs to root, and a replica can neither read nor change it.
+func TestLostAndFoundIsLeftAlone(t *testing.T) {
+	dir := t.TempDir()
+	theirs, unreadable := filepath.Join(dir, "lost+found"), fs.FileMode(0o007) // a mode that root would change too
+	if err := errors.Join(os.Mkdir(theirs, 0), os.Chmod(theirs, unreadable)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := ownDirectory(dir, thisUser)
+	if info, _ := os.Stat(theirs); err != nil || info.Mode().Perm() != unreadable {
+		t.Errorf("its mode is %v: %v", info.Mode(), err)
 	}
 }
