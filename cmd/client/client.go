@@ -154,30 +154,59 @@ func (c *Client) Read(ctx context.Context, page string, into any) error {
 // Refusal is the error of a replica that rejects a request. The other replicas would reject it, too.
 type Refusal struct{ error }
 
+// ErrNoLeader means that replicas answered, but none could have a change committed.
+var ErrNoLeader = errors.New("no leader")
+
+// changeTime limits the wait for the outcome of a change. Replicas give up after a minute at the latest.
+const changeTime = 75 * time.Second
+
 // Change posts a request as JSON to one replica after another until one accepts or rejects it, and returns the
-// response. The error wraps ErrNotReached if none answered.
+// response. The error wraps ErrNotReached if none answered, and ErrNoLeader if one has no leader.
 func (c *Client) Change(ctx context.Context, page string, request any) ([]byte, error) {
 	send, err := json.Marshal(request)
 	if err != nil {
 		return nil, err
 	}
 	var errs []error
-	answered := false
+	answered, leaderless := false, false
 	for _, server := range c.Servers {
-		resp, body, err := c.do(ctx, http.MethodPost, c.baseURL(server)+page,
-			http.Header{"Content-Type": {"application/json"}}, send)
+		resp, body, err := c.post(ctx, server, page, send)
 		if err == nil {
 			return body, nil
 		}
-		if errors.As(err, new(Refusal)) {
+		if errors.As(err, new(Refusal)) || errors.Is(err, errOutcomeUnknown) {
 			return nil, err
 		}
 		errs, answered = append(errs, err), answered || resp != nil
+		leaderless = leaderless || resp != nil && resp.StatusCode == http.StatusServiceUnavailable
 	}
-	if !answered {
+	switch {
+	case !answered:
 		return nil, fmt.Errorf("%w: %w", ErrNotReached, errors.Join(errs...))
+	case leaderless:
+		return nil, fmt.Errorf("%w: %w", ErrNoLeader, errors.Join(errs...))
 	}
 	return nil, errors.Join(errs...)
+}
+
+var errOutcomeUnknown = errors.New("the change may still take effect: see fleetgate status")
+
+// post sends a change to one replica, but only if that answers at all. A replica that hangs would carry the change out
+// whenever it wakes.
+func (c *Client) post(ctx context.Context, server, page string, send []byte) (*http.Response, []byte, error) {
+	probe, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout, DefaultTimeout))
+	defer cancel()
+	if resp, _, err := c.do(probe, http.MethodGet, c.baseURL(server)+"/livez", nil, nil); resp == nil {
+		return nil, nil, err
+	}
+	ctx, cancel = context.WithTimeout(ctx, changeTime)
+	defer cancel()
+	resp, body, err := c.do(ctx, http.MethodPost, c.baseURL(server)+page,
+		http.Header{"Content-Type": {"application/json"}}, send)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("%w; %w", err, errOutcomeUnknown)
+	}
+	return resp, body, err
 }
 
 // do sends a request and reads the response. Any status but 2xx and 304 is an error that contains the response.

@@ -98,7 +98,7 @@ func exitCode(err error) int {
 		return exitNotReached
 	case errors.Is(err, errFindings):
 		return exitFindings
-	case errors.Is(err, errNoLeader):
+	case errors.Is(err, errNoLeader), errors.Is(err, client.ErrNoLeader):
 		return exitNoLeader
 	default:
 		return exitFailed

@@ -1,0 +1,35 @@
+package client
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// TestChangeSkipsAReplicaThatHangs, and leaves it no request to carry out when it wakes.
+func TestChangeSkipsAReplicaThatHangs(t *testing.T) {
+	var left atomic.Int64
+	hung := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			left.Add(1)
+			return
+		}
+		<-r.Context().Done()
+	}))
+	defer hung.Close()
+	for status, want := range map[int]error{http.StatusOK: nil, http.StatusServiceUnavailable: ErrNoLeader} {
+		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		c := Client{Servers: []string{hung.URL, other.URL}}
+		err := ErrNotReached
+		for c.Timeout = 50 * time.Millisecond; errors.Is(err, ErrNotReached) && c.Timeout < time.Minute; c.Timeout *= 2 {
+			_, err = c.Change(t.Context(), "/v1/rollback", nil) // on a busy machine, both may seem to hang
+		}
+		if !errors.Is(err, want) || left.Load() > 0 {
+			t.Errorf("status %d: got %v, want %v; the replica that hangs has %d changes", status, err, want, left.Load())
+		}
+		other.Close()
+	}
+}
