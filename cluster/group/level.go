@@ -39,8 +39,12 @@ func (g *Group) handleLevel(context.Context, string, []byte) ([]byte, error) {
 }
 
 // RaiseLevel raises the group's format level to the highest that this replica supports. It asks every member first,
-// with or without a vote: one that was put back to an earlier release a moment ago would stop at the entry.
+// with or without a vote: one that was put back to an earlier release a moment ago would stop at the entry. Only the
+// leader is sure to know all members, so other replicas return ErrNoLeader.
 func (g *Group) RaiseLevel(ctx context.Context) error {
+	if !g.IsLeader() {
+		return ErrNoLeader
+	}
 	if g.level() >= g.cfg.Supports {
 		return nil
 	}
@@ -54,11 +58,11 @@ func (g *Group) RaiseLevel(ctx context.Context) error {
 	if len(behind) > 0 {
 		return fmt.Errorf("%w %d: upgrade, start or remove %s", ErrHeldBack, g.cfg.Supports, strings.Join(behind, ", "))
 	}
-	res, err := g.Propose(ctx, store.Command{Level: &store.LevelCommand{Level: g.cfg.Supports}})
-	if err != nil {
-		return err
+	raw, err := store.EncodeCommand(store.Command{Level: &store.LevelCommand{Level: g.cfg.Supports}})
+	if err == nil {
+		_, err = g.applyHere(ctx, raw)
 	}
-	return g.WaitApplied(ctx, res.Index)
+	return err
 }
 
 const firstReleaseAdvice = "another replica seems to run release ff09fa4, which cannot share a group with later ones, " +

@@ -24,8 +24,8 @@ func TestLevelHistories(t *testing.T) { runSeeds(t, 30, playLevels) }
 // levelFaults write something new too early.
 var levelFaults = []seeded.Fault{
 	{Name: "a new command is named in every entry", File: "cluster/store/api.go",
-		Right: "Level *LevelCommand `cbor:\",omitempty\" level:\"2\"`",
-		Wrong: "Level *LevelCommand `level:\"2\"`"},
+		Right: "*LevelCommand   `cbor:\",omitempty\" level:\"2\"`",
+		Wrong: "*LevelCommand `level:\"2\"`"},
 	{Name: "a new field is written before its level", File: "shard/recompile.go",
 		Right: " && c.db.Level() >= format.Recompiling",
 		Wrong: " && format.Recompiling > 0"},
@@ -107,16 +107,22 @@ func (u *upgrade) back(w *world, r *rand.Rand) string {
 	return n.pod
 }
 
-// finish asks a new replica to raise the level, whether or not the others are ready for that.
+// finish asks a new replica to raise the level, whether or not the others are ready for that. The operator only waits
+// until every pod has joined: the group cannot ask a replica that it does not know.
 func (u *upgrade) finish(w *world, r *rand.Rand) string {
 	p := w.running(r)
-	if p == nil || p.old {
+	for _, n := range w.members() {
+		if l := n.process.Load(); l != nil && l.IsLeader() && r.IntN(4) > 0 {
+			p = l
+		}
+	}
+	if p == nil || p.old || p.IsLeader() && len(p.Voters()) < len(w.members()) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, 3*time.Second)
 	defer cancel()
 	err := p.RaiseLevel(ctx)
-	if !errors.Is(err, group.ErrHeldBack) {
+	if !errors.Is(err, group.ErrHeldBack) && !errors.Is(err, group.ErrNoLeader) {
 		u.finished = w.era.Load()
 	}
 	return fmt.Sprintf("on %s: %v", p.r.pod, err)
