@@ -598,7 +598,7 @@ rules:
 - apiGroups: [""]
   resources: [secrets]
   resourceNames: [fleetgate-keys]
-  verbs: [get]
+  verbs: [get, update] # a rotation changes them
 # Secrets with the label fleetgate.io/cluster register member clusters.
 - apiGroups: [""]
   resources: [secrets]
@@ -686,6 +686,7 @@ rules:
 - apiGroups: [multicluster.x-k8s.io]
   resources: [serviceexports, serviceimports]
   verbs: [get, list, watch]
+# Whether an export is valid, and whether it conflicts with that of another cluster.
 - apiGroups: [multicluster.x-k8s.io]
   resources: [serviceexports/status]
   verbs: [update]

@@ -686,6 +686,7 @@ rules:
 - apiGroups: [multicluster.x-k8s.io]
   resources: [serviceexports, serviceimports]
   verbs: [get, list, watch]
+# Whether an export is valid, and whether it conflicts with that of another cluster.
 - apiGroups: [multicluster.x-k8s.io]
   resources: [serviceexports/status]
   verbs: [update]

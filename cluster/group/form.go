@@ -240,7 +240,7 @@ func (g *Group) formOnce(ctx context.Context) (step, error) {
 	s := decide(g.hello(), g.cfg.Peers, answers, alone, taken)
 	s.silent = reasons(silent)
 	if s.lost && s.cluster == "" { // what a member reports about its group already contains the remedy
-		s.wait += ": " + g.cfg.Recovery(g.cfg.Pod)
+		s.wait += ": if there is a backup, run `fleetgate restore`; to start without one: " + g.cfg.Recovery(g.cfg.Pod)
 	}
 	if want := cmp.Or(g.cfg.ClusterID, m.ClusterID); want != "" && s.cluster != "" && s.cluster != want {
 		return step{

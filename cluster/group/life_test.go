@@ -458,7 +458,8 @@ func TestRecoverWhereNothingSurvived(t *testing.T) {
 		n.wipe()
 	}
 	startAll(t, ns)
-	awaitError(t, ns[1].Ready, "the disks of all its replicas are empty: run `fleetgate recover` on fleetgate-1")
+	awaitError(t, ns[1].Ready, "the disks of all its replicas are empty: if there is a backup, run `fleetgate restore`; "+
+		"to start without one: run `fleetgate recover` on fleetgate-1")
 	if plan, err := PlanRecovery(within(t, time.Minute), ns[1].cfg); err != nil || plan.Index != 0 {
 		t.Fatalf("%+v, %v", plan, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/dynamic"
@@ -105,6 +106,9 @@ func withToken(c *rest.Config, base http.RoundTripper) (http.RoundTripper, error
 
 func (p CLIUser) authority(ctx context.Context, client dynamic.Interface) (*x509.CertPool, error) {
 	m, err := client.Resource(configMaps).Namespace(p.Namespace).Get(ctx, AuthorityMap, metav1.GetOptions{})
+	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsUnauthorized(err) {
+		err = fmt.Errorf("%w: %w", ErrNotFound, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the replicas' CA certificate: %w", err)
 	}
@@ -135,3 +139,6 @@ func (p CLIUser) token(ctx context.Context, client dynamic.Interface) (string, e
 	}
 	return token, nil
 }
+
+// ErrNotFound means that Fleetgate is not installed in a user's cluster, or that its API server does not answer.
+var ErrNotFound = errors.New("no installation was found")

@@ -49,7 +49,10 @@ func (s *summary) find(cluster, format string, args ...any) {
 func Summarize(v View) Status {
 	s := &summary{several: len(v.Clusters) > 1,
 		Status: Status{APIVersion: Version, Kind: "Status", Leader: v.Leader, Index: v.Index,
-			Knowledge: v.Knowledge, Findings: []string{}, Format: v.Format}}
+			Knowledge: v.Knowledge, Findings: []string{}}}
+	if v.Knowledge.IsLeader { // other replicas do not know who is behind, and one without state not even the level
+		s.Format = v.Format
+	}
 	if v.Leader == "" {
 		s.find("", "the group has no leader: changes are not accepted")
 	}

@@ -231,11 +231,20 @@ func (c *Client) do(ctx context.Context, method, url string, header http.Header,
 		return nil, nil, fmt.Errorf("reading the answer of %s: %w", url, err)
 	}
 	if resp.StatusCode/100 != 2 && resp.StatusCode != http.StatusNotModified {
-		err := fmt.Errorf("%s answered %s: %s", url, resp.Status, strings.TrimSpace(string(body)))
+		err := statusError(url, resp, body)
 		if resp.StatusCode/100 == 4 {
 			err = Refusal{err}
 		}
 		return resp, body, err
 	}
 	return resp, body, nil
+}
+
+// statusError describes a response whose status is not a success.
+func statusError(url string, resp *http.Response, body []byte) error {
+	why := strings.TrimSpace(string(body))
+	if why == "404 page not found" { // net/http's text for a route that does not exist
+		why = "the replica seems to run an earlier release, which lacks this command"
+	}
+	return fmt.Errorf("%s answered %s: %s", url, resp.Status, why)
 }

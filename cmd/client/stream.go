@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"strings"
 )
 
 // Stream is like Change, for bodies that do not fit in memory. send writes the request, once for each replica that is
@@ -31,7 +30,7 @@ func (c *Client) Stream(ctx context.Context, page, contentType string, send func
 		}
 		why, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
 		_ = resp.Body.Close()
-		err = fmt.Errorf("%s answered %s: %s", url, resp.Status, strings.TrimSpace(string(why)))
+		err = statusError(url, resp, why)
 		if resp.StatusCode/100 == 4 {
 			return nil, Refusal{err}
 		}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -131,6 +133,8 @@ func backupFile(t terminal, target string) (string, error) {
 		return filepath.Join(target, t.now().UTC().Format("fleetgate-20060102-150405.backup")), nil
 	case err == nil && !info.Mode().IsRegular():
 		return "", fmt.Errorf("%s is not a regular file: use - for standard output", target)
+	case err == nil && info.Size() > 0 && !isBackup(target): // it may be the passphrase
+		return "", fmt.Errorf("%s exists, and is not a backup: choose another name, or delete it", target)
 	}
 	if _, err := os.Stat(filepath.Dir(target)); err != nil {
 		return "", fmt.Errorf("the directory of the backup: %w", err)
@@ -138,12 +142,22 @@ func backupFile(t terminal, target string) (string, error) {
 	return target, nil
 }
 
+func isBackup(file string) bool {
+	f, err := os.Open(file)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	return backup.IsEncrypted(bufio.NewReader(f))
+}
+
 func isDevice(f *os.File) bool {
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// localKeys reads the key files that the flags name. For a state directory, it also points a at its replicas.
+// localKeys reads the key files that the flags name. For a state directory, it also points a at its replicas, unless
+// --server names others.
 func (o backupOptions) localKeys(a *replicaClient) (keys map[string][]byte, err error) {
 	if o.keysDir != "" && o.state != "" || a.remote() && o.keysDir+o.state != "" {
 		return nil, errors.New("use only one of --keys-dir, --state and a cluster, whose replicas send their keys")
@@ -156,9 +170,11 @@ func (o backupOptions) localKeys(a *replicaClient) (keys map[string][]byte, err 
 	case o.keysDir != "":
 		files, err = backup.KeyFiles(o.keysDir)
 	case o.state != "":
-		if a.server = strings.Join(dev.AdminAddresses(o.state), ","); a.server == "" {
+		replicas := dev.AdminAddresses(o.state)
+		if len(replicas) == 0 {
 			return nil, fmt.Errorf("%s is not a state directory of fleetgate dev", o.state)
 		}
+		a.server = cmp.Or(a.server, strings.Join(replicas, ","))
 		files, err = dev.Layout(o.state).KeyFiles()
 	default:
 		return nil, nil

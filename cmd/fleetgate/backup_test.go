@@ -172,3 +172,19 @@ func TestBackupReplacesItsFileOnlyWhenComplete(t *testing.T) {
 	d.run("store check piped --identity-file identity", exitFine, "is intact")
 	d.run("backup used"+from+whole, exitFine, "The backup is in used/fleetgate-2")
 }
+
+func TestBackupReplacesNoOtherFile(t *testing.T) {
+	newBackupDesk(t).keeps("backup passphrase --passphrase-file passphrase", exitUsage, "is not a backup")
+}
+
+func TestPassphraseIsReadAsAnEditorShowsIt(t *testing.T) {
+	d := newBackupDesk(t)
+	text, wide := strings.TrimSpace(d.read("passphrase"))+"\r\n", "\xff\xfe"
+	for _, c := range []byte(text) {
+		wide += string([]byte{c, 0})
+	}
+	for _, saved := range []string{"\ufeff" + text, wide} {
+		d.write("saved", saved)
+		d.run("store check good --passphrase-file saved", exitFine, "")
+	}
+}

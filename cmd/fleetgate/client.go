@@ -72,10 +72,10 @@ func (a *replicaClient) authenticate(ctx context.Context) (http.RoundTripper, er
 		}
 	}
 	transport, err := connect(ctx)
-	if err != nil {
-		return nil, usageError{err}
+	if err != nil && !errors.Is(err, installation.ErrNotFound) {
+		err = usageError{err}
 	}
-	return transport, nil
+	return transport, err
 }
 
 // view queries the group.

@@ -119,7 +119,11 @@ func (a *replicaClient) startRotation(ctx context.Context, name string) (api.Key
 		Fingerprint: old.Fingerprint}); err != nil {
 		return old, err
 	}
-	_, err = fmt.Fprintf(a.out, "%s: the rotation is in progress, and continues if you interrupt this command\n", name)
+	what := "a new rotation has begun, which replaces " + old.Fingerprint
+	if old.Phase != "" {
+		what = "a rotation is already in progress"
+	}
+	_, err = fmt.Fprintf(a.out, "%s: %s; it continues if you interrupt this command\n", name, what)
 	return old, err
 }
 

@@ -93,7 +93,9 @@ func describeRecovery(p group.Recovery) string {
 	} else {
 		fmt.Fprintf(&b,
 			"No replica that answers has any of the group's state. %s starts a new, empty group.\n"+
-				"Routes are compiled again from the member clusters; proxies keep their configuration until then.\n",
+				"Routes are compiled again from the member clusters; proxies keep their configuration until then.\n"+
+				"Registered clusters, the history and rollbacks are lost. If there is a backup, run fleetgate restore\n"+
+				"instead: that is not possible afterwards.\n",
 			p.Pod)
 	}
 	if len(p.Members) > 0 {

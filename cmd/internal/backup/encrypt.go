@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"filippo.io/age"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // magic is the beginning of every file that age has encrypted.
@@ -41,7 +43,7 @@ func NewLock(passphraseFile string, recipients []string, recipientsFile string) 
 	}
 	text := strings.Join(recipients, "\n")
 	if recipientsFile != "" {
-		more, err := os.ReadFile(recipientsFile)
+		more, err := readText(recipientsFile)
 		if err != nil {
 			return Lock{}, fmt.Errorf("--recipients-file: %w", err)
 		}
@@ -96,7 +98,7 @@ func NewKey(passphraseFile, identityFile string) (Key, error) {
 		id.SetMaxWorkFactor(maxWorkFactor)
 		return Key{[]age.Identity{id}}, nil
 	}
-	text, err := os.ReadFile(identityFile)
+	text, err := readText(identityFile)
 	if err != nil {
 		return Key{}, fmt.Errorf("--identity-file: %w", err)
 	}
@@ -134,7 +136,7 @@ func (k Key) Decrypt(r *bufio.Reader) (io.Reader, error) {
 
 // readPassphrase returns the content of a file without the line end that editors add.
 func readPassphrase(file string) (string, error) {
-	b, err := os.ReadFile(file)
+	b, err := readText(file)
 	if err != nil {
 		return "", fmt.Errorf("--passphrase-file: %w", err)
 	}
@@ -143,4 +145,13 @@ func readPassphrase(file string) (string, error) {
 		return "", fmt.Errorf("--passphrase-file %s is empty", file)
 	}
 	return passphrase, nil
+}
+
+// readText reads a file as an editor shows it: without a byte order mark, and converted from UTF-16 if that says so.
+func readText(file string) ([]byte, error) {
+	b, err := os.ReadFile(file)
+	if err == nil {
+		b, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), b)
+	}
+	return b, err
 }
