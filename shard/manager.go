@@ -225,7 +225,7 @@ func (m *Manager) Run(ctx context.Context) {
 			if e.TableMoved || e.Reset {
 				m.reconcile(ctx)
 			}
-			if e.Reset {
+			if e.Reset || e.LevelRaised { // a higher level may allow what a controller has not written so far
 				m.restartSweeps()
 			}
 			m.notifyReferrers(e)

@@ -242,6 +242,8 @@ type Event struct {
 	Put        *PutCommand // the applied put, even if it changed nothing; nil = none
 	TableMoved bool        // the shard table changed
 	FleetMoved bool
+	// LevelRaised means that the format level is higher than before.
+	LevelRaised bool
 	// ClustersMoved means that a member cluster was registered, changed or removed.
 	ClustersMoved bool
 	Completed     string // the member cluster whose shards have become complete (Shard.Complete); "" = none

@@ -63,7 +63,7 @@ func (st *step) raise(level int) error {
 		return fmt.Errorf("%w: it raises the format level to %d, this build supports up to %d; install the newer "+
 			"version here too", ErrUnknownCommand, level, format.Newest)
 	}
-	st.m.level = level
+	st.m.level, st.event.LevelRaised = level, true
 	st.digest = append(append(st.digest, metaFormat...), byte(level))
 	return st.tx.Bucket(bucketMeta).Put(metaFormat, []byte{byte(level)})
 }
