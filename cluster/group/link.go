@@ -53,8 +53,8 @@ func (l *link) exchange(ctx context.Context, r CallRequest) (CallAnswer, error) 
 }
 
 // watch closes the connection unless there is a sign of life soon, whether or not a call still waits by then. A machine
-// that is lost resets no connection, and the kernel retransmits for a quarter of an hour, while most calls give up after
-// a second. Closing also ends a write that waits for room in the socket.
+// that is lost resets no connection, and the kernel retransmits for a quarter of an hour, while most calls give up
+// after a second. Closing also ends a write that waits for room in the socket.
 func (l *link) watch() {
 	if l.watching.Swap(true) {
 		return

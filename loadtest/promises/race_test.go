@@ -17,7 +17,8 @@ import (
 // raced returns a fleetgate that has the race detector. The test fails if one of its processes reports a race.
 func raced(t *testing.T) string {
 	t.Helper()
-	if !slices.ContainsFunc([]string{"gcc", "clang"}, func(c string) bool { _, err := exec.LookPath(c); return err == nil }) {
+	installed := func(program string) bool { _, err := exec.LookPath(program); return err == nil }
+	if !slices.ContainsFunc([]string{"gcc", "clang"}, installed) {
 		t.Skip("the race detector needs a C compiler: install gcc")
 	}
 	dir := t.TempDir()

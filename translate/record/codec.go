@@ -29,8 +29,8 @@ var strict = must(cbor.DecOptions{ExtraReturnErrors: cbor.ExtraDecErrorUnknownFi
 // Unmarshal decodes the result of Marshal, and ignores the fields that v lacks.
 func Unmarshal(b []byte, v any) error { return decodingError(v, cbor.Unmarshal(b, v)) }
 
-// UnmarshalWhole is like Unmarshal, but returns ErrNewer if there is a field that v lacks. Whatever is served or written
-// again must be decoded with it.
+// UnmarshalWhole is like Unmarshal, but returns ErrNewer if there is a field that v lacks. Whatever is served or
+// written again must be decoded with it.
 func UnmarshalWhole(b []byte, v any) error { return decodingError(v, strict.Unmarshal(b, v)) }
 
 func decodingError(v any, err error) error {

@@ -17,8 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
-// TestMeasureUpgrade installs 7663c32 with a second cluster and edge replicas, and upgrades it with the commands of the manual,
-// while requests flow and routes change. make measure also goes back, and forward again.
+// TestMeasureUpgrade installs 7663c32 with a second cluster and edge replicas, and upgrades it with the commands of the
+// manual, while requests flow and routes change. make measure also goes back, and forward again.
 func TestMeasureUpgrade(t *testing.T) {
 	t.Parallel()
 	u := installsEarlier(t, "7663c32", 2)
