@@ -38,16 +38,9 @@ type CLIUser struct {
 // the API server issues one for ten minutes, if the user may request it. If forward is set, every connection is
 // forwarded through the API server to any one of the replicas.
 func (p CLIUser) Transport(ctx context.Context, forward bool) (http.RoundTripper, error) {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = p.Kubeconfig
-	c, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
-		&clientcmd.ConfigOverrides{CurrentContext: p.Context}).ClientConfig()
+	c, client, err := p.connect()
 	if err != nil {
-		return nil, fmt.Errorf("reading the kubeconfig: %w", err)
-	}
-	client, err := dynamic.NewForConfig(c)
-	if err != nil {
-		return nil, fmt.Errorf("kubeconfig: %w", err)
+		return nil, err
 	}
 	roots, err := p.authority(ctx, client)
 	if err != nil {
@@ -138,6 +131,22 @@ func (p CLIUser) token(ctx context.Context, client dynamic.Interface) (string, e
 		return "", errors.New("the API server issued an empty token")
 	}
 	return token, nil
+}
+
+// connect returns the user's settings for the API server, and a client with them.
+func (p CLIUser) connect() (*rest.Config, *dynamic.DynamicClient, error) {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = p.Kubeconfig
+	c, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
+		&clientcmd.ConfigOverrides{CurrentContext: p.Context}).ClientConfig()
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the kubeconfig: %w", err)
+	}
+	client, err := dynamic.NewForConfig(c)
+	if err != nil {
+		return nil, nil, fmt.Errorf("kubeconfig: %w", err)
+	}
+	return c, client, nil
 }
 
 // ErrNotFound means that Fleetgate is not installed in a user's cluster, or that its API server does not answer.

@@ -11,8 +11,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/tools/clientcmd"
 )
 
 // Identity is what makes a new installation the successor of a lost one, to its proxies and edge replicas. Replicas
@@ -29,16 +27,9 @@ var ErrOtherIdentity = errors.New("the namespace has another installation")
 
 // Home returns the namespace of the installation, with the user's credentials.
 func (p CLIUser) Home() (*Namespace, error) {
-	rules := clientcmd.NewDefaultClientConfigLoadingRules()
-	rules.ExplicitPath = p.Kubeconfig
-	c, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules,
-		&clientcmd.ConfigOverrides{CurrentContext: p.Context}).ClientConfig()
+	_, client, err := p.connect()
 	if err != nil {
-		return nil, fmt.Errorf("reading the kubeconfig: %w", err)
-	}
-	client, err := dynamic.NewForConfig(c)
-	if err != nil {
-		return nil, fmt.Errorf("kubeconfig: %w", err)
+		return nil, err
 	}
 	return &Namespace{client: client, namespace: p.Namespace}, nil
 }
