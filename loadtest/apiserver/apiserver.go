@@ -70,6 +70,12 @@ func (s *Server) forSubtest(t *testing.T) *Server {
 				!strings.Contains(err.Error(), "404") {
 				t.Error(err)
 			}
+			if strings.Contains(path, "/customresourcedefinitions/") { // a finalizer keeps it for a moment
+				s.WaitFor("the deletion of "+path, func() bool {
+					err := s.Do("GET", path, "", "", nil)
+					return err != nil && strings.Contains(err.Error(), "404")
+				})
+			}
 		}
 	})
 	return &sub
@@ -310,8 +316,12 @@ func (s *Server) Apply(path, object string) {
 		return s.Do("PATCH", path+"?fieldManager=somebody&force=true", "application/apply-patch+yaml", object, nil)
 	}
 	err := apply()
-	for began := time.Now(); err != nil && time.Since(began) < Patience && strings.Contains(err.Error(), "504 "); {
-		err = apply() // on a busy machine, a request can exceed the API server's timeout
+	// On a busy machine, a request can exceed the API server's timeout, or arrive before it serves a CRD.
+	passes := func(err error) bool {
+		return strings.Contains(err.Error(), "504 ") || strings.Contains(err.Error(), "404 page not found")
+	}
+	for began := time.Now(); err != nil && time.Since(began) < Patience && passes(err); err = apply() {
+		time.Sleep(50 * time.Millisecond)
 	}
 	if err != nil {
 		s.T.Fatal(err)
