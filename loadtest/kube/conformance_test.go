@@ -31,8 +31,10 @@ func TestConformance(t *testing.T) {
 	var told bytes.Buffer
 	s := suiteRun{Options: rig.Options{Dir: filepath.Join(t.TempDir(), "rig"), Program: program, Channel: "standard"},
 		class: "fleetgate", parallel: atOnce, out: out}
-	// The suite gives Kubernetes 30 s to delete a namespace, which is too little on a busy machine.
-	s.extra = []string{"-timeout-config-overrides=DeleteTimeout:240"}
+	// The suite gives Kubernetes 30 s to delete a namespace, which is too little on a busy machine. So are its 60 s
+	// for a listener's status: tests that expect a Secret to be refused run beside tests that grant the same Secret, and
+	// these keep their grant until their Envoys have started.
+	s.extra = []string{"-timeout-config-overrides=DeleteTimeout:240;GatewayStatusMustHaveListeners:240"}
 	if err := s.run(t.Context(), &told, os.Stderr); err != nil {
 		log, _ := os.ReadFile(filepath.Join(out, "suite.log")) // without the log, the output must do
 		t.Errorf("%v\n%s\n%s", err, told.String(), failures(string(log)))
