@@ -67,7 +67,7 @@ func (l *listener) secretsFor(host string) []string {
 // DefaultCertificates is the maximum number of certificates of a Gateway if Config does not set one. Each certificate
 // costs memory in every Envoy of the fleet, and anyone who may attach a ListenerSet can add certificates to a Gateway
 // that is not theirs.
-const DefaultCertificates = 5000
+const DefaultCertificates = 12000
 
 // certificateBudget counts the certificates of a Gateway in the order of precedence of its listeners: first the
 // Gateway's own, then those of its ListenerSets, oldest first.

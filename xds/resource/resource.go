@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Type is a resource type that Fleetgate serves. The order of the types is the order in which the parts of a change are
@@ -25,12 +26,35 @@ const (
 	// ScopedListener is a Listener with scoped routes. In a large fleet, it is served to the proxies that started with it.
 	// All others are served the Listener of the same name.
 	ScopedListener
+	// Extension is the connection manager of a filter chain that names it (ECDS). Its name ends in a hash of its settings,
+	// so it never changes: other settings are another Extension, and another chain.
+	Extension
+	// GrownListener has the filter chains of the Listener of the same name, and those of the ScopedListener, which take all
+	// new connections. It is served to the proxies that had the Listener when their fleet became large.
+	GrownListener
 	NumTypes
 )
 
 // ScopedVersion is the suffix of the versions of listeners with scoped routes. A proxy reports the versions that it has
 // when it reconnects, which shows the form of its listeners.
 const ScopedVersion = "-scoped"
+
+// GrownVersion is the suffix of the versions of GrownListeners.
+const GrownVersion = "-grown"
+
+// DirectoryName returns the name of the directory of a port: an internal Listener, its RouteConfiguration, and the
+// Cluster that leads to it. It knows all hostnames of the port, so that the port's listeners need not, and answers the
+// requests that arrive on the connection of another listener.
+func DirectoryName(port string) string { return port + directorySuffix }
+
+// IsDirectory reports whether a resource belongs to a directory. Its RouteConfiguration is never divided into scopes.
+func IsDirectory(name string) bool { return strings.HasSuffix(name, directorySuffix) }
+
+const directorySuffix = "#directory"
+
+// DirectoryKey is the runtime key that is 100 in an Envoy whose bootstrap allows internal listeners. Others are not
+// served directories, and answer 421 for hosts of no listener too.
+const DirectoryKey = "fleetgate.directory"
 
 // ScopeName returns the name of a scope, and of its RouteConfiguration. Together, the scopes replace the
 // RouteConfiguration with the given name.
@@ -46,10 +70,12 @@ var URLs = [NumTypes]string{
 	Route:     "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
 
 	ScopedListener: "type.googleapis.com/envoy.config.listener.v3.Listener",
+	Extension:      "type.googleapis.com/envoy.config.core.v3.TypedExtensionConfig",
+	GrownListener:  "type.googleapis.com/envoy.config.listener.v3.Listener",
 }
 
-// TypeOf returns the type that has the given type URL, and false if there is none. For the URL that Listener and
-// ScopedListener share, it returns Listener.
+// TypeOf returns the type that has the given type URL, and false if there is none. For the URL that the forms of
+// listeners share, it returns Listener.
 func TypeOf(url string) (Type, bool) {
 	i := slices.Index(URLs[:], url)
 	return Type(max(i, 0)), i >= 0
@@ -75,6 +101,9 @@ type Resource struct {
 	Parts Parts
 	// Initial means that proxies without listeners are served this ScopedListener, not the Listener of the same name.
 	Initial bool
+	// Chains is the number of filter chains of a listener. Envoy's time to replace the listener, and the memory that the
+	// replaced one keeps while it drains, grow with it.
+	Chains int
 }
 
 // Issue is a kind of secret that a replica issues.
