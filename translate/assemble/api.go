@@ -79,7 +79,7 @@ type Delta struct {
 type GatewayStatus struct {
 	Object record.Object
 	Class  string
-	Index  uint64 // highest index that its own listeners depend on: Gateway, ListenerSets, secrets; never routes
+	Index  uint64 // highest index that its own listeners depend on: Gateway, secrets; never routes
 	// Valid means that at least one listener can be programmed, and nothing keeps the Gateway as a whole from being
 	// accepted.
 	Valid      bool
@@ -108,7 +108,7 @@ type ListenerSetStatus struct {
 	Object     record.Object
 	Fleet      string
 	Gateway    record.Key
-	Index      uint64 // Index of its Gateway
+	Index      uint64 // highest index that its listeners depend on: ListenerSet, Gateway, secrets
 	Valid      bool   // at least one listener can be programmed
 	Pending    string // why the newest content is not live, "" = it is
 	Conditions []metav1.Condition

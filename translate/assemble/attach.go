@@ -31,8 +31,9 @@ type binding struct {
 type attachment struct {
 	gateway  *gateway
 	outcomes []outcome
-	attached []int // indexes of the listeners that count the route: they accept some parentRef of it
+	attached []*listener // those that count the route: they accept some parentRef of it
 	bindings []binding
+	stale    bool // the listeners have changed since
 }
 
 // attachments has at most one attachment for each Gateway.
@@ -63,7 +64,7 @@ func (a attachments) gateways() []record.Key {
 func attach(k record.Key, r *record.Route, g *gateway, space map[string]string) *attachment {
 	a := &attachment{gateway: g}
 	refused := refusal(r)
-	bound, counted := map[int]bool{}, map[int]bool{}
+	var bound []*listener
 	parents := append(slices.Clip(r.Parents), g.byDefault(r)...)
 	for i, p := range parents {
 		set, named := g.owner(k.Cluster, p)
@@ -75,18 +76,14 @@ func attach(k record.Key, r *record.Route, g *gateway, space map[string]string) 
 			reason, message = gatewayv1.RouteConditionReason(refused.Reason), refused.Message
 		}
 		a.outcomes = append(a.outcomes, outcome{&parents[i], reason, message, taken})
-		for _, l := range taken {
-			bound[l.index] = true
-			counted[l.index] = counted[l.index] || refused == nil
-		}
+		bound = append(bound, taken...)
 	}
-	for i, l := range g.listeners {
-		if counted[i] {
-			a.attached = append(a.attached, i)
-		}
-		if bound[i] {
-			a.bind(r, l)
-		}
+	slices.SortFunc(bound, comparePrecedence)
+	if bound = slices.Compact(bound); refused == nil {
+		a.attached = bound
+	}
+	for _, l := range bound {
+		a.bind(r, l)
 	}
 	return a
 }
@@ -104,8 +101,8 @@ func matchParent(k record.Key, r *record.Route, p record.Parent, set *listenerSe
 		return nil, gatewayv1.RouteReasonNoMatchingParent, fmt.Sprintf("ListenerSet %s/%s: %s", p.Namespace, p.Name,
 			set.refused.Message)
 	}
-	named := filter(g.listeners, func(l *listener) bool {
-		return l.set == set && (p.SectionName == "" || p.SectionName == l.Name) && (p.Port == 0 || p.Port == l.Port)
+	named := filter(g.of(set), func(l *listener) bool {
+		return (p.SectionName == "" || p.SectionName == l.Name) && (p.Port == 0 || p.Port == l.Port)
 	})
 	if len(named) == 0 {
 		return nil, gatewayv1.RouteReasonNoMatchingParent,
@@ -188,7 +185,7 @@ func (a *attachment) bind(r *record.Route, l *listener) {
 		return
 	}
 	for _, p := range domains(l, r) {
-		if !ownedByOther(a.gateway.listeners, l, p.host) {
+		if !l.ownedByOther(p.host) {
 			a.bindings = append(a.bindings,
 				binding{configsFor(l.configs, domain(p.host)), l, domain(p.host), p.original})
 		}

@@ -20,6 +20,14 @@ type certified struct {
 	secrets []string
 }
 
+// names returns the server names that select the chain.
+func (c certified) names() []string {
+	if c.host == "" {
+		return nil
+	}
+	return []string{c.host}
+}
+
 // hostsOf returns the names in a listener's certificates, each with the certificates that contain it, in the listener's
 // order.
 func (l *listener) hostsOf(secret secretOf) map[string][]string {
@@ -45,13 +53,13 @@ const maxCertified = 100
 
 // certifiedChains returns the chains of an HTTPS listener. The last chain matches all names that the others do not. A
 // name that another listener of the port owns is left to that listener.
-func (g *gateway) certifiedChains(l *listener) []certified {
+func (l *listener) certifiedChains() []certified {
 	var out []certified
 	for _, host := range slices.Sorted(maps.Keys(l.certificates)) {
 		if len(out) == maxCertified {
 			break // the last chain has the certificates of the remaining names too
 		}
-		if host != l.hostname && covers(l.hostname, host) && !ownedByOther(g.listeners, l, host) {
+		if host != l.hostname && covers(l.hostname, host) && !l.ownedByOther(host) {
 			out = append(out, certified{"#" + host, host, l.certificates[host]})
 		}
 	}
@@ -72,16 +80,42 @@ const DefaultCertificates = 12000
 // certificateBudget counts the certificates of a Gateway in the order of precedence of its listeners: first the
 // Gateway's own, then those of its ListenerSets, oldest first.
 type certificateBudget struct {
-	max   int
-	taken map[record.Key]bool
+	max     int
+	taken   map[record.Key]int // number of listeners that have each
+	refused bool               // take has failed; the caller resets it
 }
 
 // take reports whether there is room for a certificate. A certificate that several listeners name counts once.
 func (b *certificateBudget) take(k record.Key) bool {
-	if !b.taken[k] && len(b.taken) >= b.max {
+	if b.taken[k] == 0 && len(b.taken) >= b.max {
+		b.refused = true
 		return false
 	}
-	b.taken[k] = true
+	b.taken[k]++
+	return true
+}
+
+// release undoes take.
+func (b *certificateBudget) release(keys []record.Key) {
+	for _, k := range keys {
+		tally(b.taken, k, -1)
+	}
+}
+
+// budgetInOrder reports whether no listener has a certificate after an earlier owner found no room for one.
+func (g *gateway) budgetInOrder() bool {
+	if len(g.crowded) == 0 {
+		return true
+	}
+	first := slices.MinFunc(slices.Collect(maps.Keys(g.crowded)), compareSets)
+	for _, set := range slices.Backward(g.sets) {
+		if set == first {
+			break
+		}
+		if slices.ContainsFunc(set.listeners, func(l *listener) bool { return len(l.certified) > 0 }) {
+			return false
+		}
+	}
 	return true
 }
 

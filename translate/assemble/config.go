@@ -32,10 +32,11 @@ func (s *served) backends() []record.Key {
 }
 
 // pieces is the number of pieces of a configuration. A change rebuilds one piece and lists all of them, so the cheapest
-// number is the square root of the number of virtual hosts. The RouteConfiguration of a scope has few virtual hosts.
+// number is the square root of the number of virtual hosts. The RouteConfiguration of a scope has few virtual hosts. So
+// has, as a rule, that of a ListenerSet's HTTPS listener, of which there can be thousands.
 const (
-	pieces       = 256
-	scopedPieces = 8
+	pieces    = 256
+	fewPieces = 8
 )
 
 // config is one RouteConfiguration. Its virtual hosts are divided into pieces by a hash of the domain, and its routes
@@ -52,7 +53,8 @@ type config struct {
 	pieces    []piece
 	shares    []share
 	backends  map[record.Key]int // number of routes and listener filters that use each
-	usedBy    map[record.Key]int // gateway.backends
+	gateway   *gateway
+	directory string // the cluster of the directory that it leads to, "" = none
 	// owners holds, by part ID, the content of the Gateway and of the ListenerSets whose listeners have filters.
 	owners   map[string]live
 	resource resource.Resource // as of the last flush
@@ -63,8 +65,9 @@ type config struct {
 	dirtyHosts  []*host
 	dirtyShares []*share
 	dirtyUses   map[record.Key]bool // backends whose use, or whose cluster's existence, changed
+	usesMoved   bool                // directory has changed
 
-	overrulingChanged []record.Key // routes whose overruling route changed; State.delta clears it
+	overrulingChanged []record.Key // routes whose overruling route changed; the fleet's flush clears it
 }
 
 // piece is a part of a configuration's virtual hosts. Its bytes are replaced, never modified.
@@ -94,24 +97,23 @@ type member struct {
 	latest uint64
 }
 
-func newConfig(name, variant string, scoped bool, usedBy map[record.Key]int) *config {
+func newConfig(g *gateway, l *listener, name string, scoped bool) *config {
 	size := pieces
-	if scoped {
-		size = scopedPieces
+	if scoped || !l.scopable() {
+		size = fewPieces
 	}
 	return &config{
 		name:      name,
 		scoped:    scoped,
 		pieces:    make([]piece, size),
 		shares:    make([]share, size),
-		variant:   variant,
+		variant:   variantKey(l),
 		hosts:     map[string]*host{},
 		wildcards: map[string]*host{},
 		members:   map[record.Key]*member{},
 		backends:  map[record.Key]int{},
-		usedBy:    usedBy,
+		gateway:   g,
 		owners:    map[string]live{},
-		dirtyUses: map[record.Key]bool{},
 	}
 }
 
@@ -125,16 +127,16 @@ func (c *config) own(part string, content live) {
 }
 
 // pieceOf returns the piece that a name belongs to. It depends only on the name, so that all replicas divide alike.
-func (c *config) pieceOf(name string) int {
+func pieceOf(name string, of int) int {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(name)) // never fails
-	return int(h.Sum32() % uint32(len(c.pieces)))
+	return int(h.Sum32()) % of
 }
 
 func (c *config) host(domain string) *host {
 	h := c.hosts[domain]
 	if h == nil {
-		h = &host{domain: domain, piece: c.pieceOf(domain)}
+		h = &host{domain: domain, piece: pieceOf(domain, len(c.pieces))}
 		c.guards(h)
 		c.hosts[domain] = h
 		if inAllScopes(domain) {
@@ -150,15 +152,25 @@ func (c *config) markDirty(h *host) {
 	if !h.dirty {
 		h.dirty = true
 		c.dirtyHosts = append(c.dirtyHosts, h)
+		c.gateway.dirtyConfigs[c] = struct{}{}
 	}
+}
+
+// markUse marks a backend whose use, or whose cluster's existence, changed.
+func (c *config) markUse(backend record.Key) {
+	if c.dirtyUses == nil {
+		c.dirtyUses = map[record.Key]bool{}
+	}
+	c.dirtyUses[backend], c.gateway.dirtyConfigs[c] = true, struct{}{}
 }
 
 // share returns the share that a part belongs to, marked as changed.
 func (c *config) share(part string) *share {
-	s := &c.shares[c.pieceOf(part)]
+	s := &c.shares[pieceOf(part, len(c.shares))]
 	if !s.dirty {
 		s.dirty = true
 		c.dirtyShares = append(c.dirtyShares, s)
+		c.gateway.dirtyConfigs[c] = struct{}{}
 	}
 	return s
 }
@@ -166,6 +178,9 @@ func (c *config) share(part string) *share {
 // set adds a route to the configuration, or replaces the one with the same key; a nil route removes it. It returns the
 // backends that came into use or are no longer used.
 func (c *config) set(k record.Key, s *served, bindings []binding) (touched []record.Key) {
+	if c.dropped() {
+		return nil
+	}
 	old := c.members[k]
 	if s != nil {
 		touched = c.add(s, bindings)
@@ -203,7 +218,8 @@ func (c *config) add(s *served, bindings []binding) (touched []record.Key) {
 	in.members[m] = struct{}{}
 	for _, b := range s.backends() {
 		if c.use(b) {
-			touched, c.dirtyUses[b] = append(touched, b), true
+			touched = append(touched, b)
+			c.markUse(b)
 		}
 	}
 	return touched
@@ -214,7 +230,7 @@ func (c *config) use(backend record.Key) bool {
 	c.backends[backend]++
 	first := c.backends[backend] == 1
 	if first {
-		c.usedBy[backend]++
+		c.gateway.backends[backend] = append(c.gateway.backends[backend], c)
 	}
 	return first
 }
@@ -223,26 +239,39 @@ func (c *config) release(s *served) (touched []record.Key) {
 	for _, b := range s.backends() {
 		if c.backends[b]--; c.backends[b] == 0 {
 			delete(c.backends, b)
-			c.unused(b)
-			touched, c.dirtyUses[b] = append(touched, b), true
+			unlist(c.gateway.backends, b, c)
+			touched = append(touched, b)
+			c.markUse(b)
 		}
 	}
 	return touched
 }
 
-// unused records in the Gateway that the configuration no longer uses a backend.
-func (c *config) unused(backend record.Key) {
-	if c.usedBy[backend]--; c.usedBy[backend] == 0 {
-		delete(c.usedBy, backend)
+// unlist removes a value from the list of a backend.
+func unlist[T comparable](lists map[record.Key][]T, backend record.Key, v T) {
+	list := lists[backend]
+	at := slices.Index(list, v)
+	if list[at] = list[len(list)-1]; len(list) == 1 {
+		delete(lists, backend)
+		return
 	}
+	lists[backend] = slices.Delete(list, len(list)-1, len(list))
 }
 
-// discard records in the Gateway that the configuration was removed, and no longer uses any backend.
-func (c *config) discard() {
+// dropConfig removes a configuration from its Gateway, and returns the backends that it used.
+func (g *gateway) dropConfig(c *config) (touched []record.Key) {
 	for b := range c.backends {
-		c.unused(b)
+		unlist(g.backends, b, c)
+		touched = append(touched, b)
 	}
+	delete(g.configs, c.name)
+	delete(g.dirtyConfigs, c)
+	g.withdraw(resource.Route, c.name)
+	g.withdraw(resource.Scope, c.name)
+	return touched
 }
+
+func (c *config) dropped() bool { return c.gateway.configs[c.name] != c }
 
 // refresh updates the index of a route whose bytes are unchanged.
 func (c *config) refresh(k record.Key, index uint64) {
@@ -280,10 +309,6 @@ func (c *config) bytes(s *served, m *record.Match) ([]byte, bool) {
 	return b, true
 }
 
-func (c *config) dirty() bool {
-	return len(c.dirtyHosts) > 0 || len(c.dirtyShares) > 0 || len(c.dirtyUses) > 0
-}
-
 // flush updates the resource with everything that changed.
 func (c *config) flush(cluster func(record.Key) (string, bool)) {
 	c.resource.Type, c.resource.Name = resource.Route, c.name
@@ -294,8 +319,9 @@ func (c *config) flush(cluster func(record.Key) (string, bool)) {
 	if len(c.dirtyShares) > 0 {
 		c.resource.Parts, c.resource.Index = c.flushShares()
 	}
-	if len(c.dirtyUses) > 0 {
+	if len(c.dirtyUses) > 0 || c.usesMoved {
 		c.resource.Uses = c.flushUses(cluster)
+		c.dirtyUses, c.usesMoved = nil, false
 	}
 }
 
@@ -387,9 +413,8 @@ func (s *share) flush(owners map[string]live) {
 // flushUses returns the names of the clusters that are served, sorted. It updates the previous list if few names
 // changed, and sorts a new one if many did.
 func (c *config) flushUses(cluster func(record.Key) (string, bool)) []string {
-	if len(c.dirtyUses)*16 > len(c.resource.Uses) {
-		c.dirtyUses = map[record.Key]bool{} // a cleared map would keep the memory that a start needed
-		return usesOf(c.backends, cluster)
+	if len(c.dirtyUses)*16 > len(c.resource.Uses) || c.usesMoved {
+		return c.uses(cluster)
 	}
 	out := slices.Clone(c.resource.Uses)
 	for k := range c.dirtyUses {
@@ -402,14 +427,16 @@ func (c *config) flushUses(cluster func(record.Key) (string, bool)) []string {
 			out = slices.Delete(out, at, at+1)
 		}
 	}
-	clear(c.dirtyUses)
 	return out
 }
 
-// usesOf returns the names of the clusters that are served, sorted.
-func usesOf(backends map[record.Key]int, cluster func(record.Key) (string, bool)) []string {
+// uses returns the names of the clusters that are served, sorted.
+func (c *config) uses(cluster func(record.Key) (string, bool)) []string {
 	var out []string
-	for k := range backends {
+	if c.directory != "" {
+		out = append(out, c.directory)
+	}
+	for k := range c.backends {
 		if name, ok := cluster(k); ok {
 			out = append(out, name)
 		}

@@ -68,59 +68,70 @@ func whyUnserved(k record.Key, b *record.Backend) string {
 // guardOf returns a function that returns the filters of a domain in the configuration of a listener, nil = none. On a
 // plaintext port, these are the filters of the most specific listener that covers the domain. On an HTTPS port, TLS has
 // already selected the listener, so they are the listener's own, except for hosts of other listeners, which answer 421.
-func guardOf(all []*listener, l *listener) func(domain string) *listenerFilters {
+func guardOf(l *listener) func(domain string) *listenerFilters {
 	return func(domain string) *listenerFilters {
-		owner := l
-		if h := anyHost(domain); l.Protocol == protocolHTTP || ownerOf(all, l, h) != nil {
-			owner = ownerOf(all, l, h)
+		owner := l.port.owner(anyHost(domain))
+		if l.Protocol == protocolHTTPS && (owner == nil || owner == l) {
+			return l.guard
 		}
-		if owner == nil || l.Protocol == protocolHTTPS && owner != l {
+		if owner == nil || l.Protocol == protocolHTTPS {
 			return nil
 		}
 		return owner.guard
 	}
 }
 
-// ownerOf returns the most specific listener that covers a host, out of l and its neighbours; nil = none.
-func ownerOf(all []*listener, l *listener, host string) (owner *listener) {
-	for _, m := range all {
-		if (m == l || neighbours(l, m)) && covers(m.hostname, host) &&
-			(owner == nil || moreSpecific(m.hostname, owner.hostname)) {
-			owner = m
-		}
-	}
-	return owner
-}
-
 // protect makes the configuration of a listener run the listener's filters, and those of the neighbours that share the
 // configuration. The listener's own filters are set for the whole configuration, because Envoy instantiates filters
 // once for each place where they appear; hosts of neighbours override them.
-func (c *config) protect(l *listener, all []*listener) {
-	for _, m := range all {
-		if m.guard == nil || m != l && (l.Protocol == protocolHTTPS || !neighbours(l, m)) {
+func (c *config) protect(l *listener) {
+	sharing := []*listener{l}
+	if l.Protocol == protocolHTTP && l.port.guarded > 0 {
+		sharing = nil
+		for hostname := range l.port.byHost {
+			sharing = append(sharing, l.port.holder(hostname))
+		}
+	}
+	for _, m := range sharing {
+		if m == nil || m.guard == nil {
 			continue
 		}
-		c.guard, c.guardOf = l.guard, guardOf(all, l)
+		c.guard, c.guardOf = l.guard, guardOf(l)
 		if m.set != nil {
-			c.own(PartID(m.set.key), m.set.live)
+			c.own(m.set.part, m.set.live)
 		}
 		if m.guard.closed {
 			continue
 		}
 		for _, f := range m.Filters.Run {
 			c.use(f.Backend)
-			c.dirtyUses[f.Backend] = true
+			c.markUse(f.Backend)
 		}
 	}
 }
 
-// guards sets the filters of a host if they differ from those of its configuration.
+// guards sets the filters of a host if they differ from those of its configuration. The directory answers for other
+// listeners, so no filter runs before it.
 func (c *config) guards(h *host) {
 	if c.guardOf == nil {
 		return
 	}
-	h.guard = c.guardOf(h.domain)
+	if h.guard, h.filters = nil, nil; h.detour == nil {
+		h.guard = c.guardOf(h.domain)
+	}
 	if own, shared := h.guard.runs(), c.guard.runs(); !slices.EqualFunc(own, shared, bytes.Equal) {
 		h.filters = envoy.HostFilters(own, shared)
 	}
+}
+
+// filterBackends returns the backends of the filters of some listeners.
+func filterBackends(listeners []*listener) (out []record.Key) {
+	for _, l := range listeners {
+		if l.Filters != nil {
+			for _, f := range l.Filters.Run {
+				out = append(out, f.Backend)
+			}
+		}
+	}
+	return out
 }

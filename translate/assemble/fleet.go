@@ -18,7 +18,6 @@ type fleet struct {
 	name      string
 	gateway   *gateway // nil = no longer managed
 	resources map[resourceKey]resource.Resource
-	streams   map[string]bool              // names of the streams whose clusters and endpoints are in resources
 	secrets   map[string]bool              // client certificates in resources that belong to single backends
 	exported  map[record.Key][]resourceKey // by backend: what serves it to other clusters
 	announced bool                         // it has been part of a Delta
@@ -36,75 +35,73 @@ type changeSet struct {
 }
 
 // refresh updates the resources of a fleet and returns those that changed, sorted.
-func (f *fleet) refresh(d *changeSet, s *State) []resource.Resource {
-	var out []resource.Resource
+func (f *fleet) refresh(d *changeSet, s *State) (out []resource.Resource) {
+	g := f.gateway
 	if d.all { // changing the forms later would build the configurations twice
 		f.adaptForms(s)
 	}
-	for _, c := range f.gateway.configs {
-		c.touch(d.backends, s.cluster(f.name))
+	for k := range d.backends {
+		g.touch(k, s)
 	}
-	changed := f.flush(s)
-	f.gateway.touchStreams(d.backends)
-	streams := f.gateway.streamsDirty
-	if streams {
-		f.gateway.flushStreams(s)
+	if g.flushConfigs(s); f.adaptForms(s) {
+		g.flushConfigs(s)
 	}
+	g.flushStreams(s)
+	g.flushPorts()
 	if d.all {
-		out = f.replace(f.desired(s))
-		f.noteStreams()
-		out = append(out, f.refreshSecrets(s)...)
+		out = append(f.replace(f.desired(s)), f.refreshSecrets(s)...)
 	} else {
-		for _, c := range changed {
-			out = append(out, f.put(c.resource)...)
-		}
-		for k := range d.backends {
-			out = append(out, f.refreshBackend(k, s)...)
-		}
-		if streams {
-			out = append(out, f.refreshStreams()...)
-		}
-		if f.backendSecretsMayChange(d, s) {
-			out = append(out, f.refreshSecrets(s)...)
-		}
-		if streams || importsAny(d.backends) {
-			out = append(out, f.refreshIdentity()...)
-		}
+		out = f.refreshChanged(d, s)
 	}
-	if f.adaptForms(s) {
-		f.flush(s)
-		out = latest(out, f.replace(f.desired(s)))
-	}
+	g.dirtyMade, g.dirtySecrets, g.streamsMoved = map[resourceKey]struct{}{}, set{}, false
 	slices.SortFunc(out, compareResources)
 	return out
 }
 
-// latest merges two lists of changes. If both contain a resource, that of the second list counts.
-func latest(before, after []resource.Resource) []resource.Resource {
-	changed := map[resourceKey]bool{}
-	for _, r := range after {
-		changed[resourceKey{r.Type, r.Name}] = true
+// refreshChanged updates the resources that the Gateway has marked, and those of some backends.
+func (f *fleet) refreshChanged(d *changeSet, s *State) (out []resource.Resource) {
+	g := f.gateway
+	for k := range g.dirtyMade {
+		if r, there := g.made[k]; there {
+			out = append(out, f.put(r)...)
+		} else {
+			out = append(out, f.remove(k)...)
+		}
 	}
-	return append(filter(before, func(r resource.Resource) bool { return !changed[resourceKey{r.Type, r.Name}] }),
-		after...)
+	if f.backendSecretsMayChange(d, s) {
+		out = append(out, f.refreshSecrets(s)...)
+	}
+	for k := range g.dirtySecrets {
+		name := record.Join(k.Cluster, k.Namespace, k.Name)
+		if r, ok := s.secret(k, f.name); ok && g.secrets[k] > 0 {
+			out = append(out, f.put(r)...)
+		} else if !f.secrets[name] {
+			out = append(out, f.remove(resourceKey{resource.Secret, name})...)
+		}
+	}
+	for k := range d.backends {
+		out = append(out, f.refreshBackend(k, s)...)
+	}
+	if g.streamsMoved || importsAny(d.backends) {
+		out = append(out, f.refreshIdentity()...)
+	}
+	return out
 }
 
 func compareResources(a, b resource.Resource) int {
 	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name))
 }
 
-// touch marks the backends of a configuration whose clusters appeared or disappeared since it was built.
-func (c *config) touch(backends map[record.Key]bool, cluster func(record.Key) (string, bool)) {
-	if c.resource.Name == "" {
-		return // it was never built
+// touch marks what depends on a backend that changed: its streams, and the configurations for which its cluster
+// appeared or disappeared since they were built.
+func (g *gateway) touch(backend record.Key, s *State) {
+	for _, st := range g.streamBackends[backend] {
+		g.dirtyStreams[st] = struct{}{}
 	}
-	for k := range backends {
-		if c.backends[k] == 0 {
-			continue
-		}
-		name, there := cluster(k)
+	name, there := s.cluster(g.fleet)(backend)
+	for _, c := range g.backends[backend] {
 		if _, was := slices.BinarySearch(c.resource.Uses, name); there != was {
-			c.dirtyUses[k] = true
+			c.markUse(backend)
 		}
 	}
 }
@@ -119,48 +116,26 @@ func (f *fleet) adaptForms(s *State) bool {
 	return true
 }
 
-// flush updates the RouteConfigurations, and returns those that changed.
-func (f *fleet) flush(s *State) (changed []*config) {
-	for _, c := range f.gateway.configs {
-		if c.dirty() {
-			changed = append(changed, c)
-		}
+// flushConfigs updates the RouteConfigurations that changed.
+func (g *gateway) flushConfigs(s *State) {
+	changed := slices.Collect(maps.Keys(g.dirtyConfigs))
+	g.dirtyConfigs = map[*config]struct{}{}
+	parallel.For(len(changed), func(i int) { changed[i].flush(s.cluster(g.fleet)) })
+	for _, c := range changed {
+		g.offer(c.resource)
+		g.overruling, c.overrulingChanged = append(g.overruling, c.overrulingChanged...), nil
 	}
-	parallel.For(len(changed), func(i int) { changed[i].flush(s.cluster(f.name)) })
-	return changed
-}
-
-// refreshStreams updates the ports and the resources of streams.
-func (f *fleet) refreshStreams() []resource.Resource {
-	var out []resource.Resource
-	want := map[resourceKey]bool{}
-	for _, r := range slices.Concat(f.gateway.ports, f.gateway.streamResources) {
-		want[resourceKey{r.Type, r.Name}] = true
-		out = append(out, f.put(r)...)
-	}
-	for name := range f.streams {
-		for _, t := range []resource.Type{resource.Cluster, resource.Endpoints} {
-			if k := (resourceKey{t, name}); !want[k] {
-				out = append(out, f.remove(k)...)
-			}
-		}
-	}
-	f.noteStreams()
-	return out
 }
 
 // backendSecretsMayChange reports whether a client certificate that belongs to a single backend may have changed. For
 // most changes it returns false, which saves calling refreshSecrets, which looks at all backends.
 func (f *fleet) backendSecretsMayChange(d *changeSet, s *State) bool {
-	asks := func(backends map[record.Key]bool) bool {
-		for k := range backends {
-			if liveAs[record.Backend](s.entries[k].forFleet(f.name)).ClientKey() != nil {
-				return true
-			}
+	for k := range d.backends {
+		if len(f.secrets) > 0 || liveAs[record.Backend](s.entries[k].forFleet(f.name)).ClientKey() != nil {
+			return true
 		}
-		return false
 	}
-	return len(f.secrets) > 0 || asks(d.backends) || asks(f.gateway.streamBackends)
+	return false
 }
 
 // refreshSecrets updates the client certificates that belong to single backends.
@@ -182,24 +157,11 @@ func (f *fleet) refreshSecrets(s *State) []resource.Resource {
 	return out
 }
 
-func (f *fleet) noteStreams() {
-	f.streams = map[string]bool{}
-	for name := range f.gateway.streams {
-		f.streams[name] = true
-	}
-}
-
 // desired returns all resources that the fleet should run.
 func (f *fleet) desired(s *State) map[resourceKey]resource.Resource {
-	out := map[resourceKey]resource.Resource{}
+	out := maps.Clone(f.gateway.made)
 	put := func(r resource.Resource) { out[resourceKey{r.Type, r.Name}] = r }
-	for _, r := range slices.Concat(f.gateway.ports, f.gateway.streamResources, f.gateway.scoped) {
-		put(r)
-	}
-	for _, r := range f.gateway.trusts {
-		put(r)
-	}
-	for _, k := range slices.Concat(f.gateway.secrets, f.gateway.backendSecrets(s)) {
+	for _, k := range slices.AppendSeq(f.gateway.backendSecrets(s), maps.Keys(f.gateway.secrets)) {
 		if r, ok := s.secret(k, f.name); ok {
 			put(r)
 		}
@@ -214,9 +176,6 @@ func (f *fleet) desired(s *State) map[resourceKey]resource.Resource {
 	}
 	for _, r := range f.allExported(s) {
 		put(r)
-	}
-	for _, c := range f.gateway.configs {
-		put(c.resource)
 	}
 	for k := range f.gateway.backends {
 		for _, r := range s.backend(k, f.gateway) {
@@ -364,8 +323,8 @@ func (s *State) UncommittedEndpoints(k record.Key,
 					out[f.name] = append(out[f.name], s.importedEndpoints(k, b, f.name, of(f.name)))
 				}
 			}
-			if f.gateway.streamBackends[k] {
-				out[f.name] = append(out[f.name], f.gateway.streamsTo(k, s, of(f.name))...)
+			if made := f.gateway.streamsTo(k, s, of(f.name)); len(made) > 0 {
+				out[f.name] = append(out[f.name], made...)
 			}
 		}
 	}
@@ -379,8 +338,8 @@ func (s *State) UncommittedEndpoints(k record.Key,
 		if own != nil && !s.entries[k].rejectedBy(f.name) && f.gateway.routesTo(backend) {
 			out[f.name] = append(out[f.name], own...)
 		}
-		if f.gateway.streamBackends[backend] {
-			out[f.name] = append(out[f.name], f.gateway.streamsTo(backend, s, of(f.name))...)
+		if made := f.gateway.streamsTo(backend, s, of(f.name)); len(made) > 0 {
+			out[f.name] = append(out[f.name], made...)
 		}
 	}
 	return out, failed

@@ -1,129 +1,154 @@
 package assemble
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
+	"iter"
+	"reflect"
 	"slices"
 
-	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// gateway is a managed Gateway with the configuration of its fleet.
+// gateway is a managed Gateway with the configuration of its fleet. It lasts as long as the content of its record.
 type gateway struct {
-	key       record.Key
-	fleet     string
-	live      live
-	record    *record.Gateway
-	problems  []record.Problem // of the Gateway as a whole: from its record, and found during assembly
-	class     *record.Class
-	index     uint64 // highest of its record, its ListenerSets and its secrets
-	listeners []*listener
-	ports     []resource.Resource // Envoy listeners
-	sets      []*listenerSet      // ListenerSets that name it, in order of precedence
-	clients   map[int32]*clients  // client validation by port
-	collector *record.Key         // backend that receives trace spans, nil = none
-	client    string              // SDS name of the client certificate for backends, "" = none
-	secrets   []record.Key        // of served listeners, and of client; sorted
-	trusts    []resource.Resource // CA bundles for client validation
-	configs   map[string]*config  // by name
-	backends  map[record.Key]int  // number of configs that use each
-	scoped    []resource.Resource // the scopes that lead to configs
-	forms     forms
-	streams   map[string]*stream // by name
-	entrance  bool               // it serves the exported Services of its cluster to other clusters
-	counts    []int32            // attached routes by listener
+	key        record.Key
+	fleet      string
+	config     Config
+	listedUpTo int // see the constant
+	live       live
+	record     *record.Gateway
+	parts      resource.Parts   // of what is built from its record alone
+	withheld   string           // why none of its own listeners may be served, "" = they may
+	problems   []record.Problem // of the Gateway as a whole: from its record, and found during assembly
+	class      *record.Class
+	index      uint64      // highest of its record and its own secrets
+	collector  *record.Key // backend that receives trace spans, nil = none
+	client     string      // SDS name of the client certificate for backends, "" = none
+	entrance   bool        // it serves the exported Services of its cluster to other clusters
+	forms      forms
 
-	streamsDirty    bool                // the two below, and ports and trusts, must be rebuilt
-	streamResources []resource.Resource // clusters and endpoints of the streams
-	streamBackends  map[record.Key]bool // backends that these depend on
+	listeners    []*listener    // its own
+	sets         []*listenerSet // ListenerSets that name it, in order of precedence
+	setsByKey    map[record.Key]*listenerSet
+	acceptedSets int32
+	ports        map[string]*port // by name
+	budget       certificateBudget
+	crowded      map[*listenerSet]struct{} // owners with a certificate that the budget had no room for
+	managers     map[managerKey]managerSettings
+
+	secrets        map[record.Key]int       // number of served listeners that use each; client counts as one
+	configs        map[string]*config       // by name
+	backends       map[record.Key][]*config // those that use each
+	streams        map[string]*stream       // by name
+	streamBackends map[record.Key][]*stream // those that depend on each, as of the last flush
+
+	// made holds the resources that are not those of a single record.
+	made map[resourceKey]resource.Resource
+
+	// What has changed since the fleet was last refreshed.
+	dirtyMade    map[resourceKey]struct{}
+	dirtySecrets set
+	dirtyConfigs map[*config]struct{}
+	dirtyStreams map[*stream]struct{}
+	streamsMoved bool         // streamBackends
+	overruling   []record.Key // routes whose overruling route changed
 }
 
-// newGateway returns a Gateway without routes. A listener that Envoy itself would reject is not served, and its status
-// says so. withheld is the reason why no listener may be served, "" = they may.
+// newGateway returns a Gateway without listeners. withheld is the reason why none of its own may be served, "" = they
+// may.
 func newGateway(k record.Key, l live, class *record.Class, withheld string, s *State) *gateway {
 	r, _ := l.value.(*record.Gateway)
 	g := &gateway{
-		key:    k,
-		fleet:  record.FleetName(k.Cluster, k.Namespace, k.Name),
-		live:   l,
-		record: r,
+		key: k, fleet: record.FleetName(k.Cluster, k.Namespace, k.Name), config: s.config, listedUpTo: s.listedUpTo,
+		live: l, record: r, parts: resource.Parts{{PartID(k): l.form}}, withheld: withheld,
+		problems: slices.Clone(r.Problems), class: class,
 
-		problems: slices.Clone(r.Problems),
-		class:    class,
-		configs:  map[string]*config{},
-		backends: map[record.Key]int{},
-		clients:  map[int32]*clients{},
-		streams:  map[string]*stream{},
+		setsByKey: map[record.Key]*listenerSet{}, ports: map[string]*port{}, crowded: map[*listenerSet]struct{}{},
+		budget:   certificateBudget{max: s.config.MaxCertificates, taken: map[record.Key]int{}},
+		managers: map[managerKey]managerSettings{},
+
+		secrets: map[record.Key]int{}, configs: map[string]*config{}, backends: map[record.Key][]*config{},
+		streams: map[string]*stream{}, streamBackends: map[record.Key][]*stream{},
+		made: map[resourceKey]resource.Resource{},
+
+		dirtyMade: map[resourceKey]struct{}{}, dirtySecrets: set{}, dirtyConfigs: map[*config]struct{}{},
+		dirtyStreams: map[*stream]struct{}{},
 	}
 	g.forms = g.formsBefore(s.fleets[k])
 	g.setTracer(s)
-	g.sets = s.setsOf(k, r)
-	g.buildListeners(s, withheld)
-	g.counts = make([]int32, len(g.listeners))
-	g.index = l.Index
-	for _, set := range g.sets {
-		g.index = max(g.index, set.live.Index)
-	}
-	for _, k := range g.secretKeys() {
-		if e := s.entries[k]; e != nil && e.live.decoded != nil {
-			g.index = max(g.index, e.live.Index)
-		}
-	}
-	for _, l := range g.listeners {
-		if l.served() && l.streams() {
-			g.baseStream(l)
-		}
-	}
-	g.buildPorts(s.config)
-	maps.DeleteFunc(g.streams, func(_ string, st *stream) bool { return !st.listener.served() })
-	for _, l := range g.listeners {
-		if l.served() {
-			g.entrance = g.entrance || l.Protocol == protocolEastWest
-			if l.http() {
-				l.configs = g.configsOf(l)
-			}
-			g.secrets = append(g.secrets, l.secretKeys()...)
-		}
-	}
-	g.buildScopes()
 	g.setClientCertificate(s)
-	slices.SortFunc(g.secrets, record.Key.Compare)
-	g.secrets = slices.Compact(g.secrets)
 	return g
 }
 
-// buildListeners merges the Gateway's own listeners with those of its ListenerSets, and decides which of them can be
-// served.
-func (g *gateway) buildListeners(s *State, withheld string) {
-	g.listeners = listenersOf(g, func(k record.Key) (*record.Secret, string) {
-		e := s.entries[k]
-		if e == nil {
-			return nil, ""
-		}
-		e = e.forFleet(g.fleet)
-		return liveAs[record.Secret](e), e.live.pending
-	}, s.config.MaxCertificates)
-	for _, l := range g.listeners {
-		if l.Protocol == protocolHTTPS && g.clients[l.Port] == nil {
-			g.clients[l.Port] = s.clientsOf(g, l.Port)
-		}
-		l.validate(g.clients[l.Port])
-		l.setFilters(s, g.fleet)
-		l.problems = append(l.problems, l.droppedHeaders(g.edge())...)
+// adopt takes over what has changed in a new Gateway without listeners. It reports false, and changes nothing, if that
+// concerns more than the Gateway's own listeners.
+func (g *gateway) adopt(s *State, h *gateway) bool {
+	if !g.live.same(h.live) || g.client != h.client || (g.collector == nil) != (h.collector == nil) {
+		return false
 	}
-	if withheld != "" {
-		refuse(g.of(nil), withheld)
-	}
-	for _, set := range g.sets {
-		if set.withheld != "" {
-			refuse(g.of(set), set.withheld)
+	validation := map[*port]*clients{}
+	for _, p := range g.ports {
+		c := s.clientsOf(g, p.number)
+		if validation[p] = c; c != nil &&
+			(!reflect.DeepEqual(c.notes, p.clients.notes) || (len(c.bundle) == 0) != (len(p.clients.bundle) == 0)) {
+			return false
 		}
+	}
+	g.live, g.withheld, g.problems, g.class = h.live, h.withheld, h.problems, h.class
+	for p, c := range validation {
+		p.clients, p.chains.own = c, nil
+	}
+	if k := g.record.ClientKey; k != nil {
+		g.dirtySecrets[*k] = struct{}{}
+	}
+	return true
+}
+
+// all returns the listeners of the Gateway and of its ListenerSets, in order of precedence.
+func (g *gateway) all() iter.Seq[*listener] {
+	return func(yield func(*listener) bool) {
+		for i, listeners := 0, g.listeners; ; i++ {
+			for _, l := range listeners {
+				if !yield(l) {
+					return
+				}
+			}
+			if i == len(g.sets) {
+				return
+			}
+			listeners = g.sets[i].listeners
+		}
+	}
+}
+
+// firstOf returns the first listener of a port that contends, nil = none.
+func (g *gateway) firstOf(p *port) *listener {
+	for l := range g.all() {
+		if len(p.kinds) == 0 {
+			break
+		}
+		if l.port == p && l.contends {
+			return l
+		}
+	}
+	return nil
+}
+
+// offer adds a resource to the fleet, or replaces it.
+func (g *gateway) offer(r resource.Resource) {
+	k := resourceKey{r.Type, r.Name}
+	g.made[k], g.dirtyMade[k] = r, struct{}{}
+}
+
+// withdraw undoes offer.
+func (g *gateway) withdraw(t resource.Type, name string) {
+	k := resourceKey{t, name}
+	if _, there := g.made[k]; there {
+		delete(g.made, k)
+		g.dirtyMade[k] = struct{}{}
 	}
 }
 
@@ -151,7 +176,7 @@ func (g *gateway) setClientCertificate(s *State) {
 	secret := liveAs[record.Secret](s.entries[*k].forFleet(g.fleet))
 	if secret != nil && secret.Problem == nil {
 		g.client = g.record.Client
-		g.secrets = append(g.secrets, *k)
+		g.secrets[*k]++
 		return
 	}
 	message := fmt.Sprintf("Secret %s/%s does not exist; create it", k.Namespace, k.Name)
@@ -165,15 +190,35 @@ func (g *gateway) setClientCertificate(s *State) {
 	})
 }
 
-func (g *gateway) secretKeys() []record.Key {
-	var out []record.Key
-	if g.record.ClientKey != nil {
-		out = append(out, *g.record.ClientKey)
+// countSecrets adds to the numbers of uses of a listener's certificates.
+func (g *gateway) countSecrets(l *listener, more int) {
+	if !l.served() {
+		return
 	}
-	for _, l := range g.listeners {
-		out = append(out, l.secretKeys()...)
+	for _, k := range l.secretKeys() {
+		tally(g.secrets, k, more)
+		g.dirtySecrets[k] = struct{}{}
 	}
-	return out
+}
+
+// indexOf returns the highest index that the listeners of the Gateway (set is nil) or of a ListenerSet depend on.
+func (g *gateway) indexOf(s *State, set *listenerSet) uint64 {
+	index := g.live.Index
+	var secrets []record.Key
+	if set != nil {
+		index = max(index, set.live.Index)
+	} else if g.record.ClientKey != nil {
+		secrets = append(secrets, *g.record.ClientKey)
+	}
+	for _, l := range g.of(set) {
+		secrets = append(secrets, l.secretKeys()...)
+	}
+	for _, k := range secrets {
+		if e := s.entries[k]; e != nil && e.live.decoded != nil {
+			index = max(index, e.live.Index)
+		}
+	}
+	return index
 }
 
 // secretKeys returns the certificates of a listener that terminates TLS.
@@ -184,159 +229,6 @@ func (l *listener) secretKeys() []record.Key {
 	return l.SecretKeys
 }
 
-// sameShape reports whether everything that routes attach to is the same.
-func (g *gateway) sameShape(h *gateway) bool {
-	return g.live.same(h.live) && slices.EqualFunc(g.sets, h.sets, (*listenerSet).same) &&
-		slices.EqualFunc(g.listeners, h.listeners, func(a, b *listener) bool {
-			return a.served() == b.served() && a.forwards() == b.forwards() && a.valid() == b.valid()
-		})
-}
-
-// copyFrom copies everything that may differ in a Gateway of the same shape.
-func (g *gateway) copyFrom(h *gateway) {
-	g.live, g.class, g.index, g.ports, g.secrets = h.live, h.class, h.index, h.ports, h.secrets
-	g.problems, g.clients, g.client, g.trusts, g.collector = h.problems, h.clients, h.client, h.trusts, h.collector
-	g.scoped, g.entrance = h.scoped, h.entrance
-	g.streamsDirty = len(g.streams) > 0
-	for i, set := range g.sets { // in place, because listeners point to them
-		*set = *h.sets[i]
-	}
-	for i, l := range g.listeners {
-		next := h.listeners[i]
-		l.Listener, l.certificates = next.Listener, next.certificates
-		l.problems, l.notes, l.blocked = next.problems, next.notes, next.blocked
-	}
-}
-
-// buildPorts builds an Envoy listener for each port with a listener that can be served.
-func (g *gateway) buildPorts(c Config) {
-	byPort := map[string][]*listener{}
-	for _, l := range g.listeners {
-		if l.served() {
-			byPort[l.socket(g.fleet)] = append(byPort[l.socket(g.fleet)], l)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(byPort)) {
-		made, err := g.buildPort(c, name, byPort[name])
-		if err != nil {
-			refuse(byPort[name], fmt.Sprintf("Envoy would reject it (%v); change the listener", err))
-			continue
-		}
-		g.ports = append(g.ports, made...)
-		if slices.ContainsFunc(byPort[name], func(l *listener) bool { return l.Protocol == protocolHTTPS }) {
-			g.serveTrust(byPort[name][0].Port)
-		}
-	}
-}
-
-// serveTrust serves the CA bundle of a port that validates client certificates.
-func (g *gateway) serveTrust(port int32) {
-	c := g.clients[port]
-	if c == nil {
-		return
-	}
-	r, err := c.resource(g.index)
-	if err != nil {
-		return // not expected: the port's filter chains were built from the same validation
-	}
-	g.trusts = append(g.trusts, r)
-}
-
-// refuse keeps listeners from being served, with a message for their status.
-func refuse(listeners []*listener, message string) {
-	for _, l := range listeners {
-		l.problems = append(l.problems, record.Problem{
-			Condition: string(gatewayv1.ListenerConditionAccepted),
-			Reason:    string(gatewayv1.ListenerReasonUnsupportedValue),
-			Message:   message,
-			Rule:      -1,
-		})
-		l.blocked = l.obstacle()
-	}
-}
-
-// buildPort builds the Envoy listener of a port in all forms.
-func (g *gateway) buildPort(c Config, name string, listeners []*listener) (out []resource.Resource, err error) {
-	for _, t := range g.forms.listeners() {
-		r, err := g.buildForm(c, t, name, listeners)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, r)
-	}
-	return out, nil
-}
-
-// buildForm builds the Envoy listener of a port as a Listener or a ScopedListener. Its bytes are constant, except for
-// TLS filter chains.
-func (g *gateway) buildForm(c Config, t resource.Type, name string, listeners []*listener) (resource.Resource, error) {
-	out := resource.Resource{Type: t, Name: name, Index: g.index,
-		Parts:   []map[string]string{{PartID(g.key): g.live.form}},
-		Initial: t == resource.ScopedListener && g.forms == scopedFirst}
-	scoped := t == resource.ScopedListener || g.forms == onlyScoped
-	listeners = slices.SortedFunc(slices.Values(listeners), func(a, b *listener) int { return cmp.Compare(a.id, b.id) })
-	var chains []*listenerv3.FilterChain
-	for _, l := range listeners {
-		if l.set != nil {
-			out.Parts[0][PartID(l.set.key)] = l.set.live.form
-		}
-		made, err := g.chains(c, l, scoped, len(chains) == 0, &out)
-		if err != nil {
-			return out, err
-		}
-		chains = append(chains, made...)
-	}
-	slices.Sort(out.Uses)
-	out.Uses = slices.Compact(out.Uses)
-	first := listeners[0]
-	tls := first.tls() || first.Protocol == protocolEastWest
-	m, err := envoy.Listener(out.Name, c.ListenAddress, first.Port, tls, g.edge().ProxyProtocol, chains, nil)
-	if first.Protocol == protocolUDP {
-		m, err = envoy.DatagramListener(out.Name, c.ListenAddress, first.Port, g.baseStream(first).name)
-	}
-	if err != nil {
-		return out, err
-	}
-	b, err := envoy.Marshal(m)
-	out.Bytes, out.Version = [][]byte{b}, record.Hash(b)
-	if scoped {
-		out.Version += resource.ScopedVersion
-	}
-	return out, err
-}
-
-// chains returns the filter chains of a listener, and records in out what they use. Plaintext listeners share the chain
-// of the first one.
-func (g *gateway) chains(
-	c Config, l *listener, scoped, first bool, out *resource.Resource,
-) ([]*listenerv3.FilterChain, error) {
-	out.Uses = append(out.Uses, l.secretNames()...)
-	switch {
-	case l.Protocol == protocolUDP:
-		out.Uses = append(out.Uses, g.baseStream(l).name)
-		return nil, nil
-	case l.Protocol == protocolEastWest:
-		out.Uses = append(out.Uses, identityName(g.fleet), trustName(g.fleet))
-		return envoy.EastWestChains(identityName(g.fleet), trustName(g.fleet), g.accessLog(c))
-	case !l.http():
-		return g.streamChains(c, l, out)
-	}
-	scoped = scoped && l.scopable()
-	if !scoped {
-		out.Uses = append(out.Uses, configName(g.fleet, l))
-	}
-	if g.collector != nil {
-		out.Uses = append(out.Uses, record.ClusterName(*g.collector))
-	}
-	if v := g.clients[l.Port]; v != nil && l.Protocol == protocolHTTPS {
-		out.Uses = append(out.Uses, v.name)
-	}
-	if l.Protocol == protocolHTTP && !first {
-		return nil, nil
-	}
-	return g.httpChains(c, l, scoped)
-}
-
 func (l *listener) secretNames() []string {
 	if !l.terminates() {
 		return nil
@@ -344,60 +236,11 @@ func (l *listener) secretNames() []string {
 	return l.Secrets
 }
 
-// httpChains returns the filter chains of an HTTP or HTTPS listener. If there are trusted proxies, each chain is
-// preceded by one for connections from them.
-func (g *gateway) httpChains(c Config, l *listener, scoped bool) (out []*listenerv3.FilterChain, err error) {
-	edge := g.edge()
-	parts := []certified{{}}
-	if l.Protocol == protocolHTTPS {
-		parts = g.certifiedChains(l)
-	}
-	for _, part := range parts {
-		if len(edge.TrustedRanges) > 0 {
-			trusted, err := g.chain(c, l, part, scoped, edge)
-			if err != nil {
-				return nil, err
-			}
-			envoy.FromRanges(trusted, edge.TrustedRanges)
-			out = append(out, trusted)
-		}
-		direct, err := g.chain(c, l, part, scoped, edge.Direct())
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, direct)
-	}
-	return out, nil
-}
-
-func (g *gateway) chain(
-	c Config, l *listener, part certified, scoped bool, edge envoy.Edge,
-) (*listenerv3.FilterChain, error) {
-	hcm, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
-		g.accessLog(c), g.tracing(), edge)
-	if err != nil {
-		return nil, err
-	}
-	if scoped {
-		if err := envoy.ScopeRoutes(hcm, configName(g.fleet, l)); err != nil {
-			return nil, err
-		}
-	}
-	if l.Protocol != protocolHTTPS {
-		return envoy.HTTPChain("http", hcm)
-	}
-	var names []string
-	if part.host != "" {
-		names = []string{part.host}
-	}
-	return envoy.HTTPSChain(l.id+part.name, names, part.secrets, g.clients[l.Port].downstream(), hcm)
-}
-
 // place puts a route into the configurations that its bindings name, and removes it from those that its old ones name.
 // It returns the backends whose use by the Gateway may have changed, and the routes of streams that now serve another
 // route.
 func (g *gateway) place(k record.Key, s *served, old, bindings []binding) (touched, passed []record.Key) {
-	touched, passed = g.placeStreams(k, s, bindings)
+	touched, passed = g.placeStreams(k, s, old, bindings)
 	by := map[*config][]binding{}
 	for _, b := range old {
 		for _, c := range b.configs {
@@ -432,15 +275,13 @@ func (g *gateway) backendSecrets(s *State) []record.Key {
 
 // ownsSecret reports whether a certificate belongs to the Gateway itself.
 func (g *gateway) ownsSecret(secret string) bool {
-	return slices.ContainsFunc(g.secrets, func(k record.Key) bool {
-		return record.Join(k.Cluster, k.Namespace,
-			k.Name) == secret
-	})
+	cluster, namespace, name := record.SplitName(secret)
+	return g.secrets[record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindSecret, Name: name}] > 0
 }
 
 // uses reports whether any resource of the Gateway depends on a backend.
 func (g *gateway) uses(backend record.Key) bool {
-	return g.routesTo(backend) || g.streamBackends[backend]
+	return g.routesTo(backend) || len(g.streamBackends[backend]) > 0
 }
 
 // routesTo reports whether a configuration or the tracer refers to the cluster of a backend.
@@ -448,5 +289,5 @@ func (g *gateway) routesTo(backend record.Key) bool {
 	if g.collector != nil && *g.collector == backend {
 		return true
 	}
-	return g.backends[backend] > 0
+	return len(g.backends[backend]) > 0
 }

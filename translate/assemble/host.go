@@ -13,6 +13,7 @@ type host struct {
 	domain  string
 	piece   int
 	status  uint32           // answered while it has no route; 0 = the host exists only for its routes
+	detour  [][]byte         // its routes if status is toDirectory
 	items   []*item          // in order of precedence
 	byKey   []*item          // the same in the order of compareKeys, nil = a list is enough
 	guard   *listenerFilters // nil = no filters run before its routes
@@ -74,6 +75,8 @@ func (h *host) updateIndex() {
 func (h *host) marshal() []byte {
 	domains := []string{h.domain}
 	switch {
+	case h.detour != nil:
+		return append(envoy.VirtualHostBytes(h.domain, domains, h.detour), h.filters...)
 	case h.guard != nil && h.guard.closed:
 		return append(envoy.VirtualHostBytes(h.domain, domains, [][]byte{statusRoutes[500]}), h.filters...)
 	case len(h.items) == 0:
@@ -100,7 +103,7 @@ func bytesOf(items []*item) [][]byte {
 }
 
 // merge inserts added items into a list that is ordered by compare.
-func merge(ordered, added []*item, compare func(a, b *item) int) []*item {
+func merge[T any](ordered, added []T, compare func(a, b T) int) []T {
 	slices.SortFunc(added, compare)
 	if len(ordered) == 0 {
 		return added
@@ -112,7 +115,7 @@ func merge(ordered, added []*item, compare func(a, b *item) int) []*item {
 		}
 		return ordered
 	}
-	out := make([]*item, 0, len(ordered)+len(added))
+	out := make([]T, 0, len(ordered)+len(added))
 	for len(ordered) > 0 && len(added) > 0 {
 		if compare(ordered[0], added[0]) <= 0 {
 			out, ordered = append(out, ordered[0]), ordered[1:]

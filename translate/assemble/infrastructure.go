@@ -37,15 +37,18 @@ func (s *State) Infrastructure(k record.Key) (Infrastructure, bool) {
 	if i := g.record.Infrastructure; i != nil {
 		out.Asked = *i
 	}
-	served := map[Port]bool{}
-	for _, l := range g.listeners {
-		p := Port{Number: l.Port, UDP: l.Protocol == "UDP"}
-		if !slices.Contains(out.Ports, p) {
-			out.Ports = append(out.Ports, p)
+	for l := range g.all() {
+		if len(out.Ports) == len(g.ports) {
+			break
 		}
-		served[p] = served[p] || l.served()
+		p := Port{Number: l.Port, UDP: l.port.udp}
+		if slices.Contains(out.Ports, p) {
+			continue
+		}
+		if out.Ports = append(out.Ports, p); !l.port.served() {
+			out.Closed = append(out.Closed, p)
+		}
 	}
-	out.Closed = slices.DeleteFunc(slices.Clone(out.Ports), func(p Port) bool { return served[p] })
 	return out, true
 }
 

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 const (
@@ -33,20 +34,39 @@ const udpSuffix = "/udp"
 // listener is a listener of a Gateway, with the effects that its neighbours have on it.
 type listener struct {
 	*record.Listener
-	index    int
+	index    int          // among those of its Gateway or ListenerSet
 	set      *listenerSet // nil = the Gateway's own
 	id       string       // unique in the Gateway: the name, prefixed with the namespace and name of its ListenerSet
 	hostname string
+	port     *port
 	selector labels.Selector // of allowedRoutes, nil = selects nothing
+
+	verdict
+
+	routes   int32               // attached ones
+	configs  []*config           // its RouteConfigurations, possibly shared, by scope; none = not served, or not HTTP(S)
+	flows    map[string]*stream  // by domain
+	block    block               // its part of the Envoy listener, if it belongs to a ListenerSet
+	managers []resource.Resource // the connection managers that block names
+}
+
+// verdict is what judge has found out about a listener.
+type verdict struct {
 	problems []record.Problem
 	notes    []record.Problem // problems that do not keep the listener from being served
 	conflict *record.Problem  // conflict with another listener, nil = none
-	overlaps bool             // another HTTPS listener of the port has an overlapping hostname
+	eligible bool             // its record has no problem that keeps it from being accepted
+	contends bool             // it is eligible and has no conflict: later listeners lose against it
 	blocked  string           // why it is not served, "" = it is
-	configs  []*config        // its RouteConfigurations, possibly shared, by scope; none = not served, or not HTTP(S)
 	guard    *listenerFilters // its filters, nil = none
 
+	certified    []record.Key        // certificates that it has taken from the Gateway's budget
 	certificates map[string][]string // SDS names by the hosts in the certificates, if it has several certificates
+}
+
+// comparePrecedence orders listeners by precedence.
+func comparePrecedence(a, b *listener) int {
+	return cmp.Or(compareSets(a.set, b.set), cmp.Compare(a.index, b.index))
 }
 
 func (l *listener) served() bool { return l.blocked == "" }
@@ -81,46 +101,85 @@ func (l *listener) socket(fleet string) string {
 // one, "" = it is.
 type secretOf func(record.Key) (live *record.Secret, pending string)
 
-// listenersOf returns the listeners of a Gateway and of the ListenerSets that it accepts, and decides for each whether
-// it can be served. It is pure.
-func listenersOf(g *gateway, secret secretOf, maxCertificates int) []*listener {
-	var out []*listener
-	budget := certificateBudget{max: maxCertificates, taken: map[record.Key]bool{}}
-	for i := range g.record.Listeners {
-		out = append(out, newListener(nil, &g.record.Listeners[i], secret, &budget))
+// judge decides for each listener of a Gateway (set is nil) or of a ListenerSet whether it can be served, and returns
+// them. A listener that Envoy itself would reject is not served, and its status says so.
+func (g *gateway) judge(s *State, set *listenerSet) []*listener {
+	records, listeners, withheld, index := g.recordsOf(set), &g.listeners, g.withheld, &g.index
+	if set != nil {
+		listeners, withheld, index = &set.listeners, set.withheld, &set.index
 	}
-	for _, set := range g.sets {
-		for i := range set.record.Listeners {
-			if set.refused == nil {
-				out = append(out, newListener(set, &set.record.Listeners[i], secret, &budget))
-			}
+	for i := len(*listeners); i < len(records); i++ {
+		l := newListener(set, i, &records[i])
+		l.port, *listeners = g.portOf(s, l), append(*listeners, l)
+	}
+	for i, l := range *listeners {
+		l.read(&records[i], s.secretsOf(g.fleet), &g.budget)
+		if g.budget.refused {
+			g.budget.refused, g.crowded[set] = false, struct{}{}
 		}
 	}
-	for i, l := range out {
-		l.index = i
-	}
-	findConflicts(out)
-	findOverlaps(out)
-	for _, l := range out {
+	findConflicts(*listeners)
+	for _, l := range *listeners {
 		l.blocked = l.obstacle()
+		l.validate(l.port.clients)
+		l.setFilters(s, g.fleet)
+		l.problems = append(l.problems, l.droppedHeaders(g.edge())...)
+		if withheld != "" {
+			l.refuse(withheld)
+		}
+		if !l.served() {
+			continue
+		}
+		if err := g.check(l); err != nil {
+			l.refuse(fmt.Sprintf("Envoy would reject it (%v); change the listener", err))
+		}
 	}
-	return out
+	*index = g.indexOf(s, set)
+	return *listeners
 }
 
-func newListener(set *listenerSet, r *record.Listener, secret secretOf, budget *certificateBudget) *listener {
-	l := &listener{Listener: r, set: set, id: r.Name, hostname: anyHost(r.Hostname), problems: slices.Clone(r.Problems)}
+// secretsOf returns the certificates as a fleet gets them.
+func (s *State) secretsOf(fleet string) secretOf {
+	return func(k record.Key) (*record.Secret, string) {
+		e := s.entries[k]
+		if e == nil {
+			return nil, ""
+		}
+		e = e.forFleet(fleet)
+		return liveAs[record.Secret](e), e.live.pending
+	}
+}
+
+func newListener(set *listenerSet, index int, r *record.Listener) *listener {
+	l := &listener{Listener: r, index: index, set: set, id: r.Name, hostname: anyHost(r.Hostname)}
 	if set != nil {
 		l.id = record.Join(set.key.Namespace, set.key.Name, r.Name)
 	}
 	if r.Allowed.From == string(gatewayv1.NamespacesFromSelector) {
 		l.selector = selectorOf(r.Allowed.Selector)
 	}
+	return l
+}
+
+// read starts a new verdict from the listener's record and its certificates.
+func (l *listener) read(r *record.Listener, secret secretOf, budget *certificateBudget) {
+	l.Listener, l.verdict = r, verdict{problems: slices.Clone(r.Problems)}
 	if !slices.Contains(protocols, r.Protocol) && !l.has(string(gatewayv1.ListenerConditionAccepted)) {
 		l.problems = append(l.problems, unsupportedProtocol(r.Protocol))
 	}
 	l.certify(secret, budget)
 	l.certificates = l.hostsOf(secret)
-	return l
+}
+
+// refuse keeps a listener from being served, with a message for its status.
+func (l *listener) refuse(message string) {
+	l.problems = append(l.problems, record.Problem{
+		Condition: string(gatewayv1.ListenerConditionAccepted),
+		Reason:    string(gatewayv1.ListenerReasonUnsupportedValue),
+		Message:   message,
+		Rule:      -1,
+	})
+	l.blocked = l.obstacle()
 }
 
 // selectorOf parses a selector in its canonical form. An empty or invalid selector selects nothing.
@@ -180,7 +239,7 @@ func (l *listener) certify(secret secretOf, budget *certificateBudget) {
 		l.problems = append(l.problems, problems...)
 		return
 	}
-	l.Listener = &own
+	l.Listener, l.certified = &own, own.SecretKeys
 	l.notes = append(append(l.notes, filter(l.problems, blocksReferences)...), problems...)
 	l.problems = slices.DeleteFunc(l.problems, blocksReferences)
 }
@@ -214,79 +273,6 @@ func invalidCertificate(message string) record.Problem {
 	}
 }
 
-// findConflicts marks listeners that are not distinct. According to Gateway API v1.7, if listeners of the same Gateway
-// or ListenerSet conflict, none of them is accepted. If listeners of different owners conflict, those of the Gateway
-// win over those of its ListenerSets, and those of an older ListenerSet over those of a newer one. The listeners must
-// be given in this order. A listener that lost to an earlier one no longer conflicts with others of its own
-// ListenerSet. Listeners with unsupported protocols are ignored.
-func findConflicts(all []*listener) {
-	for start, end := 0, 0; start < len(all); start = end {
-		for end = start; end < len(all) && all[end].set == all[start].set; end++ {
-			all[end].conflict = worstConflict(all[end], all[:start])
-		}
-		own := all[start:end]
-		among := make([]*record.Problem, len(own))
-		for i, a := range own {
-			among[i] = worstConflict(a, own)
-		}
-		for i, a := range own {
-			if a.conflict == nil {
-				a.conflict = among[i]
-			}
-		}
-	}
-}
-
-// worstConflict returns the conflict of a with the others, nil = none. It ignores listeners that have already lost, and
-// prefers a protocol conflict to a hostname conflict.
-func worstConflict(a *listener, others []*listener) *record.Problem {
-	var worst *record.Problem
-	for _, b := range others {
-		if a == b || a.Port != b.Port || !a.valid() || !b.valid() {
-			continue
-		}
-		if p := conflict(a, b); p != nil &&
-			(worst == nil || p.Reason == string(gatewayv1.ListenerReasonProtocolConflict)) {
-			worst = p
-		}
-	}
-	return worst
-}
-
-func conflict(a, b *listener) *record.Problem {
-	p := &record.Problem{Condition: string(gatewayv1.ListenerConditionConflicted), Rule: -1}
-	switch {
-	case (a.Protocol == protocolUDP) != (b.Protocol == protocolUDP):
-		return nil // UDP and TCP ports are separate
-	case a.tls() && b.tls() && a.hostname != b.hostname:
-		return nil // distinguished by server name
-	case a.Protocol != b.Protocol:
-		p.Reason = string(gatewayv1.ListenerReasonProtocolConflict)
-		p.Message = fmt.Sprintf("listener %q has protocol %s on the same port %d; give one of them another port",
-			b.Name, b.Protocol, a.Port)
-	case a.hostname == b.hostname:
-		p.Reason = string(gatewayv1.ListenerReasonHostnameConflict)
-		p.Message = fmt.Sprintf("listener %q has the same port %d and hostname %q; change one of them", b.Name, a.Port,
-			domain(a.hostname))
-	default:
-		return nil
-	}
-	return p
-}
-
-// findOverlaps marks HTTPS listeners of one port whose hostnames overlap: a client may then reuse a connection for a
-// host of the other listener, which answers 421.
-func findOverlaps(all []*listener) {
-	for _, a := range all {
-		for _, b := range all {
-			if a != b && a.Port == b.Port && a.Protocol == protocolHTTPS && b.Protocol == protocolHTTPS {
-				_, both := intersect(a.hostname, b.hostname)
-				a.overlaps = a.overlaps || both
-			}
-		}
-	}
-}
-
 // obstacle returns why a listener is not served, "" = it is. Unsupported route kinds do not matter: the other kinds are
 // served.
 func (l *listener) obstacle() string {
@@ -313,56 +299,10 @@ func (l *listener) accepted() bool {
 	return l.valid() && !noted
 }
 
-// ownedByOther reports whether hostname h, which was attached to l, belongs to a more specific listener of the same
-// port (listener isolation). Listeners without a certificate count, conflicted ones do not.
-func ownedByOther(all []*listener, l *listener, h string) bool {
-	return slices.ContainsFunc(all, func(m *listener) bool {
-		return (neighbours(l, m) || shareNames(l, m)) && moreSpecific(m.hostname, l.hostname) && covers(m.hostname, h)
-	})
-}
-
 // valid reports whether the listener owns its hostname. A listener without a certificate does, but not one that has a
 // conflict or cannot be accepted.
 func (l *listener) valid() bool {
 	return l.conflict == nil && !l.has(string(gatewayv1.ListenerConditionAccepted))
-}
-
-// neighbours reports whether b is another valid listener with the port and the protocol of a.
-func neighbours(a, b *listener) bool {
-	return a != b && a.Port == b.Port && a.Protocol == b.Protocol && b.valid()
-}
-
-// shareNames reports whether b is another valid listener of a's port, and the server name selects between the two. It
-// excludes pairs of HTTPS listeners, which are neighbours.
-func shareNames(a, b *listener) bool {
-	if a == b || !a.tls() || !b.tls() || a.Protocol == protocolHTTPS && b.Protocol == protocolHTTPS {
-		return false
-	}
-	return a.Port == b.Port && b.valid()
-}
-
-// statuses returns the hosts that a listener's RouteConfiguration has even without routes, with the status that they
-// answer. The listener's own hostname answers 404 where no route matches, because the request would otherwise fall
-// through to a wider host. "*" answers 404 to everything else. For HTTPS, the hosts of the port's other listeners,
-// including TLS listeners, answer 421 (GatewayHTTPSListenerDetectMisdirectedRequests): Envoy's precedence of domains
-// equals the spec's precedence of listeners.
-func statuses(all []*listener, l *listener) map[string]uint32 {
-	out := map[string]uint32{"*": 404}
-	if l.Protocol == protocolHTTPS {
-		for _, m := range all {
-			if neighbours(l, m) || shareNames(l, m) {
-				out[domain(m.hostname)] = 421
-			}
-		}
-		out[domain(l.hostname)] = 404
-		return out
-	}
-	for _, m := range all {
-		if m == l || neighbours(l, m) {
-			out[domain(m.hostname)] = 404
-		}
-	}
-	return out
 }
 
 // configName returns the name of a listener's RouteConfiguration: the plaintext listeners of a port share one, and each

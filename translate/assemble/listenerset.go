@@ -3,6 +3,7 @@ package assemble
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -19,6 +20,12 @@ type listenerSet struct {
 	live     live
 	refused  *record.Problem // why the Gateway does not accept it, nil = it does
 	withheld string          // why none of its listeners may be served, "" = they may
+	part     string          // PartID
+	name     string          // "namespace/name"
+
+	listeners []*listener // none if it is refused
+	index     uint64      // highest of its record, its secrets and its Gateway's record
+	accepted  bool
 }
 
 // same reports whether two versions of a ListenerSet are equivalent for routes.
@@ -52,24 +59,41 @@ func (s *State) chooseLive(e *entry) (withheld string) {
 	return withheld
 }
 
-// setsOf returns the ListenerSets of a Gateway in order of precedence, oldest first.
-func (s *State) setsOf(k record.Key, g *record.Gateway) []*listenerSet {
-	var out []*listenerSet
-	for key := range s.sets[k].All() {
-		e := s.entries[key]
-		l := &listenerSet{key: key, withheld: s.chooseLive(e), live: e.live}
-		l.record = liveAs[record.ListenerSet](e)
-		if l.record == nil || l.record.Parent.Namespace != k.Namespace || l.record.Parent.Name != k.Name {
-			continue
-		}
-		l.refused = s.refuseSet(k, g, key)
-		out = append(out, l)
+// setOf returns a ListenerSet without listeners, or nil if the record is not that of one of a Gateway's.
+func (s *State) setOf(g *gateway, k record.Key) *listenerSet {
+	if !s.sets[g.key].Has(k) {
+		return nil
 	}
-	slices.SortFunc(out, func(a, b *listenerSet) int {
-		return cmp.Or(a.record.Created.Compare(b.record.Created), cmp.Compare(a.key.Namespace+"/"+a.key.Name,
-			b.key.Namespace+"/"+b.key.Name))
-	})
-	return out
+	e := s.entries[k]
+	l := &listenerSet{key: k, withheld: s.chooseLive(e), live: e.live, part: PartID(k), name: k.Namespace + "/" + k.Name}
+	l.record = liveAs[record.ListenerSet](e)
+	if l.record == nil || l.record.Parent.Namespace != g.key.Namespace || l.record.Parent.Name != g.key.Name {
+		return nil
+	}
+	l.refused = s.refuseSet(g.key, g.record, k)
+	return l
+}
+
+// compareSets orders the owners of listeners by precedence: the Gateway (nil), then its ListenerSets, oldest first.
+func compareSets(a, b *listenerSet) int {
+	switch {
+	case a == b:
+		return 0
+	case a == nil:
+		return -1
+	case b == nil:
+		return 1
+	}
+	return cmp.Or(a.record.Created.Compare(b.record.Created), cmp.Compare(a.name, b.name))
+}
+
+// sortIn adds new ListenerSets to the ordered ones.
+func (g *gateway) sortIn(sets []*listenerSet) { g.sets = merge(g.sets, sets, compareSets) }
+
+func (g *gateway) removeSet(set *listenerSet) {
+	at, _ := slices.BinarySearchFunc(g.sets, set, compareSets)
+	g.sets = slices.Delete(g.sets, at, at+1)
+	delete(g.setsByKey, set.key)
 }
 
 // refuseSet returns why a Gateway does not accept a ListenerSet, nil = it does.
@@ -113,19 +137,50 @@ func (s *State) labels(k record.Key) map[string]string {
 	return n.Labels
 }
 
-// set returns the ListenerSet of a Gateway with the given key, or nil.
-func (g *gateway) set(k record.Key) *listenerSet {
-	for _, s := range g.sets {
-		if s.key == k {
-			return s
-		}
-	}
-	return nil
-}
-
 // of returns the listeners of a ListenerSet, or the Gateway's own if s is nil.
 func (g *gateway) of(s *listenerSet) []*listener {
-	return filter(g.listeners, func(l *listener) bool { return l.set == s })
+	if s == nil {
+		return g.listeners
+	}
+	return s.listeners
+}
+
+// recordsOf returns the records of the listeners that an owner adds to the Gateway.
+func (g *gateway) recordsOf(s *listenerSet) []record.Listener {
+	switch {
+	case s == nil:
+		return g.record.Listeners
+	case s.refused != nil:
+		return nil
+	}
+	return s.record.Listeners
+}
+
+// keyOf returns the record of an owner of listeners.
+func (g *gateway) keyOf(s *listenerSet) record.Key {
+	if s == nil {
+		return g.key
+	}
+	return s.key
+}
+
+// childrenOf returns the routes that may attach to an owner of listeners: those that name it, and for a default Gateway
+// those that ask for one.
+func (s *State) childrenOf(g *gateway, owner *listenerSet) iter.Seq[record.Key] {
+	return func(yield func(record.Key) bool) {
+		for k := range s.children[g.keyOf(owner)].All() {
+			if !yield(k) {
+				return
+			}
+		}
+		if all := s.scopes[g.key.Cluster]; all != nil && owner == nil && g.record.Scope != "" {
+			for k := range all.routes {
+				if !yield(k) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // owner returns what a parentRef refers to: the Gateway itself (nil) or one of its ListenerSets. ok is false if it
@@ -135,7 +190,7 @@ func (g *gateway) owner(cluster string, p record.Parent) (set *listenerSet, ok b
 	if !ok || k == g.key {
 		return nil, ok
 	}
-	set = g.set(k)
+	set = g.setsByKey[k]
 	return set, set != nil
 }
 

@@ -123,15 +123,8 @@ func (g *gateway) usedBackends() []record.Key {
 	if t := g.record.Tracing; t != nil {
 		out = append(out, t.Collector)
 	}
-	for _, l := range g.listeners {
-		// filters count even if no configuration uses their backends: the backends' policies say why not
-		if l.Filters == nil {
-			continue
-		}
-		for _, f := range l.Filters.Run {
-			out = append(out, f.Backend)
-		}
-	}
+	// filters count even if no configuration uses their backends: the backends' policies say why not
+	out = append(out, filterBackends(slices.Collect(g.all()))...)
 	out = slices.AppendSeq(out, maps.Keys(g.backends))
 	for _, st := range g.streams {
 		for _, r := range st.routes {

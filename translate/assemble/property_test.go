@@ -314,11 +314,12 @@ func sound(t *testing.T, s *State) {
 						t.Errorf("%s uses cluster %s, which is not served", r.Name, u)
 					}
 				}
-			case resource.Listener:
+			case resource.Listener, resource.ScopedListener, resource.GrownListener:
 				l := &listenerv3.Listener{}
 				if err := proto.Unmarshal(slices.Concat(r.Bytes...), l); err != nil || l.ValidateAll() != nil {
 					t.Errorf("%s: %v %v", r.Name, err, l.ValidateAll())
 				}
+				soundChains(t, l, r, names)
 				for _, u := range r.Uses {
 					if !names[resourceKey{resource.Route, u}] && !names[resourceKey{resource.Secret, u}] &&
 						!names[resourceKey{resource.Cluster, u}] {

@@ -155,7 +155,7 @@ func (s *State) ListenerSetStatus(k record.Key) (ListenerSetStatus, bool) {
 		if f == nil {
 			continue
 		}
-		if set := f.gateway.set(k); set != nil {
+		if set := f.gateway.setsByKey[k]; set != nil {
 			return listenerSetStatus(f.gateway, set), true
 		}
 	}
@@ -286,7 +286,7 @@ func (s *State) Routings(port int32, tls bool, host string) (out []Routing) {
 	}
 	for key, f := range s.fleets {
 		var chosen *listener
-		for _, l := range f.gateway.listeners {
+		for l := range f.gateway.all() {
 			if l.Port == port && l.Protocol == protocol && len(l.configs) > 0 && (!tls || covers(l.hostname, host)) &&
 				(chosen == nil || moreSpecific(l.hostname, chosen.hostname)) {
 				chosen = l

@@ -66,7 +66,7 @@ func (s *State) evaluate(k record.Key, w *work) (evaluated *routeState) {
 	same := old.cur == next.cur && old.live.same(next.live) && maps.EqualFunc(old.own, next.own, live.same) &&
 		maps.Equal(old.labels, next.labels) && (old.labels == nil) == (next.labels == nil)
 	for _, g := range s.affectedGateways(k, old, next) {
-		if a := old.shown.to(g.key); same && a != nil && a.gateway == g {
+		if a := old.shown.to(g.key); same && a != nil && a.gateway == g && !a.stale {
 			s.keepAttachment(k, g, old, next, w)
 			continue
 		}
@@ -153,18 +153,22 @@ func (s *State) affectedGateways(k record.Key, old, next *routeState) []*gateway
 // keepAttachment reuses an attachment; only the index may have changed.
 func (s *State) keepAttachment(k record.Key, g *gateway, old, next *routeState, w *work) {
 	next.shown = append(next.shown, old.shown.to(g.key))
-	if b := old.attachments.to(g.key); b != nil {
-		next.attachments = append(next.attachments, b)
+	a := old.attachments.to(g.key)
+	if a == nil {
+		return
 	}
+	next.attachments = append(next.attachments, a)
 	index := next.indexIn(g.fleet)
 	if old.indexIn(g.fleet) == index {
 		return
 	}
 	w.fleet(g.key)
-	for _, c := range g.configs {
-		c.refresh(k, index)
+	for _, b := range a.bindings {
+		for _, c := range b.configs {
+			c.refresh(k, index)
+		}
+		g.refreshStream(b, k, index)
 	}
-	g.refreshStreams(k, index)
 }
 
 // reattach recomputes how a route attaches to a Gateway: its newest content for status, and its live content for
@@ -175,12 +179,7 @@ func (s *State) reattach(k record.Key, g *gateway, old, next *routeState, w *wor
 	if l := next.in(g.fleet); l.decoded != next.newest() {
 		bound = attachContent(k, l.decoded, g, next.labels)
 	}
-	if g.count(old.shown.to(g.key), shown) {
-		w.status[g.key] = struct{}{}
-		for _, set := range g.sets {
-			w.status[set.key] = struct{}{}
-		}
-	}
+	g.count(old.shown.to(g.key), shown, w)
 	var before, bindings []binding
 	if a := old.attachments.to(g.key); a != nil {
 		before = a.bindings
@@ -222,21 +221,27 @@ func (r *routeState) newest() *decoded {
 	return r.cur
 }
 
-// count replaces an old attachment with a new one in the counts of attached routes, and reports whether any count
-// changed.
-func (g *gateway) count(old, next *attachment) bool {
-	before := append([]int32(nil), g.counts...)
+// count replaces an old attachment with a new one in the counts of attached routes, and marks the statuses that show
+// a count that changed.
+func (g *gateway) count(old, next *attachment, w *work) {
+	var before, after []*listener
 	if old != nil && old.gateway == g {
-		for _, l := range old.attached {
-			g.counts[l]--
-		}
+		before = old.attached
 	}
 	if next != nil {
-		for _, l := range next.attached {
-			g.counts[l]++
-		}
+		after = next.attached
 	}
-	return !slices.Equal(before, g.counts)
+	if slices.Equal(before, after) {
+		return
+	}
+	for _, l := range before {
+		l.routes--
+		w.status[g.keyOf(l.set)] = struct{}{}
+	}
+	for _, l := range after {
+		l.routes++
+		w.status[g.keyOf(l.set)] = struct{}{}
+	}
 }
 
 // in returns the content of a route that is live in a fleet.

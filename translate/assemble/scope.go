@@ -93,15 +93,3 @@ func (s *State) defaultsFor(k record.Key, d *decoded) []record.Key {
 	}
 	return out
 }
-
-// touchDefaulted marks the routes that ask for default Gateways, if the given Gateway is or was one.
-func (s *State) touchDefaulted(g *gateway, w *work) {
-	if g == nil || g.record.Scope == "" {
-		return
-	}
-	if all := s.scopes[g.key.Cluster]; all != nil {
-		for r := range all.routes {
-			w.routes[r] = struct{}{}
-		}
-	}
-}

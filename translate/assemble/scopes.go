@@ -1,7 +1,6 @@
 package assemble
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -14,7 +13,8 @@ import (
 // proxy, but each request more expensive, so they pay off only with many hosts.
 //
 // Changing the form of a listener drains its connections. So a Gateway whose number of hosts grows offers both forms,
-// and each proxy keeps the form that it started with.
+// and a third for the proxies that started with the plain one: it has the chains of both, and only old connections use
+// the plain ones.
 type forms int
 
 const (
@@ -30,7 +30,7 @@ func (f forms) scoped() bool { return f != onlyPlain }
 // listeners returns the types of resources that the forms are served as.
 func (f forms) listeners() []resource.Type {
 	if f == plainFirst || f == scopedFirst {
-		return []resource.Type{resource.Listener, resource.ScopedListener}
+		return listenerForms
 	}
 	return []resource.Type{resource.Listener}
 }
@@ -70,10 +70,18 @@ func (g *gateway) formsFor(scopedFrom int) forms {
 		return asked
 	}
 	exact, copied := 0, 0
-	for _, l := range g.listeners {
-		if len(l.configs) > 0 && l.scopable() {
-			c := l.configs[0]
+	measure := func(configs []*config) {
+		if len(configs) > 0 {
+			c := configs[0]
 			exact, copied = max(exact, len(c.hosts)-len(c.wildcards)), max(copied, c.copied())
+		}
+	}
+	for _, p := range g.ports {
+		measure(p.shared)
+	}
+	for _, l := range g.listeners {
+		if l.Protocol == protocolHTTPS && l.scopable() {
+			measure(l.configs)
 		}
 	}
 	switch {
@@ -97,9 +105,9 @@ func (c *config) copied() (n int) {
 }
 
 // scopable reports whether the routes of an HTTP listener can be divided by host. They cannot if TLS admits only one
-// host.
+// host. Those of a ListenerSet's HTTPS listener are not, because a Gateway can have thousands of these.
 func (l *listener) scopable() bool {
-	return l.Protocol == protocolHTTP || inAllScopes(domain(l.hostname))
+	return l.Protocol == protocolHTTP || l.set == nil && inAllScopes(domain(l.hostname))
 }
 
 // inAllScopes reports whether requests of every scope can match a domain.
@@ -108,26 +116,29 @@ func inAllScopes(domain string) bool { return domain == "*" || wildcard(domain) 
 // changeForms changes the forms in which a Gateway's listeners are served.
 func (g *gateway) changeForms(next forms, s *State) {
 	before := g.forms
-	g.forms, g.ports, g.trusts, g.scoped = next, nil, nil, nil
-	if before.scoped() != next.scoped() {
-		for _, l := range g.listeners {
-			if l.served() && l.http() {
-				l.configs = g.configsOf(l)
-			}
-		}
-		maps.DeleteFunc(g.configs, func(_ string, c *config) bool {
-			if !c.scoped || next.scoped() {
-				return false
-			}
-			c.discard()
-			return true
-		})
-		for k := range s.attached[g.key].All() {
-			s.routes[k].scope(k, g)
+	g.forms = next
+	for _, p := range g.ports {
+		p.chains.own = nil
+	}
+	if before.scoped() == next.scoped() {
+		return
+	}
+	for _, c := range g.configs {
+		if c.scoped {
+			g.dropConfig(c) // the plain configuration uses the same backends
 		}
 	}
-	g.buildPorts(s.config)
-	g.buildScopes()
+	for _, p := range g.ports {
+		p.shared = nil
+	}
+	for l := range g.all() {
+		if l.served() && l.http() && l.scopable() {
+			g.configure(l)
+		}
+	}
+	for k := range s.attached[g.key].All() {
+		s.routes[k].scope(k, g)
+	}
 }
 
 // scope adds a route to the RouteConfigurations of scopes that its Gateway has gained, or drops those that it has lost.
@@ -160,42 +171,43 @@ func (r *routeState) scope(k record.Key, g *gateway) {
 	}
 }
 
-// configsOf returns the RouteConfigurations of a listener, and creates them if necessary: the plain one, if there is
-// one, and then one for each scope.
-func (g *gateway) configsOf(l *listener) (out []*config) {
-	name := configName(g.fleet, l)
-	var names []string
-	if g.forms != onlyScoped || !l.scopable() {
-		names = append(names, name)
+// configure sets the RouteConfigurations of a listener, and creates them if necessary: the plain one, if there is one,
+// and then one for each scope.
+func (g *gateway) configure(l *listener) {
+	if l.configs = l.port.shared; l.configs != nil {
+		return
 	}
-	plain := len(names)
+	name := configName(g.fleet, l)
+	if g.forms != onlyScoped || !l.scopable() {
+		l.configs = append(l.configs, g.configOf(l, name, false))
+	}
 	if g.forms.scoped() && l.scopable() {
 		for n := range envoy.Scopes {
-			names = append(names, resource.ScopeName(name, n))
+			l.configs = append(l.configs, g.configOf(l, resource.ScopeName(name, n), true))
 		}
 	}
-	made := map[*config]bool{}
-	for i, name := range names {
-		c := g.configs[name] // the plaintext listeners of a port share them
-		if c == nil {
-			c = newConfig(name, variantKey(l), i >= plain, g.backends)
-			c.own(PartID(g.key), g.live)
-			c.protect(l, g.listeners)
-			g.configs[name], made[c] = c, true
-		}
-		out = append(out, c)
+	if l.Protocol == protocolHTTP {
+		l.port.shared = slices.Clip(l.configs)
 	}
-	if len(made) == 0 {
-		return out
+	l.listHosts()
+}
+
+// configOf returns a RouteConfiguration of a listener, and creates it and its scope if necessary.
+func (g *gateway) configOf(l *listener, name string, scoped bool) *config {
+	if c := g.configs[name]; c != nil {
+		return c
 	}
-	for d, status := range statuses(g.listeners, l) {
-		for _, c := range configsFor(out, d) {
-			if made[c] {
-				c.host(d).status = status
-			}
-		}
+	c := newConfig(g, l, name, scoped)
+	g.configs[name] = c
+	c.own(PartID(g.key), g.live)
+	c.protect(l)
+	if !scoped {
+		return c
 	}
-	return out
+	if b, err := envoy.Scope(name); err == nil { // it fails only for invalid UTF-8
+		g.offer(g.own(resource.Scope, name, b))
+	}
+	return c
 }
 
 // configsFor returns those of a listener's RouteConfigurations that have a domain.
@@ -208,19 +220,4 @@ func configsFor(all []*config, domain string) []*config {
 		return all[n : n+1]
 	}
 	return []*config{all[0], all[1+n]}
-}
-
-// buildScopes builds the scopes that lead to the Gateway's RouteConfigurations.
-func (g *gateway) buildScopes() {
-	for _, name := range slices.Sorted(maps.Keys(g.configs)) {
-		if !g.configs[name].scoped {
-			continue
-		}
-		b, err := envoy.Scope(name)
-		if err != nil {
-			continue // not expected: the names are valid UTF-8
-		}
-		g.scoped = append(g.scoped, resource.Resource{Type: resource.Scope, Name: name, Version: record.Hash(b),
-			Bytes: [][]byte{b}, Index: g.live.Index, Parts: []map[string]string{{PartID(g.key): g.live.form}}})
-	}
 }

@@ -24,8 +24,9 @@ type Config struct {
 // State holds a set of records, and the resources and statuses that result from them. It is safe for concurrent use.
 // The values that its methods return are shared and must not be modified.
 type State struct {
-	config     Config
-	scopedFrom int // see the constant; tests change it
+	config Config
+	// See the constants; tests change them.
+	scopedFrom, listedUpTo int
 
 	mu sync.RWMutex
 	tables
@@ -80,6 +81,7 @@ type routeState struct {
 // work collects what one Apply must update.
 type work struct {
 	routes, gateways, backends, status set
+	sets                               map[record.Key]set // by Gateway
 	fleets                             map[record.Key]*changeSet
 	gone                               map[record.Key]string // deleted fleets, with their names
 	withheld                           set                   // Gateways without usable content
@@ -88,13 +90,18 @@ type work struct {
 
 func newWork() *work {
 	return &work{routes: set{}, gateways: set{}, backends: set{}, status: set{}, fleets: map[record.Key]*changeSet{},
-		gone: map[record.Key]string{}, withheld: set{}}
+		gone: map[record.Key]string{}, withheld: set{}, sets: map[record.Key]set{}}
 }
 
 // New returns a State without records.
 func New(c Config) *State {
 	c.MaxCertificates = cmp.Or(c.MaxCertificates, DefaultCertificates)
-	return &State{config: c, scopedFrom: scopedFrom, unusable: map[version]string{}, tables: tables{
+	return &State{config: c, scopedFrom: scopedFrom, listedUpTo: listedUpTo, unusable: map[version]string{},
+		tables: newTables()}
+}
+
+func newTables() tables {
+	return tables{
 		entries:   map[record.Key]*entry{},
 		clusters:  map[string]int{},
 		referrers: index{},
@@ -112,7 +119,7 @@ func New(c Config) *State {
 		attached:  index{},
 		held:      set{},
 		aside:     map[record.Key]error{},
-	}}
+	}
 }
 
 // Apply applies committed changes and returns their effects. The State depends only on the last change of each record,
@@ -138,7 +145,12 @@ func (s *State) apply(changes []Change, w *work) Delta {
 		s.store(c, w)
 	}
 	for k := range w.gateways {
-		s.rebuild(k, w)
+		s.updateGateway(k, true, w)
+	}
+	for k := range w.sets {
+		if _, done := w.gateways[k]; !done {
+			s.updateGateway(k, false, w)
+		}
 	}
 	s.evaluateAll(w)
 	for k := range w.backends {
@@ -227,9 +239,7 @@ func (s *State) store(c Change, w *work) {
 
 // count adds to the number of a member cluster's records.
 func (s *State) count(cluster string, more int) {
-	if s.clusters[cluster] += more; s.clusters[cluster] == 0 {
-		delete(s.clusters, cluster)
-	}
+	tally(s.clusters, cluster, more)
 }
 
 // entryOf decodes a change, and reuses contents that were decoded before.
@@ -328,7 +338,10 @@ func (s *State) markSet(e *entry, w *work) {
 	}
 	w.status[e.key] = struct{}{}
 	for _, g := range setParents(e) {
-		w.gateways[g] = struct{}{}
+		if w.sets[g] == nil {
+			w.sets[g] = set{}
+		}
+		w.sets[g][e.key] = struct{}{}
 	}
 	for r := range s.children[e.key].All() {
 		w.routes[r] = struct{}{}
@@ -488,11 +501,33 @@ func (s *State) classOf(cluster, class string) *record.Class {
 	return c
 }
 
-// rebuild rebuilds a Gateway from its record, class and secrets. It attaches the Gateway's routes again only if what
-// they attach to changed.
-func (s *State) rebuild(k record.Key, w *work) {
+// updateGateway updates the marked ListenerSets of a Gateway and, if own is set, what follows from its own record, class
+// and secrets.
+func (s *State) updateGateway(k record.Key, own bool, w *work) {
 	w.status[k] = struct{}{}
+	f := s.fleets[k]
+	inPlace := f != nil
+	if inPlace && own {
+		next := s.gatewayOf(k)
+		inPlace = next != nil && f.gateway.adopt(s, next)
+	}
+	if inPlace && f.gateway.update(s, w, own, w.sets[k]) {
+		w.fleet(k)
+		return
+	}
+	s.rebuild(k, w)
+}
+
+// rebuild builds a Gateway anew, and marks all its routes.
+func (s *State) rebuild(k record.Key, w *work) {
 	next := s.gatewayOf(k)
+	if next != nil {
+		sets := set{}
+		for key := range s.sets[k].All() {
+			sets[key] = struct{}{}
+		}
+		next.update(s, w, true, sets)
+	}
 	f := s.fleets[k]
 	var before *gateway
 	if f != nil {
@@ -528,13 +563,6 @@ func (s *State) rebuild(k record.Key, w *work) {
 		w.gone[k] = name
 	case f == nil:
 		s.fleets[k] = &fleet{key: k, name: next.fleet, gateway: next, resources: map[resourceKey]resource.Resource{}}
-	case f.gateway.sameShape(next):
-		f.gateway.copyFrom(next)
-		w.fleet(k).all = true
-		for _, set := range next.sets {
-			w.status[set.key] = struct{}{}
-		}
-		return
 	default:
 		f.gateway = next
 	}
@@ -545,8 +573,7 @@ func (s *State) rebuild(k record.Key, w *work) {
 		w.routes[r] = struct{}{}
 	}
 	for _, g := range []*gateway{before, next} {
-		s.touchSets(g, w)
-		s.touchDefaulted(g, w)
+		s.touchOwners(g, w)
 	}
 }
 
@@ -561,20 +588,20 @@ func (s *State) markDependents(gateway record.Key, w *work) {
 	}
 }
 
-// touchSets marks the ListenerSets of a Gateway, and the routes that name them.
-func (s *State) touchSets(g *gateway, w *work) {
+// touchOwners marks a Gateway, its ListenerSets, and the routes that may attach to them.
+func (s *State) touchOwners(g *gateway, w *work) {
 	if g == nil {
 		return
 	}
-	for _, set := range g.sets {
-		w.status[set.key] = struct{}{}
-		for r := range s.children[set.key].All() {
+	for _, owner := range append(slices.Clip(g.sets), nil) {
+		w.status[g.keyOf(owner)] = struct{}{}
+		for r := range s.childrenOf(g, owner) {
 			w.routes[r] = struct{}{}
 		}
 	}
 }
 
-// gatewayOf returns the Gateway of a record, or nil if it is not managed.
+// gatewayOf returns the Gateway of a record without listeners, or nil if it is not managed.
 func (s *State) gatewayOf(k record.Key) *gateway {
 	e := s.entries[k]
 	if e == nil {
@@ -605,12 +632,10 @@ func (s *State) delta(w *work) Delta {
 				Resources: changed})
 			f.announced = true
 		}
-		for _, c := range f.gateway.configs {
-			for _, r := range c.overrulingChanged {
-				w.status[r] = struct{}{}
-			}
-			c.overrulingChanged = nil
+		for _, r := range f.gateway.overruling {
+			w.status[r] = struct{}{}
 		}
+		f.gateway.overruling = nil
 	}
 	for k, name := range w.gone {
 		out.Fleets = append(out.Fleets, FleetDelta{Fleet: name, Gateway: k, Gone: true})

@@ -57,15 +57,14 @@ func gatewayStatus(g *gateway) GatewayStatus {
 		Routability: g.class.Experimental,
 	}
 	any := false
-	for i, l := range g.listeners {
-		if !slices.Contains(out.Ports, l.Port) && l.served() {
-			out.Ports = append(out.Ports, l.Port)
+	for _, p := range g.ports {
+		if !slices.Contains(out.Ports, p.number) && p.served() {
+			out.Ports = append(out.Ports, p.number)
 		}
-		any = any || l.forwards()
-		if l.set != nil {
-			continue
-		}
-		out.Listeners = append(out.Listeners, listenerStatus(l, g.counts[i], g.record.Object.Generation))
+		any = any || p.forwarding > 0
+	}
+	for _, l := range g.listeners {
+		out.Listeners = append(out.Listeners, listenerStatus(l, g.record.Object.Generation))
 		out.Facts = append(out.Facts, l.facts())
 	}
 	slices.Sort(out.Ports)
@@ -80,11 +79,7 @@ func gatewayStatus(g *gateway) GatewayStatus {
 				string(gatewayv1.GatewayReasonConfigurationChanged),
 				"some ports accept clients without a valid certificate", g.record.Object.Generation))
 	}
-	for _, set := range g.sets {
-		if setAccepted(g, set).Status == metav1.ConditionTrue {
-			out.AttachedListenerSets++
-		}
-	}
+	out.AttachedListenerSets = g.acceptedSets
 	out.Valid = any && accepted.Status == metav1.ConditionTrue
 	return out
 }
@@ -185,7 +180,7 @@ func setAccepted(g *gateway, set *listenerSet) metav1.Condition {
 func listenerSetStatus(g *gateway, set *listenerSet) ListenerSetStatus {
 	accepted := setAccepted(g, set)
 	out := ListenerSetStatus{
-		Object: set.record.Object, Fleet: g.fleet, Gateway: g.key, Index: g.index, Pending: set.live.pending,
+		Object: set.record.Object, Fleet: g.fleet, Gateway: g.key, Index: set.index, Pending: set.live.pending,
 		Valid: accepted.Status == metav1.ConditionTrue,
 		Conditions: append([]metav1.Condition{accepted}, others(set.record.Problems, set.record.Object.Generation,
 			accepted.Type)...),
@@ -195,8 +190,7 @@ func listenerSetStatus(g *gateway, set *listenerSet) ListenerSetStatus {
 			accepted.Reason, accepted.Message, set.record.Object.Generation))
 	}
 	for _, l := range g.of(set) {
-		out.Listeners = append(out.Listeners, gatewayv1.ListenerEntryStatus(listenerStatus(l, g.counts[l.index],
-			set.record.Object.Generation)))
+		out.Listeners = append(out.Listeners, gatewayv1.ListenerEntryStatus(listenerStatus(l, set.record.Object.Generation)))
 		out.Facts = append(out.Facts, l.facts())
 	}
 	return out
@@ -206,9 +200,9 @@ func (l *listener) facts() ListenerFacts {
 	return ListenerFacts{Port: l.Port, Protocol: l.Protocol, Hostname: l.hostname}
 }
 
-func listenerStatus(l *listener, attached int32, generation int64) gatewayv1.ListenerStatus {
+func listenerStatus(l *listener, generation int64) gatewayv1.ListenerStatus {
 	out := gatewayv1.ListenerStatus{Name: gatewayv1.SectionName(l.Name), SupportedKinds: []gatewayv1.RouteGroupKind{},
-		AttachedRoutes: attached}
+		AttachedRoutes: l.routes}
 	group := gatewayv1.Group(gatewayv1.GroupName)
 	for _, k := range l.Kinds {
 		out.SupportedKinds = append(out.SupportedKinds, gatewayv1.RouteGroupKind{Group: &group,
@@ -237,7 +231,7 @@ func listenerConditions(l *listener, generation int64) []metav1.Condition {
 		resolved = condition(resolved.Type, false, reason, message, generation)
 	}
 	out := []metav1.Condition{accepted, conflicted, resolved}
-	if l.overlaps {
+	if l.overlaps() {
 		out = append(out, condition(string(gatewayv1.ListenerConditionOverlappingTLSConfig), true,
 			string(gatewayv1.ListenerReasonOverlappingHostnames),
 			"the hostname overlaps with that of another HTTPS listener on this port; requests for the other's hosts "+

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
@@ -24,6 +23,7 @@ type stream struct {
 	listener *listener
 	domain   string // server name, "*" = any
 	routes   map[record.Key]contender
+	sends    []record.Key // its backends, as of the last flush
 }
 
 // contender is a route that a stream could serve.
@@ -32,9 +32,6 @@ type contender struct {
 	original string // the route's own hostname that yields the domain
 }
 
-// baseStream returns the stream that a listener has even without routes. It closes connections that no route takes.
-func (g *gateway) baseStream(l *listener) *stream { return g.stream(l, domain(l.hostname)) }
-
 // streamName returns the name of a listener's stream for a domain. It never equals the name of a backend's cluster,
 // even if the backend's Service has the name of the Gateway, because the name of a backend ends in its consumer (see
 // record.Key).
@@ -42,41 +39,86 @@ func (g *gateway) streamName(l *listener, domain string) string {
 	name := portName(g.fleet, l.Port)
 	switch l.Protocol {
 	case protocolUDP:
-		return name + "/datagrams"
+		return datagramsName(g.fleet, l.Port)
 	case protocolTCP:
 		return name + "/stream"
 	}
 	return name + "/" + l.id + "/" + domain
 }
 
-// stream returns the stream of a listener for a domain, and creates it if necessary.
+func datagramsName(fleet string, port int32) string { return portName(fleet, port) + "/datagrams" }
+
+func (g *gateway) newStream(l *listener, domain string) *stream {
+	return &stream{name: g.streamName(l, domain), fleet: g.fleet, listener: l, domain: domain,
+		routes: map[record.Key]contender{}}
+}
+
+// stream returns the stream of a listener for a domain, marked as changed, and creates it if necessary. The stream of
+// the listener's own hostname exists even without routes, and closes connections that no route takes.
 func (g *gateway) stream(l *listener, domain string) *stream {
-	name := g.streamName(l, domain)
-	st := g.streams[name]
+	st := l.flows[domain]
 	if st == nil {
-		st = &stream{name: name, fleet: g.fleet, listener: l, domain: domain, routes: map[record.Key]contender{}}
-		g.streams[name] = st
-		g.streamsDirty = true
+		if l.flows == nil {
+			l.flows = map[string]*stream{}
+		}
+		st = g.newStream(l, domain)
+		l.flows[domain], g.streams[st.name] = st, st
 	}
+	g.dirtyStreams[st] = struct{}{}
 	return st
 }
 
-// placeStreams puts a route into the streams that its bindings name, and removes it from the others. It returns the
-// backends whose use may have changed, and the routes of streams that now serve another route.
-func (g *gateway) placeStreams(k record.Key, s *served, bindings []binding) (touched, passed []record.Key) {
+// streamOf returns the stream that a binding leads to, nil = none, or it belongs to an earlier version of the Gateway.
+func (g *gateway) streamOf(b binding) *stream {
+	if st := b.listener.flows[b.domain]; st != nil && g.streams[st.name] == st {
+		return st
+	}
+	return nil
+}
+
+// dropStream removes a stream with its resources.
+func (g *gateway) dropStream(st *stream) {
+	delete(g.streams, st.name)
+	delete(g.dirtyStreams, st)
+	delete(st.listener.flows, st.domain)
+	g.setSends(st, nil)
+	g.withdraw(resource.Cluster, st.name)
+	g.withdraw(resource.Endpoints, st.name)
+	st.listener.port.chains.remove(st.name)
+}
+
+// setSends records the backends that a stream depends on.
+func (g *gateway) setSends(st *stream, backends []record.Key) {
+	if slices.Equal(st.sends, backends) {
+		return
+	}
+	for _, b := range st.sends {
+		unlist(g.streamBackends, b, st)
+	}
+	for _, b := range backends {
+		g.streamBackends[b] = append(g.streamBackends[b], st)
+	}
+	g.streamsMoved = g.streamsMoved || slices.ContainsFunc(slices.Concat(st.sends, backends), isImport)
+	st.sends = backends
+}
+
+func isImport(backend record.Key) bool {
+	_, ok := importedBy(backend)
+	return ok
+}
+
+// placeStreams puts a route into the streams that its bindings name, and removes it from those that its old ones name.
+// It returns the backends whose use may have changed, and the routes of streams that now serve another route.
+func (g *gateway) placeStreams(k record.Key, s *served, old, bindings []binding) (touched, passed []record.Key) {
 	before := map[*stream]record.Key{}
-	for name, st := range g.streams {
-		old, was := st.routes[k]
-		if !was {
+	for _, b := range old {
+		st := g.streamOf(b)
+		if st == nil || st.routes[k].served == nil {
 			continue
 		}
-		before[st] = st.serves()
-		touched = append(touched, old.backends()...)
+		before[st], g.dirtyStreams[st] = st.serves(), struct{}{}
+		touched = append(touched, st.routes[k].backends()...)
 		delete(st.routes, k)
-		g.streamsDirty = true
-		if len(st.routes) == 0 && st.domain != domain(st.listener.hostname) {
-			delete(g.streams, name)
-		}
 	}
 	for _, b := range bindings {
 		if s != nil && len(b.configs) == 0 {
@@ -85,13 +127,15 @@ func (g *gateway) placeStreams(k record.Key, s *served, bindings []binding) (tou
 				before[st] = st.serves()
 			}
 			st.routes[k] = contender{s, b.original}
-			g.streamsDirty = true
 			touched = append(touched, s.backends()...)
 		}
 	}
 	for st, was := range before {
 		if st.serves() != was {
 			passed = slices.AppendSeq(passed, maps.Keys(st.routes))
+		}
+		if len(st.routes) == 0 && st.domain != domain(st.listener.hostname) {
+			g.dropStream(st)
 		}
 	}
 	return touched, passed
@@ -105,28 +149,13 @@ func (st *stream) serves() record.Key {
 	return record.Key{}
 }
 
-// refreshStreams updates the index of a route whose content is unchanged.
-func (g *gateway) refreshStreams(k record.Key, index uint64) {
-	for _, st := range g.streams {
-		if c, there := st.routes[k]; there {
-			again := *c.served
-			again.index = index
-			st.routes[k] = contender{&again, c.original}
-			g.streamsDirty = true
-		}
+// refreshStream updates the index of a route whose content is unchanged.
+func (g *gateway) refreshStream(b binding, k record.Key, index uint64) {
+	if st := g.streamOf(b); st != nil && st.routes[k].served != nil {
+		again := *st.routes[k].served
+		again.index = index
+		st.routes[k], g.dirtyStreams[st] = contender{&again, st.routes[k].original}, struct{}{}
 	}
-}
-
-// streamsOf returns the streams of a listener, sorted by domain.
-func (g *gateway) streamsOf(l *listener) []*stream {
-	var out []*stream
-	for _, st := range g.streams {
-		if st.listener == l {
-			out = append(out, st)
-		}
-	}
-	slices.SortFunc(out, func(a, b *stream) int { return strings.Compare(a.domain, b.domain) })
-	return out
 }
 
 // winner returns the one route that is served: that with the most specific hostname, then the oldest, then the first by
@@ -145,39 +174,36 @@ func (st *stream) winner() *served {
 	return best.served
 }
 
-// touchStreams marks the streams as changed if they send to one of the backends that changed.
-func (g *gateway) touchStreams(backends map[record.Key]bool) {
-	for k := range backends {
-		g.streamsDirty = g.streamsDirty || g.streamBackends[k]
-	}
-}
-
-// flushStreams rebuilds the clusters and endpoints of all streams, and the ports, because each stream has a filter
-// chain there.
+// flushStreams rebuilds the cluster, the endpoints and the filter chain of each stream that changed.
 func (g *gateway) flushStreams(s *State) {
-	g.streamsDirty = false
-	g.ports, g.trusts, g.streamResources, g.streamBackends = nil, nil, nil, map[record.Key]bool{}
-	g.buildPorts(s.config)
-	for _, name := range slices.Sorted(maps.Keys(g.streams)) {
-		st := g.streams[name]
-		for _, b := range st.backends() {
-			g.streamBackends[b] = true
-		}
+	for st := range g.dirtyStreams {
+		g.setSends(st, st.backends())
+		g.withdraw(resource.Cluster, st.name)
+		g.withdraw(resource.Endpoints, st.name)
 		if made, err := st.resources(g, s); err == nil { // what could fail was checked when the policy was compiled
-			g.streamResources = append(g.streamResources, made...)
+			for _, r := range made {
+				g.offer(r)
+			}
 		}
+		if b, err := g.streamBlock(st); err == nil { // check has built the listener's first one
+			st.listener.port.chains.put(st.name, b)
+		}
+	}
+	if len(g.dirtyStreams) > 0 {
+		g.dirtyStreams = map[*stream]struct{}{}
 	}
 }
 
 // streamsTo returns the endpoints of the streams that send to a backend, read with the given function instead of from
 // the log. Endpoints that are part of a cluster, because some of them are DNS names, wait for the log.
 func (g *gateway) streamsTo(backend record.Key, s *State, of endpointsOf) (out []resource.Resource) {
-	for _, name := range slices.Sorted(maps.Keys(g.streams)) {
-		if st := g.streams[name]; slices.Contains(st.backends(), backend) && !st.named(s) {
+	for _, st := range g.streamBackends[backend] {
+		if !st.named(s) {
 			out = append(out, st.endpoints(g, s, of))
 		}
 	}
-	return out
+	slices.SortFunc(out, compareResources)
+	return slices.CompactFunc(out, func(a, b resource.Resource) bool { return a.Name == b.Name })
 }
 
 // parts returns the backends that the stream sends to, without duplicates, in the order of the route.
@@ -334,32 +360,24 @@ func addPart(parts []envoy.StreamPart, p envoy.StreamPart) []envoy.StreamPart {
 	return append(parts, p)
 }
 
-// streamChains returns the filter chains of a TLS or TCP listener, and records in the port's resource what they were
-// built from.
-func (g *gateway) streamChains(c Config, l *listener, out *resource.Resource) ([]*listenerv3.FilterChain, error) {
-	var chains []*listenerv3.FilterChain
-	for _, st := range g.streamsOf(l) {
-		var names []string
-		if st.domain != "*" {
-			names = []string{st.domain}
-		}
-		var tls *tlsv3.DownstreamTlsContext
-		if l.terminates() {
-			tls = envoy.DownstreamTLS(l.secretsFor(st.domain), nil)
-		}
-		chain, err := envoy.StreamChain(l.id+"/"+st.domain, names, tls, st.name, g.accessLog(c))
-		if err != nil {
-			return nil, err
-		}
-		chains = append(chains, chain)
-		out.Uses = append(out.Uses, st.name)
-		if st.domain == domain(l.hostname) {
-			continue // exists without a route too
-		}
+// streamBlock returns what a stream adds to its port: a filter chain, unless it is one of datagrams.
+func (g *gateway) streamBlock(st *stream) (block, error) {
+	l, b := st.listener, block{uses: []string{st.name}}
+	if l.Protocol == protocolUDP {
+		return b, nil
+	}
+	if st.domain != domain(l.hostname) { // else it exists without a route too
+		b.parts = map[string]string{}
 		for _, r := range st.routes {
-			out.Index = max(out.Index, r.index)
-			out.Parts[0][r.part] = r.live.form
+			b.index, b.parts[r.part] = max(b.index, r.index), r.live.form
 		}
 	}
-	return chains, nil
+	var tls *tlsv3.DownstreamTlsContext
+	if l.terminates() {
+		tls = envoy.DownstreamTLS(l.secretsFor(st.domain), nil)
+	}
+	chain, err := envoy.StreamChain(l.id+"/"+st.domain, certified{host: anyHost(st.domain)}.names(), tls, st.name,
+		g.accessLog(g.config))
+	err = b.add([]*listenerv3.FilterChain{chain}, err)
+	return b, err
 }

@@ -62,7 +62,8 @@ type world struct {
 	index uint64
 	last  map[record.Key]Change
 
-	scoped bool // some Gateways have scoped routes
+	scoped  bool // some Gateways have scoped routes
+	tenants bool // few listeners need a directory, and few certificates exceed the limit
 }
 
 // state returns a State without records. If there are scoped routes, few hosts suffice for them.
@@ -70,6 +71,9 @@ func (w *world) state() *State {
 	s := New(testConfig)
 	if w.scoped {
 		s.scopedFrom = 4
+	}
+	if w.tenants {
+		s.listedUpTo, s.config.MaxCertificates = 3, 5
 	}
 	return s
 }

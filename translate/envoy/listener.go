@@ -96,6 +96,12 @@ func HTTPSChain(name string, serverNames, secrets []string, clients *Clients,
 	if err != nil {
 		return nil, err
 	}
+	return secure(chain, serverNames, secrets, clients)
+}
+
+// secure turns a chain with a connection manager into that of an HTTPS listener.
+func secure(chain *listenerv3.FilterChain, serverNames, secrets []string,
+	clients *Clients) (*listenerv3.FilterChain, error) {
 	config := DownstreamTLS(secrets, clients, "h2", "http/1.1")
 	if clients != nil {
 		acceptAllKeys(config.CommonTlsContext.TlsParams)

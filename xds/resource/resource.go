@@ -116,7 +116,7 @@ const (
 	Authority       // the certificate of the authority that issues them
 )
 
-// Parts maps part ids to hashes. It is a list of maps that have no keys in common.
+// Parts maps part ids to hashes. It is a list of maps that agree where they have a key in common.
 type Parts []map[string]string
 
 // Hash returns the hash of a part, or "" if there is no such part.
