@@ -235,3 +235,47 @@ func TestExtensionIsTheInlineManager(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// tenant returns the records of one tenant: a certificate, a ListenerSet, a Service and a route.
+func (w *world) tenant(i int) []Change {
+	name := fmt.Sprint("t", i)
+	secret, set, route, backend := secretKey(name, "tls"), setKey(name, "web"), routeKey(name, "web"), serviceKey(name, "s")
+	parent := parentOf(set)
+	parent.Kind = "ListenerSet"
+	return append(w.service(backend), w.put(secret, secretOK(secret)),
+		w.put(set, record.ListenerSet{Created: epoch.Add(time.Duration(i) * time.Second),
+			Parent:    parentOf(gatewayKey("infra", "gw")),
+			Listeners: []record.Listener{httpsListener("https", name+".example.com", 443, secret)}}, secret),
+		w.put(route, routeRecord(route, nil, []record.Parent{parent}, rule(w.t, route, 0, backend, "prefix /")),
+			refsOf(backend)...))
+}
+
+// BenchmarkTenant adds a tenant to a Gateway that has many, and removes it again.
+func BenchmarkTenant(b *testing.B) {
+	for _, n := range []int{200, 2000, 10_000} {
+		b.Run(fmt.Sprint(n), func(b *testing.B) {
+			w := newWorld(b)
+			gateway := gatewayRecord(gatewayKey("infra", "gw"), "one", httpListener("http", "", 80))
+			gateway.AllowedListeners = &record.Allowed{From: "All"}
+			w.put(classKey("one"), class("one", ours))
+			w.put(gatewayKey("infra", "gw"), gateway)
+			for i := range n {
+				w.tenant(i)
+			}
+			s, start := w.state(), time.Now()
+			s.Apply(w.all())
+			built := time.Since(start)
+			add := w.tenant(n)
+			var remove []Change
+			for _, c := range add {
+				remove = append(remove, Change{Key: c.Key})
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				s.Apply(add)
+				s.Apply(remove)
+			}
+			b.ReportMetric(built.Seconds(), "s/start")
+		})
+	}
+}
