@@ -23,6 +23,7 @@ func (s *stream) handleAck(r *response, now time.Time) {
 		}
 		if refers(r.typ) {
 			sub.held[it.id] = it
+			sub.outdated.add(it.id)
 			s.fleet.accepted(s.served(r.typ), it)
 		} else {
 			delete(sub.held, it.id)
@@ -37,8 +38,11 @@ func (s *stream) handleAck(r *response, now time.Time) {
 	if r.stray {
 		sub.removing = false
 	}
-	if r.typ == resource.Cluster || r.typ == resource.Listener {
+	if r.typ == resource.Cluster || r.typ == resource.Listener || r.typ == resource.Extension {
 		s.progress = now
+	}
+	if r.superseded {
+		s.pace.pauseAfter(r, now)
 	}
 	if r.typ == resource.Listener && len(r.items) > 0 {
 		s.repeatScopes(r.sent)
@@ -328,7 +332,7 @@ func (s *stream) advance(now time.Time) {
 		if !sub.started {
 			continue
 		}
-		if !sub.due.empty() {
+		if !sub.due.empty() || len(sub.inflight) >= maxAnswers {
 			mark = min(mark, sub.floor)
 		}
 		for _, r := range sub.inflight {
@@ -346,16 +350,6 @@ func (s *stream) advance(now time.Time) {
 	s.acked = max(s.acked, mark)
 }
 
-// expectsMore reports whether the client, which has listeners, still has to request some of the routes.
-func (s *stream) expectsMore() bool {
-	s.fleet.mu.RLock()
-	defer s.fleet.mu.RUnlock()
-	routes := &s.types[resource.Route]
-	return slices.ContainsFunc(s.fleet.tables[resource.Route].items, func(it *item) bool {
-		return it.exists() && (!routes.started || !routes.wants(it.id)) && !s.isOfOtherForm(it)
-	})
-}
-
 func (s *stream) waiting(now time.Time) (out []Exception) {
 	add := func(e Exception) {
 		if len(out) < maxExceptions {
@@ -364,6 +358,9 @@ func (s *stream) waiting(now time.Time) (out []Exception) {
 	}
 	for _, o := range s.overdue {
 		add(o.exception)
+	}
+	for _, e := range s.pace.waiting {
+		add(e)
 	}
 	s.fleet.mu.RLock()
 	defer s.fleet.mu.RUnlock()

@@ -42,6 +42,18 @@ func (b bitset) each(f func(id uint32)) {
 	}
 }
 
+// eachExcept calls f for every id that is not in o, in ascending order.
+func (b bitset) eachExcept(o bitset, f func(id uint32)) {
+	for i, w := range b {
+		if i < len(o) {
+			w &^= o[i]
+		}
+		for ; w != 0; w &= w - 1 {
+			f(uint32(i*64 + bits.TrailingZeros64(w)))
+		}
+	}
+}
+
 // keep drops all ids that are not in o.
 func (b bitset) keep(o bitset) {
 	for i := range b {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // BootstrapConfig is what an Envoy must know before it connects to a replica.
@@ -57,6 +58,7 @@ type object = map[string]any
 
 const (
 	typeHTTPOptions = "type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions"
+	typeInternal    = "type.googleapis.com/envoy.extensions.bootstrap.internal_listener.v3.InternalListener"
 	typeUpstreamTLS = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.UpstreamTlsContext"
 )
 
@@ -87,7 +89,9 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	}
 	out := object{
 		"layered_runtime": object{"layers": []any{object{"name": "fleetgate",
-			"static_layer": object{"re2.max_program_size.error_level": c.RE2Program}}}},
+			"static_layer": object{"re2.max_program_size.error_level": c.RE2Program, resource.DirectoryKey: 100}}}},
+		"bootstrap_extensions": []any{object{"name": "envoy.bootstrap.internal_listener",
+			"typed_config": object{"@type": typeInternal}}},
 		"node":                  object{"id": c.ProxyID, "cluster": c.FleetCluster},
 		"dynamic_resources":     dynamicResources(c.Families),
 		"static_resources":      object{"clusters": clusters},
@@ -120,7 +124,8 @@ func nameServers(f Families, addresses ...any) object {
 }
 
 func dynamicResources(f Families) object {
-	headers := []any{object{"key": levelHeader, "value": strconv.Itoa(format.Newest)}}
+	headers := []any{object{"key": levelHeader, "value": strconv.Itoa(format.Newest)},
+		object{"key": DirectoryHeader, "value": "true"}}
 	if f.IPv6 {
 		headers = append(headers, object{"key": ipv6Header, "value": "true"})
 	}

@@ -33,6 +33,13 @@ type envoy struct {
 
 func startEnvoy(t *testing.T, w *world, a *authority, id Identity, args ...string) *envoy {
 	t.Helper()
+	return startEditedEnvoy(t, w, a, id, func(_ *testing.T, b []byte) []byte { return b }, args...)
+}
+
+// startEditedEnvoy starts an Envoy with a bootstrap that edit has changed.
+func startEditedEnvoy(t *testing.T, w *world, a *authority, id Identity, edit func(*testing.T, []byte) []byte,
+	args ...string) *envoy {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "xds") // a unix socket's path must be short
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +54,7 @@ func startEnvoy(t *testing.T, w *world, a *authority, id Identity, args ...strin
 		t.Fatal(err)
 	}
 	file := filepath.Join(dir, "bootstrap.json")
-	if err := os.WriteFile(file, b, 0o600); err != nil {
+	if err := os.WriteFile(file, edit(t, b), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	e := &envoy{t: t, log: &bytes.Buffer{}}

@@ -5,11 +5,8 @@ import (
 	"strings"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // Only a proxy knows whether it has IPv6, and an Envoy on a kernel without it rejects every listener on "::". So the
@@ -49,19 +46,6 @@ func (s *stream) chooseFamilies(reported []nameVersion) {
 			reported[i].version, s.widened = version, true
 		}
 	}
-}
-
-// entry returns the frame of a resource for this client.
-func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
-	if t != resource.Listener || !s.widened {
-		return it.entry
-	}
-	listener := nested(string(it.entry.Materialize()), responseResources, resourceBody, anyValue)
-	pieces := [][]byte{[]byte(listener)}
-	if nested(listener, listenerAddress, addressSocket, socketHost) == "0.0.0.0" {
-		pieces = append(pieces, bothFamilies)
-	}
-	return frameEntry(t, resource.Resource{Name: it.name, Version: widenedVersion + it.version, Bytes: pieces})
 }
 
 // bothFamilies is a Listener with the host "::" and ipv4_compat, with which Envoy accepts IPv4 clients too, and shows

@@ -76,6 +76,8 @@ type table struct {
 	log     []change
 	logFrom uint64 // changes up to this seq are no longer in log
 	live    int    // items that exist
+	named   int    // ids that were given only because Uses named them, when the fleet was renumbered
+	census
 }
 
 // change is one entry of a table's log.
@@ -88,15 +90,16 @@ type change struct {
 // item is one version of one resource. It is immutable except for accepted, so streams can keep pointers to the
 // versions that their clients hold.
 type item struct {
-	id      uint32
-	name    string
-	version string
-	entry   mem.BufferSlice // nil: does not exist
-	seq     uint64
-	fresh   uint64 // seq of the last update that delivered this version past the log; 0 = none did
-	index   uint64
-	uses    bitset // cluster ids
-	parts   resource.Parts
+	id       uint32
+	name     string
+	version  string
+	entry    mem.BufferSlice // nil: does not exist
+	seq      uint64
+	fresh    uint64 // seq of the last update that delivered this version past the log; 0 = none did
+	index    uint64
+	uses     bitset // cluster ids
+	parts    resource.Parts
+	listener *listener // nil = it is none, or it does not exist
 	// accepted is set once some proxy has ACKed this version.
 	accepted atomic.Bool
 	initial  bool // as in resource.Resource
@@ -141,6 +144,7 @@ func (t *table) put(it *item, floor uint64) {
 			t.live--
 		}
 	}
+	t.replace(old, it)
 	t.items[it.id] = it
 	t.log = append(t.log, change{it.seq, it.id, floor})
 	if limit := max(1024, 2*len(t.items)); len(t.log) > limit {
@@ -219,6 +223,7 @@ func (f *fleet) put(t resource.Type, it *item, uses []string, floor uint64) {
 	if old.exists() == it.exists() && old.version == it.version {
 		if it.exists() { // same bytes: nothing to send, but their ACK now proves a later index
 			it.seq, it.entry, it.fresh = old.seq, old.entry, max(it.fresh, old.fresh)
+			table.replace(old, it)
 			table.items[it.id] = it
 		}
 		return
@@ -266,7 +271,7 @@ func (f *fleet) sparse() bool {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	for t := range f.tables {
-		if dead := len(f.tables[t].items) - f.tables[t].live; dead > maxDead && dead > 4*f.tables[t].live {
+		if used := f.tables[t].live + f.tables[t].named; len(f.tables[t].items)-used > max(maxDead, 4*used) {
 			return true
 		}
 	}
@@ -289,15 +294,18 @@ func (f *fleet) renumbered() *fleet {
 				continue
 			}
 			fresh := &item{id: table.intern(it.name), name: it.name, version: it.version, entry: it.entry, seq: it.seq,
-				index: it.index, parts: it.parts, initial: it.initial}
+				index: it.index, parts: it.parts, initial: it.initial, listener: it.listener}
 			it.uses.each(func(c uint32) {
 				fresh.uses.add(out.tables[resource.Cluster].intern(f.tables[resource.Cluster].items[c].name))
 			})
+			table.replace(table.items[fresh.id], fresh)
 			table.items[fresh.id] = fresh
 			table.live++
 		}
 		table.logFrom = f.seq
 	}
+	clusters := &out.tables[resource.Cluster]
+	clusters.named = len(clusters.items) - clusters.live
 	close(f.rebuilt)
 	f.wake()
 	return out

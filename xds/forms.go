@@ -7,34 +7,67 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The listeners of a large fleet exist in two forms: resource.Listener, whose connection managers have one
-// RouteConfiguration each, and resource.ScopedListener, whose routes are divided by host. If a client were given the
-// other form, Envoy would treat that as a changed listener, and drain its connections. So a client keeps its form for
-// as long as it runs, and only a client without listeners can be given either.
+// The listeners of a large fleet exist in three forms: resource.Listener, whose connection managers have one
+// RouteConfiguration each, resource.ScopedListener, whose routes are divided by host, and resource.GrownListener, which
+// has the filter chains of both. Envoy drains the connections of a chain that it loses. So a client that has plain
+// listeners when its fleet becomes large is given the grown ones, and only a client without listeners the scoped ones.
+// It keeps either for as long as the fleet has them.
 //
 // Replicas do not store which client has which form: a client reports the versions of its listeners when it connects,
-// and those of scoped listeners end in resource.ScopedVersion.
+// which end in resource.ScopedVersion or resource.GrownVersion.
 
 // chooseForm decides which form of the listeners a client is served, from the versions that it reported. The caller
 // must hold the fleet's lock.
 func (s *stream) chooseForm(reported []nameVersion) {
-	scoped := &s.fleet.tables[resource.ScopedListener]
-	if scoped.live == 0 {
+	if s.fleet.tables[resource.ScopedListener].live == 0 {
 		return
 	}
-	if len(reported) == 0 {
-		s.scoped = slices.ContainsFunc(scoped.items, func(it *item) bool { return it.exists() && it.initial })
-		return
+	has := func(form func(version string) bool) bool {
+		return slices.ContainsFunc(reported, func(nv nameVersion) bool { return form(nv.version) })
 	}
-	s.scoped = slices.ContainsFunc(reported, func(nv nameVersion) bool { return isScoped(nv.version) })
+	s.scoped = has(isScoped) || len(reported) == 0 && s.fleet.isLarge()
+	s.grown = !s.scoped && s.fleet.tables[resource.GrownListener].live > 0 && (has(isGrown) || s.fleet.isLarge())
 }
 
 func isScoped(version string) bool { return strings.HasSuffix(version, resource.ScopedVersion) }
 
+func isGrown(version string) bool { return strings.HasSuffix(version, resource.GrownVersion) }
+
+// isLarge reports whether all proxies of the fleet should have scoped routes.
+func (f *fleet) isLarge() bool {
+	return slices.ContainsFunc(f.tables[resource.ScopedListener].items,
+		func(it *item) bool { return it.exists() && it.initial })
+}
+
+// grow changes the form of a client with plain listeners if its fleet has become large, or if the client has grown
+// ones from a replica that was ahead of this one. Each form has its own ids, so the subscription starts again, as if
+// the client had reconnected.
+func (s *stream) grow() {
+	sub := &s.types[resource.Listener]
+	if s.scoped || s.grown || s.fleet.tables[resource.GrownListener].live == 0 ||
+		!sub.wildcard || len(sub.inflight) > 0 || s.behind() {
+		return
+	}
+	var has []nameVersion
+	for _, it := range sub.held {
+		has = append(has, nameVersion{it.name, it.version})
+	}
+	for name := range sub.stray.names {
+		has = append(has, nameVersion{name: name})
+	}
+	if s.chooseForm(has); s.scoped || s.grown {
+		*sub = subscription{since: sub.since}
+		sub.start(resource.Listener, s.table(resource.Listener), &request{initial: has}, s.fleet.seq, s.acked)
+	}
+}
+
 // served returns the type of the resources that a client is served for a type that it requests.
 func (s *stream) served(t resource.Type) resource.Type {
-	if t == resource.Listener && s.scoped {
+	switch {
+	case t == resource.Listener && s.scoped:
 		return resource.ScopedListener
+	case t == resource.Listener && s.grown:
+		return resource.GrownListener
 	}
 	return t
 }
@@ -42,13 +75,13 @@ func (s *stream) served(t resource.Type) resource.Type {
 // table returns the resources that a client is served for a type that it requests.
 func (s *stream) table(t resource.Type) *table { return &s.fleet.tables[s.served(t)] }
 
-// formChanged reports whether the client must reconnect to choose a form again, because the listeners that it has are
-// now served in the other form.
+// formChanged reports whether the client must reconnect to choose a form again, because the fleet no longer has its
+// form, or the listeners that it has are now served in another.
 func (s *stream) formChanged() bool {
-	if s.fleet.tables[resource.ScopedListener].live == 0 {
-		return s.scoped
+	if s.scoped || s.grown {
+		return s.table(resource.Listener).live == 0
 	}
-	if s.scoped {
+	if s.fleet.tables[resource.ScopedListener].live == 0 {
 		return false
 	}
 	for _, it := range s.types[resource.Listener].held {
@@ -59,21 +92,38 @@ func (s *stream) formChanged() bool {
 	return false
 }
 
-// isOfOtherForm reports whether a RouteConfiguration is used only by the form of the listeners that the client does not
-// have.
+// isOfOtherForm reports whether a RouteConfiguration is used only by listeners that the client is not served.
 func (s *stream) isOfOtherForm(config *item) bool {
-	if s.fleet.tables[resource.ScopedListener].live == 0 {
+	switch {
+	case resource.IsDirectory(config.name):
+		return !s.directories
+	case s.grown || s.fleet.tables[resource.ScopedListener].live == 0:
 		return false
+	case s.scoped:
+		return s.fleet.hasScope(resource.ScopeName(config.name, 0)) // the scopes replace it
 	}
-	name := config.name
-	if s.scoped {
-		name = resource.ScopeName(name, 0) // the scopes replace it
-	}
-	scope := s.fleet.tables[resource.Scope].lookup(name)
+	return s.fleet.hasScope(config.name)
+}
+
+// isSuperseded reports whether only those connections of the client use a RouteConfiguration that began before its
+// listeners grew.
+func (s *stream) isSuperseded(config *item) bool {
+	return s.grown && s.fleet.hasScope(resource.ScopeName(config.name, 0))
+}
+
+func (f *fleet) hasScope(name string) bool {
+	scope := f.tables[resource.Scope].lookup(name)
 	return scope != nil && scope.exists()
 }
 
 // usesScopes reports whether the listeners that a client is served may have scoped routes.
 func (s *stream) usesScopes() bool {
-	return s.scoped || s.fleet.tables[resource.ScopedListener].live == 0
+	return s.scoped || s.grown || s.fleet.tables[resource.ScopedListener].live == 0
+}
+
+// isSameAsPlain reports whether a scoped or grown listener has the bytes of the plain one, and thus no scoped routes.
+func (s *stream) isSameAsPlain(it *item) bool {
+	plain := s.fleet.tables[resource.Listener].lookup(it.name)
+	return plain != nil && plain.exists() &&
+		(it.version == plain.version+resource.ScopedVersion || it.version == plain.version+resource.GrownVersion)
 }

@@ -17,7 +17,8 @@ func (s *stream) plan(now time.Time) (out []*response, ok bool) {
 	if s.formChanged() {
 		return nil, false
 	}
-	s.index, s.deadline = f.index, time.Time{}
+	s.grow()
+	s.index, s.deadline, s.pace.waiting = f.index, time.Time{}, nil
 	for t := range s.types {
 		s.types[t].collect(s.table(resource.Type(t)), f.seq, s.acked)
 	}
@@ -31,17 +32,29 @@ func (s *stream) plan(now time.Time) (out []*response, ok bool) {
 
 // batch holds what planType found to send for one type.
 type batch struct {
-	items   []*item
-	removed []uint32
+	items      []*item
+	superseded []*item // see isSuperseded: sent after all others
+	removed    []uint32
 }
+
+// maxAnswers is the number of responses in flight from which requests for Extensions and routes wait for an ACK. Envoy
+// sends one request for each tenant. Routes are then answered together, and Extensions this many at a time, so that
+// secrets and routes do not queue behind thousands of them.
+const maxAnswers = 4 * singleMax
 
 func (s *stream) planType(t resource.Type, now time.Time) []*response {
 	sub, table := &s.types[t], s.table(t)
+	if (t == resource.Extension || t == resource.Route) && len(sub.inflight) >= maxAnswers {
+		return nil
+	}
 	floor := sub.floor
 	var b batch
 	sub.forced.each(func(id uint32) {
 		if s.incomplete != nil && !table.items[id].exists() {
 			return // it may still arrive: answered once the configuration is complete
+		}
+		if t == resource.Extension && len(b.items) == maxAnswers {
+			return
 		}
 		sub.forced.remove(id)
 		s.answer(t, table.items[id], &b, now)
@@ -53,15 +66,19 @@ func (s *stream) planType(t resource.Type, now time.Time) []*response {
 	} else if !sub.due.empty() {
 		s.wakeAt(until)
 	}
-	if sub.due.empty() {
+	if sub.due.empty() && (t != resource.Extension || sub.forced.empty()) {
 		sub.floor = noFloor
 	}
 	if t == resource.Cluster {
 		s.followWithEndpoints(b.items)
 	}
 	out := split(t, b, floor)
+	for _, r := range split(t, batch{items: b.superseded}, floor) {
+		r.superseded = true
+		out = append(out, r)
+	}
 	if s.incomplete == nil {
-		if names := sub.absent(table); len(names) > 0 {
+		if names := sub.absent(table); len(names) > 0 && t != resource.Extension {
 			out = append(out, &response{typ: t, names: names, floor: noFloor})
 		}
 	}
@@ -83,7 +100,7 @@ func (s *stream) planType(t resource.Type, now time.Time) []*response {
 // answer it would never ACK the update, and the cluster could not be removed either.
 func (s *stream) answer(t resource.Type, it *item, b *batch, now time.Time) {
 	sub := &s.types[t]
-	if !it.exists() {
+	if !it.exists() && t != resource.Extension {
 		if sub.present.has(it.id) && (t != resource.Endpoints || s.additive()) && !s.mayRemove(t, it, now) {
 			sub.late.add(it.id)
 			return
@@ -100,8 +117,11 @@ func (s *stream) answer(t resource.Type, it *item, b *batch, now time.Time) {
 func (s *stream) consider(t resource.Type, it *item, b *batch, now time.Time) {
 	sub := &s.types[t]
 	switch rejected := sub.rejected[it.id]; {
-	case !sub.wants(it.id):
+	case !sub.wants(it.id) || s.isHidden(t, it):
 		sub.due.remove(it.id)
+	case !it.exists() && t == resource.Extension: // it is never removed: see extensions.go
+		sub.due.remove(it.id)
+		delete(sub.rejected, it.id)
 	case !it.exists():
 		sub.due.remove(it.id)
 		delete(sub.gated, it.id) // a gate belongs to one wait: if the resource is added again, a new one begins
@@ -113,14 +133,30 @@ func (s *stream) consider(t resource.Type, it *item, b *batch, now time.Time) {
 	case rejected != nil && rejected.version == it.version:
 		sub.due.remove(it.id)
 		delete(sub.gated, it.id)
+	case s.isPaced(t, it, now):
+		sub.due.add(it.id)
+		delete(sub.gated, it.id)
 	case s.isGated(t, it, now):
 		sub.due.add(it.id)
 	default:
-		sub.due.remove(it.id)
-		sub.late.remove(it.id)
-		sub.present.add(it.id)
+		s.include(t, it, b, now)
+	}
+}
+
+// include adds a resource to those that are sent now.
+func (s *stream) include(t resource.Type, it *item, b *batch, now time.Time) {
+	sub := &s.types[t]
+	if t == resource.Listener {
+		s.chargeListener(it, now)
+	}
+	if t == resource.Route && s.isSuperseded(it) {
+		b.superseded = append(b.superseded, it)
+	} else {
 		b.items = append(b.items, it)
 	}
+	sub.due.remove(it.id)
+	sub.late.remove(it.id)
+	sub.present.add(it.id)
 }
 
 // isGated reports whether a resource must wait because this client has not ACKed something that it needs: the clusters
@@ -201,7 +237,7 @@ func (s *stream) missing(it *item) (out []uint32) {
 // itself delays that listener until its routes are loaded.
 func (s *stream) awaitsRoutes(t resource.Type, it *item, now time.Time) bool {
 	starting := !s.listening && s.types[resource.Listener].acked.empty() // Envoy itself waits for the routes
-	if t != resource.Listener || starting || !s.lacksRoutes() {
+	if t != resource.Listener || starting || s.isSameAsPlain(it) || !s.lacksRoutes() {
 		return false
 	}
 	g := s.types[t].gated[it.id]
@@ -215,13 +251,21 @@ func (s *stream) awaitsRoutes(t resource.Type, it *item, now time.Time) bool {
 	}
 	// a client that has just reconnected may be about to request scopes
 	if s.types[resource.Scope].started || now.Before(s.settled) || !s.unrouted.IsZero() {
-		if end := later(g.routes, s.unrouted).Add(s.srv.cfg.GateTimeout); now.Before(end) {
+		if end := later(g.routes, s.unrouted).Add(s.routesTimeout()); now.Before(end) {
 			s.wakeAt(end)
 			return true
 		}
 	}
 	s.unrouted = now
 	return false
+}
+
+// routesTimeout returns how long a listener waits for the routes of scopes: longer while the client is loading them.
+func (s *stream) routesTimeout() time.Duration {
+	if len(s.types[resource.Listener].inflight) > 0 || !s.types[resource.Scope].idle() || s.isWarming() {
+		return maxGateTimeouts * s.srv.cfg.GateTimeout
+	}
+	return s.srv.cfg.GateTimeout
 }
 
 // lacksRoutes reports whether there are scoped routes that the client has not loaded yet.
@@ -326,47 +370,10 @@ func (s *stream) secretsIdle() bool {
 
 func (sub *subscription) idle() bool { return sub.due.empty() && len(sub.inflight) == 0 }
 
-// mayUse reports whether the client may be running a listener or route that refers to a cluster: the version that it
-// ACKed last, one that is in flight, or one from an earlier stream that this replica does not know.
-func (s *stream) mayUse(cluster uint32, now time.Time) bool {
-	for _, t := range []resource.Type{resource.Listener, resource.Route} {
-		sub := &s.types[t]
-		if !sub.started && now.Before(s.settled) &&
-			(t == resource.Listener || len(s.types[resource.Listener].held) > 0) {
-			s.wakeAt(s.settled)
-			return true
-		}
-		if len(sub.stray.names) > 0 || sub.removing {
-			return true
-		}
-		for _, it := range sub.held {
-			if it.opaque || s.uses(t, it, cluster) {
-				return true
-			}
-		}
-		for _, r := range sub.inflight {
-			if slices.ContainsFunc(r.items, func(it *item) bool { return s.uses(t, it, cluster) }) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-// uses reports whether the client's version of a resource refers to a cluster. If it has the same bytes as the newest
-// version, the references of the newest version count. They can differ: if a backend must no longer be used, the bytes
-// of its routes still name its cluster, and Envoy answers 500 only once that cluster is removed.
-func (s *stream) uses(t resource.Type, it *item, cluster uint32) bool {
-	if now := s.table(t).items[it.id]; now.exists() && now.version == it.version {
-		it = now
-	}
-	return it.uses.has(cluster)
-}
-
 // removeStrays removes resources that the client holds from an earlier stream, and that this replica has never known.
 func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
 	sub := &s.types[t]
-	if len(sub.stray.names) == 0 || s.additive() {
+	if len(sub.stray.names) == 0 || s.additive() || t == resource.Extension {
 		return nil
 	}
 	switch gate := s.srv.cfg.Gate; {
@@ -410,7 +417,8 @@ func split(t resource.Type, b batch, floor uint64) (out []*response) {
 	if len(b.items) == 0 && len(b.removed) == 0 {
 		return nil
 	}
-	single := t == resource.Route && len(b.items) <= singleMax
+	// Envoy 1.40 ACKs an Extension that it has rejected if it is sent again, so halving would not find the culprit.
+	single := t == resource.Extension || t == resource.Route && len(b.items) <= singleMax
 	r, size := &response{typ: t, removed: b.removed, floor: floor}, 0
 	for _, it := range b.items {
 		if len(r.items) > 0 && (single || size+it.entry.Len() > maxResponse) {

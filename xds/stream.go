@@ -45,8 +45,12 @@ type stream struct {
 	unrouted  time.Time          // when a listener was last sent before the routes of its scopes
 	listening bool               // the client was sent listeners
 	scoped    bool               // the client is served ScopedListeners (forms.go)
-	widened   bool               // the client is served listeners of both address families (families.go)
 	retired   map[uint32]retired // by id of the scope
+
+	variant
+	grown       bool // the client is served GrownListeners (forms.go)
+	directories bool // the client is served directories (extensions.go)
+	pace        pace
 
 	ahead     bool                      // Config.WaitCaughtUp has not succeeded yet (hold.go)
 	holding   bool                      // Config.WaitCaughtUp was called
@@ -332,6 +336,7 @@ func (s *stream) subscribe(t resource.Type, r *request) {
 	sub := &s.types[t]
 	if t == resource.Listener && !sub.started {
 		s.chooseFamilies(r.initial)
+		s.chooseExtensions(r.initial)
 		s.chooseForm(r.initial)
 	}
 	table := s.table(t)

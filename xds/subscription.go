@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,20 +19,21 @@ type subscription struct {
 	wildcard bool
 	// the first response of a wildcard subscription is due: it is sent even if it is empty, since Envoy waits for it
 	firstDue bool
-	explicit bool     // a name, or *, was subscribed to: an empty list no longer means everything (legacy wildcard)
-	named    bitset   // ids subscribed to by name
-	unknown  nameSet  // names subscribed to that have no id yet
-	sent     uint64   // changes up to this seq were collected
-	due      bitset   // to be sent, or held back by the gate
-	floor    uint64   // the client has everything up to this index, whatever is in due
-	late     bitset   // deleted, but the client may still use it: to be removed later
-	present  bitset   // the client may hold it
-	acked    bitset   // the client has ACKed a version of it since it was last added
-	expired  bitset   // clusters that were not ACKed in time: they no longer hold anything back
-	forced   bitset   // requested (again): answered at once, whatever else is in flight
-	answers  []string // names to report as nonexistent, at once
-	stray    nameSet  // names that the client holds, but that have no id here: to be removed
-	removing bool     // the removal of strays is in flight
+	explicit bool    // a name, or *, was subscribed to: an empty list no longer means everything (legacy wildcard)
+	named    bitset  // ids subscribed to by name
+	unknown  nameSet // names subscribed to that have no id yet
+	sent     uint64  // changes up to this seq were collected
+	due      bitset  // to be sent, or held back by the gate
+	floor    uint64  // the client has everything up to this index, whatever is in due
+	late     bitset  // deleted, but the client may still use it: to be removed later
+	present  bitset  // the client may hold it
+	acked    bitset  // the client has ACKed a version of it since it was last added
+	expired  bitset  // clusters that were not ACKed in time: they no longer hold anything back
+	forced   bitset  // requested (again): answered at once, whatever else is in flight
+	answers  nameSet // names to report as nonexistent, at once
+	stray    nameSet // names that the client holds, but that have no id here: to be removed
+	removing bool    // the removal of strays is in flight
+	outdated bitset  // includes all ids whose version in held is opaque, or not the newest
 	inflight []*response
 	// the versions that the client ACKed last (Listener and Route), or that it reported and this replica does not know
 	held     map[uint32]*item
@@ -56,15 +58,16 @@ type gate struct {
 
 // response is a response that the client has not answered yet.
 type response struct {
-	typ     resource.Type
-	nonce   string
-	items   []*item
-	removed []uint32
-	names   []string // removed by name: they have no id
-	stray   bool     // names are strays
-	floor   uint64
-	sent    time.Time
-	trial   *rejection // the rejection that it helps to narrow down; nil = it is not a trial
+	typ        resource.Type
+	nonce      string
+	items      []*item
+	removed    []uint32
+	names      []string // removed by name: they have no id
+	stray      bool     // names are strays
+	superseded bool     // items are superseded RouteConfigurations, which hold up no others
+	floor      uint64
+	sent       time.Time
+	trial      *rejection // the rejection that it helps to narrow down; nil = it is not a trial
 }
 
 func (sub *subscription) wants(id uint32) bool { return sub.wildcard || sub.named.has(id) }
@@ -100,6 +103,7 @@ func (sub *subscription) collect(t *table, seq, acked uint64) {
 // resolve reports whether the stream wants an item. If the client subscribed to or held its name before the name had an
 // id, resolve records the id in place of the name.
 func (sub *subscription) resolve(it *item) bool {
+	sub.outdated.add(it.id)
 	if sub.unknown.remove(it.name) {
 		sub.named.add(it.id)
 	}
@@ -116,13 +120,16 @@ func (sub *subscription) resolve(it *item) bool {
 // is in flight at a time, so that changes coalesce while the client works. If the client takes longer than patience to
 // answer, the next response is sent anyway: Envoy does not answer as long as one of the clusters does not become warm.
 func (sub *subscription) busy(now time.Time, patience time.Duration) (until time.Time, yes bool) {
-	if len(sub.inflight) == 0 {
-		return time.Time{}, false
+	n := 0
+	for _, r := range sub.inflight {
+		if r.superseded {
+			continue
+		}
+		if n++; n == maxInflight {
+			return time.Time{}, true
+		}
+		until = r.sent.Add(patience)
 	}
-	if len(sub.inflight) >= maxInflight {
-		return time.Time{}, true
-	}
-	until = sub.inflight[len(sub.inflight)-1].sent.Add(patience)
 	return until, now.Before(until)
 }
 
@@ -134,7 +141,7 @@ func (sub *subscription) start(typ resource.Type, t *table, r *request, seq, ack
 	sub.started, sub.sent, sub.floor = true, seq, noFloor
 	sub.began, sub.resumed = seq, len(r.initial) > 0
 	sub.held, sub.gated, sub.rejected = map[uint32]*item{}, map[uint32]*gate{}, map[uint32]*rejection{}
-	sub.unknown, sub.stray = newNameSet(), newNameSet()
+	sub.unknown, sub.stray, sub.answers = newNameSet(), newNameSet(), newNameSet()
 	if len(r.subscribe) == 0 {
 		sub.openWildcard(t, acked)
 	}
@@ -153,7 +160,7 @@ func (sub *subscription) reported(typ resource.Type, t *table, nv nameVersion, a
 	if it == nil {
 		if sub.unknown.has(nv.name) || sub.wildcard {
 			sub.stray.add(strings.Clone(nv.name))
-			sub.retractAnswer(nv.name)
+			sub.answers.remove(nv.name) // the client still holds it: it is removed when that is safe
 			return true
 		}
 		return false
@@ -172,27 +179,20 @@ func (sub *subscription) reported(typ resource.Type, t *table, nv nameVersion, a
 		return false
 	}
 	sub.held[it.id] = &item{id: it.id, name: it.name, version: strings.Clone(nv.version), opaque: true}
+	sub.outdated.add(it.id)
 	sub.due.add(it.id)
 	sub.lowerFloor(acked)
 	return true
 }
 
-// retractAnswer withdraws the answer "does not exist" for a name that the client still holds. The name is removed when
-// that is safe.
-func (sub *subscription) retractAnswer(name string) {
-	for i, n := range sub.answers {
-		if n == name {
-			sub.answers = append(sub.answers[:i], sub.answers[i+1:]...)
-			return
-		}
-	}
-}
-
 // absent returns the names to report as nonexistent, and clears the list. A name that has come into existence since the
 // request is left out: it is due, and must not be removed after it was sent.
 func (sub *subscription) absent(t *table) []string {
-	names := sub.answers
-	sub.answers = nil
+	if len(sub.answers.names) == 0 {
+		return nil
+	}
+	names := slices.Sorted(maps.Keys(sub.answers.names))
+	sub.answers.clear()
 	return slices.DeleteFunc(names, func(n string) bool {
 		it := t.lookup(n)
 		return it != nil && it.exists()
@@ -240,7 +240,7 @@ func (sub *subscription) subscribe(t *table, names []string, acked uint64) {
 		if it == nil {
 			name = strings.Clone(name)
 			sub.unknown.add(name)
-			sub.answers = append(sub.answers, name)
+			sub.answers.add(name)
 			continue
 		}
 		sub.named.add(it.id)
@@ -275,12 +275,12 @@ func (sub *subscription) unsubscribe(t *table, names []string) {
 			continue
 		}
 		sub.unknown.remove(name)
-		sub.retractAnswer(name)
+		sub.answers.remove(name)
 		it := t.lookup(name)
 		if it == nil {
 			sub.stray.remove(name)
 			if sub.wildcard {
-				sub.answers = append(sub.answers, strings.Clone(name))
+				sub.answers.add(strings.Clone(name))
 			}
 			continue
 		}

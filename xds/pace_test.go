@@ -1,0 +1,111 @@
+package xds
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+func chained(version, chains int) resource.Resource {
+	r := listenerOf("l", fmt.Sprint(version), "rc", 80)
+	r.Chains = chains
+	return r
+}
+
+// startChained starts a proxy that has a listener with some chains, and its routes. It needs the clock of synctest.
+func startChained(t *testing.T, chains int) (*Server, *peerOf) {
+	s := plainServer(Config{Gate: true})
+	put(s, 1, chained(1, chains), routeOf("rc", "1"))
+	p := openCurrent(t, s)
+	p.ask(resource.Listener)
+	p.expect(resource.Listener, "l")
+	p.ask(resource.Route, "rc")
+	p.expect(resource.Route, "rc")
+	synctest.Wait()
+	return s, p
+}
+
+// TestBurstOfTenantsBecomesFewListeners changes a listener twenty times a second, for two minutes.
+func TestBurstOfTenantsBecomesFewListeners(t *testing.T) {
+	const changes, drain, budget = 2400, 30 * time.Second, 150 << 20 / (4 << 10)
+	for chains, atOnce := range map[int]int{fewChains: changes, 200: 120, 2000: 12, 12_000: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			s, p := startChained(t, chains)
+			var draining []time.Time
+			last := ""
+			for i := range changes + 600 {
+				if i < changes {
+					put(s, uint64(2+i), chained(2+i, chains))
+				}
+				if synctest.Wait(); len(p.toClient) > 0 {
+					last = p.expect(resource.Listener, "l").Resources[0].Version
+					draining = append(draining, time.Now())
+				} else if i < atOnce {
+					t.Fatalf("%d chains: change %d was delayed", chains, i+1)
+				}
+				draining = slices.DeleteFunc(draining, func(since time.Time) bool { return time.Since(since) >= drain })
+				if chains > fewChains && len(draining)*chains > budget {
+					t.Fatalf("%d listeners of %d chains drain", len(draining), chains)
+				}
+				time.Sleep(50 * time.Millisecond)
+			}
+			if last != fmt.Sprint(extendedVersion, 1+changes) {
+				t.Errorf("%d chains: the proxy was left with version %s", chains, last)
+			}
+		})
+	}
+}
+
+// TestPacedListenerHoldsUpOnlyItsDirectory, and the report says so.
+func TestPacedListenerHoldsUpOnlyItsDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := startChained(t, burstChains)
+		directory := resource.DirectoryName("l")
+		put(s, 2, chained(2, 1000), routeOf(directory, "1"))
+		p.expect(resource.Listener, "l")
+		p.ask(resource.Route, directory)
+		p.expect(resource.Route, directory)
+		settle(s)
+		put(s, 3, chained(3, 1000), routeOf(directory, "2"), routeOf("rc", "2"))
+		p.expect(resource.Route, "rc")
+		if r := settle(s); r.Acked != 2 || len(r.Waiting) != 2 || r.Waiting[0].Name != "l" ||
+			!strings.Contains(r.Waiting[0].Why, "drains") {
+			t.Errorf("reported %+v", r)
+		}
+		p.expect(resource.Listener, "l")
+		p.expect(resource.Route, directory)
+		if r := settle(s); r.Acked != 3 || len(r.Waiting) > 0 {
+			t.Errorf("then reported %+v", r)
+		}
+	})
+}
+
+// TestListenerWaitsWhileTheLastOneWarms: however slow the proxy is.
+func TestListenerWaitsWhileTheLastOneWarms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := startChained(t, 100)
+		put(s, 2, chained(2, 101), extensionOf("t1"), routeOf("t1", "1"))
+		unanswered := p.next()
+		put(s, 3, chained(3, 102))
+		for _, typ := range []resource.Type{resource.Extension, resource.Route} {
+			time.Sleep(time.Minute)
+			p.ask(typ, "t1", "deleted-meanwhile")
+			next := p.next()
+			if next.TypeUrl != resource.URLs[typ] {
+				t.Fatalf("got %s %v", next.TypeUrl, said(next))
+			}
+			p.ack(unanswered)
+			unanswered = next
+		}
+		p.expect(resource.Route, "-deleted-meanwhile")
+		time.Sleep(time.Minute)
+		p.silent()
+		p.ack(unanswered)
+		p.expect(resource.Listener, "l")
+	})
+}
