@@ -8,6 +8,7 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 )
 
 // Envoy takes a listener only whole, and decodes, validates and hashes all its filter chains for each change. A
@@ -51,6 +52,9 @@ func appendLength(b []byte, field protowire.Number, length int) []byte {
 func DiscoveredChain(name string, serverNames, secrets []string, clients *Clients,
 	manager string) (*listenerv3.FilterChain, error) {
 	source := &corev3.ExtensionConfigSource{ConfigSource: ads(), TypeUrls: []string{managerType}}
+	// No timeout: if the manager arrives after the listener is in service, Envoy 1.40 never requests its routes, and
+	// crashes if that listener has been replaced since.
+	source.ConfigSource.InitialFetchTimeout = durationpb.New(0)
 	chain := &listenerv3.FilterChain{Name: name, Filters: []*listenerv3.Filter{
 		{Name: manager, ConfigType: &listenerv3.Filter_ConfigDiscovery{ConfigDiscovery: source}}}}
 	return secure(chain, serverNames, secrets, clients)
