@@ -119,9 +119,14 @@ func TestPlainRoutesOfAGrownClientGiveWay(t *testing.T) {
 			put(s, index, routeOf("l", fmt.Sprint(index)), routeOf("l#0", fmt.Sprint(index)))
 			p.expect(resource.Route, "l#0")
 		}
+		change(2)
+		plain := p.next()
+		time.Sleep(time.Minute) // one slow answer causes no pause
+		p.ack(plain)
+		synctest.Wait()
 		start := time.Now()
 		change(3)
-		plain := p.next()
+		plain = p.next()
 		change(4)
 		if time.Since(start) > 0 {
 			t.Errorf("two changes took %s", time.Since(start))

@@ -27,9 +27,10 @@ const (
 
 // pace is the state of one stream's pacing.
 type pace struct {
-	refilled  time.Time   // when the bucket is full again
-	plainFrom time.Time   // when the next plain RouteConfiguration may be sent to a client with grown listeners
-	waiting   []Exception // what the last plan held back
+	refilled  time.Time                // when the bucket is full again
+	plainFrom time.Time                // when the next plain RouteConfiguration may be sent to a client with grown listeners
+	took      map[uint32]time.Duration // by id of such a RouteConfiguration: the time that its last ACK took
+	waiting   []Exception              // what the last plan held back
 }
 
 // isPaced reports whether a newer version of a resource that the client has must wait, and records why.
@@ -103,7 +104,13 @@ func (s *stream) maySendPlain(now time.Time) bool {
 	return true
 }
 
-// pauseAfter begins the pause after the ACK of a superseded RouteConfiguration.
+// pauseAfter begins the pause after the ACK of a superseded RouteConfiguration. The shorter of its last two times
+// counts, because the client may have been busy with something else, such as loading its scopes.
 func (p *pace) pauseAfter(r *response, now time.Time) {
-	p.plainFrom = now.Add(min(plainPause*now.Sub(r.sent), maxPlainPause))
+	if p.took == nil {
+		p.took = map[uint32]time.Duration{}
+	}
+	id, took := r.items[0].id, now.Sub(r.sent)
+	p.plainFrom = later(p.plainFrom, now.Add(min(plainPause*min(took, p.took[id]), maxPlainPause)))
+	p.took[id] = took
 }
