@@ -106,7 +106,7 @@ func (r *runner) fetchMissingBackends() {
 		k *kind
 		o member.Object
 	}
-	found := make(chan answer, 1)
+	found := make(chan answer, len(missing)) // nothing receives before all reads have started
 	for id, version := range missing {
 		k := kindOf(id.kind)
 		under.Go(func() error {
