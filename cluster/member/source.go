@@ -48,6 +48,13 @@ type OnDemandSource interface {
 	Want(refs []Ref)
 }
 
+// Requester is an OnDemandSource whose set of objects can change in steps, at a cost that does not depend on its size.
+type Requester interface {
+	OnDemandSource
+	// Request removes objects from the set, and then adds others. It never blocks.
+	Request(added, dropped []Ref)
+}
+
 // DeletionHolder is a Source that holds back suspicious deletions: those that look like a fault of the cluster wait for
 // an operator.
 type DeletionHolder interface {

@@ -89,7 +89,7 @@ func (a *api) listWatch(arriving *kubeclient.Reservation, k *kind, version, name
 		}
 	}
 	if k.metadata {
-		return a.listWatchMetadata(arriving, k, version, narrow, report)
+		return a.listWatchMetadata(arriving, k, version, namespace, narrow, report)
 	}
 	client := a.typed[schema.GroupVersion{Group: k.group, Version: version}]
 	get := func(o *metav1.ListOptions) *rest.Request {
@@ -104,9 +104,10 @@ func (a *api) listWatch(arriving *kubeclient.Reservation, k *kind, version, name
 		func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) { return get(&o).Watch(ctx) })
 }
 
-func (a *api) listWatchMetadata(arriving *kubeclient.Reservation, k *kind, version string,
+func (a *api) listWatchMetadata(arriving *kubeclient.Reservation, k *kind, version, namespace string,
 	narrow func(*metav1.ListOptions), report func(error)) *cache.ListWatch {
-	client := a.metadata.Resource(schema.GroupVersionResource{Group: k.group, Version: version, Resource: k.resource})
+	client := a.metadata.Resource(schema.GroupVersionResource{Group: k.group, Version: version, Resource: k.resource}).
+		Namespace(namespace)
 	return kubeclient.ListWatch(arriving, narrow, report,
 		func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return client.List(ctx, o) },
 		func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) { return client.Watch(ctx, o) })

@@ -23,13 +23,13 @@ func (r *runner) relistCrowded(now time.Time) {
 	}
 	r.relisted = now
 	for f := range r.crowded {
-		if r.current(f) {
+		switch {
+		case !r.current(f):
+		case f.only != nil:
+			r.stopSingle(f)
+		default:
 			f.stop()
-			if f.only != nil {
-				delete(r.single, *f.only) // followWanted starts a new follower
-			} else {
-				r.followIn(place{f.kind, f.in}, f.version)
-			}
+			r.followIn(place{f.kind, f.in}, f.version)
 		}
 	}
 	clear(r.crowded)

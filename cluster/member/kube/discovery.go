@@ -84,8 +84,7 @@ func (r *runner) serveNamed(k *kind, version string) {
 	}
 	for ref, f := range r.single {
 		if f.kind == k {
-			f.stop()
-			delete(r.single, ref)
+			r.stopSingle(f)
 			r.mu.Lock()
 			r.kept[k].drop(key{ref.Namespace, ref.Name})
 			r.mu.Unlock()

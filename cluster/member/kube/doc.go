@@ -13,5 +13,6 @@
 // either: the versions of the Gateway API differ only in their names, so a scheme that decodes v1beta1 into the v1 type
 // is all the conversion needed, and a cluster with older CRDs takes the same path as one with the newest.
 //
-// Secrets, ConfigMaps and ClusterTrustBundles are read by name, with one watch each, and only if requested (Want).
+// Secrets, ConfigMaps and ClusterTrustBundles are read by name, and only if requested (Want). A few have one watch
+// each, and many share a watch of metadata (index.go).
 package kube

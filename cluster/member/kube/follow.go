@@ -17,17 +17,19 @@ import (
 type delta struct {
 	from *follower
 
-	changed member.Object // created or updated
-	by      string        // who changed it, "" = unknown
-	lost    *key          // deleted, according to the watch
-	whole   bool          // objects is a complete list
-	objects []member.Object
+	changed  member.Object // created or updated
+	by       string        // who changed it, "" = unknown
+	lost     *key          // deleted, according to the watch
+	whole    bool          // objects is a complete list
+	objects  []member.Object
+	revision string // resourceVersion of the change or the list
 
 	served   map[*kind]string // result of discovery
 	id       types.UID        // of the cluster that answered, "" = unknown
 	restored bool             // the cluster has gone back to an earlier state
 	failed   error            // error of a request; nil if result is set and it succeeded
 	result   bool
+	read     bool // a read for an index is over; failed is its error
 	flood    bool // the kind changes too fast
 
 	size int // of changed and objects, in bytes
@@ -40,10 +42,13 @@ type follower struct {
 	version string
 	in      string // see place.namespace
 	only    *member.Ref
+	feeds   *index // the index whose watch it is, nil = none
 	out     *inbox
 	stop    context.CancelFunc
 	synced  bool // a complete list was processed; only the loop uses it
 	denied  bool // an event has reported that its objects may not be read; only the loop uses it
+
+	reading
 
 	arriving *kubeclient.Reservation
 	ended    <-chan struct{} // closed when the follower is stopped
@@ -84,7 +89,7 @@ func (f *follower) Update(in any) error {
 	f.awaitTurn()
 	by := lastManager(in)
 	if o, ok := f.kind.shape(in); ok {
-		f.put(delta{changed: o, by: by, size: kubeclient.SizeOf(o)})
+		f.put(delta{changed: o, by: by, revision: o.GetResourceVersion(), size: kubeclient.SizeOf(o)})
 	}
 	return nil
 }
@@ -94,13 +99,13 @@ func (f *follower) Delete(in any) error {
 	f.awaitTurn()
 	if o, ok := in.(member.Object); ok {
 		id := keyOf(o)
-		f.put(delta{lost: &id})
+		f.put(delta{lost: &id, revision: o.GetResourceVersion()})
 	}
 	return nil
 }
 
 // Replace implements cache.ReflectorStore.
-func (f *follower) Replace(list []any, _ string) error {
+func (f *follower) Replace(list []any, revision string) error {
 	size := f.arriving.Size()
 	if err := f.arriving.Release(); err != nil {
 		f.report(err)
@@ -112,7 +117,7 @@ func (f *follower) Replace(list []any, _ string) error {
 			objects = append(objects, o)
 		}
 	}
-	f.put(delta{whole: true, objects: objects, size: size})
+	f.put(delta{whole: true, objects: objects, revision: revision, size: size})
 	return nil
 }
 

@@ -61,10 +61,14 @@ func (s *Source) UID(ctx context.Context) (types.UID, error) {
 
 // checkIdentity reports whether the known cluster answers. If another one does, all followers are stopped until the
 // known cluster is back. The same happens if the identity cannot be read: the list is discarded, and the follower
-// starts again.
+// starts again. One answer holds for all deltas that the loop has taken before.
 func (r *runner) checkIdentity() bool {
+	if r.sameCluster {
+		return true
+	}
 	id, _, err := kubeclient.Identity(r.ctx, r.api.metadata)
 	if err == nil && id == r.id {
+		r.sameCluster = true
 		return true
 	}
 	if err == nil {
@@ -81,11 +85,8 @@ func (r *runner) disconnect(why error) {
 	for _, f := range r.followed {
 		f.stop()
 	}
-	for _, f := range r.single {
-		f.stop()
-	}
 	clear(r.followed)
-	clear(r.single)
+	r.stopSingles()
 }
 
 // reconnect starts the followers again if the known cluster is back.

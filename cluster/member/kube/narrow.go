@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -126,7 +125,7 @@ func (in place) covers(id key) bool {
 func (f *follower) what() string {
 	switch {
 	case f.only != nil:
-		return fmt.Sprintf("%s %s/%s", f.only.Kind, f.only.Namespace, f.only.Name)
+		return nameOf(*f.only)
 	case f.in != "":
 		return f.kind.name + " in " + f.in
 	}

@@ -32,6 +32,9 @@ type runner struct {
 	followed      map[place]*follower
 	unknown       map[*kind]bool // kinds that were reported as unknown
 	single        map[member.Ref]*follower
+	indexes       map[place]*index
+	reads         int  // in flight, of members of indexes
+	sameCluster   bool // the identity was checked since the loop last emptied the inbox
 	discoveredAll bool // discovery has succeeded for every kind at least once
 	wrongCluster  bool // all followers are stopped until the known cluster answers
 	events        []member.Event
@@ -47,10 +50,11 @@ type runner struct {
 func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synced bool)) error {
 	ctx, stop := context.WithCancel(ctx)
 	r := &runner{Source: s, ctx: ctx, sink: sink, followed: map[place]*follower{}, unknown: map[*kind]bool{},
-		single:  map[member.Ref]*follower{},
+		single: map[member.Ref]*follower{}, indexes: map[place]*index{},
 		crowded: map[*follower]bool{}, flooding: map[*follower]bool{}}
 	defer r.running.Wait()
 	defer stop()
+	defer r.stopSingles() // the next Run follows them again
 	stopEvents, err := s.sendEvents(ctx)
 	if err != nil {
 		return err
@@ -123,6 +127,7 @@ func (r *runner) followIn(in place, version string) {
 
 // waitAndProcess processes the inbox, and delivers the resulting events in one call.
 func (r *runner) waitAndProcess() {
+	r.sameCluster = false
 	for _, d := range r.inbox.take() {
 		switch {
 		case d.served != nil && d.id != "" && d.id != r.id:
@@ -132,9 +137,13 @@ func (r *runner) waitAndProcess() {
 			if d.restored {
 				r.disconnect(kubeclient.ErrRestored) // reconnect relists everything
 			}
+		case d.read:
+			r.finishRead(d.from, d.failed)
 		case !r.current(d.from):
 		case d.flood:
 			r.flooding[d.from] = true
+		case d.from.feeds != nil:
+			r.handleIndex(d.from.feeds, d)
 		case d.result:
 			r.handleResult(d.from, d.failed)
 		default:
@@ -143,10 +152,11 @@ func (r *runner) waitAndProcess() {
 	}
 	r.relistCrowded(time.Now())
 	r.checkFloods()
-	r.followWanted()
 	if r.wrongCluster {
 		r.reconnect()
 	}
+	r.followWanted()
+	r.runIndexes(time.Now())
 	r.confirm()
 	r.fetchMissingBackends()
 	r.deliver()
@@ -154,6 +164,9 @@ func (r *runner) waitAndProcess() {
 
 // current reports whether a follower is still in use. Deltas of a stopped follower are stale.
 func (r *runner) current(f *follower) bool {
+	if f.feeds != nil {
+		return f.feeds.watch == f
+	}
 	if f.only != nil {
 		return r.single[*f.only] == f
 	}
@@ -163,8 +176,8 @@ func (r *runner) current(f *follower) bool {
 // handleResult processes the outcome of a follower's request.
 func (r *runner) handleResult(f *follower, err error) {
 	what := f.what()
-	if apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || errors.Is(err, context.Canceled) {
-		return // the reflector relists
+	if needsNoReport(err) {
+		return
 	}
 	if apierrors.IsForbidden(err) && r.namespaceGone(f) {
 		if !f.synced || r.keeps(f) {
@@ -184,13 +197,18 @@ func (r *runner) handleResult(f *follower, err error) {
 	}
 }
 
+// needsNoReport reports whether a request has failed only because its reflector must relist, or was stopped.
+func needsNoReport(err error) bool {
+	return apierrors.IsResourceExpired(err) || apierrors.IsGone(err) || errors.Is(err, context.Canceled)
+}
+
 // handleDelta processes what a follower observed.
 func (r *runner) handleDelta(d delta) {
 	k := d.from.kind
 	d.from.denied = false
 	switch {
 	case d.whole && d.from.only != nil:
-		r.applySingle(*d.from.only, d.objects)
+		r.applySingle(*d.from.only, d.objects, d.by)
 		d.from.synced = true
 	case d.whole:
 		r.list(d)

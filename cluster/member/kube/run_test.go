@@ -18,6 +18,8 @@ func TestOneAPIServer(t *testing.T) {
 	t.Parallel()
 	apiserver.Share(t,
 		apiserver.Part{Name: "Delivers", Run: delivers},
+		apiserver.Part{Name: "ManySecrets", Run: manySecrets},
+		apiserver.Part{Name: "ManySecretsRestricted", Run: manySecretsRestricted},
 		apiserver.Part{Name: "AuthorityInSecret", Run: authorityInSecret},
 		apiserver.Part{Name: "StatusOfOthersSurvives", Run: statusOfOthersSurvives},
 		apiserver.Part{Name: "BackendBeforeItsRoute", Run: backendBeforeItsRoute},

@@ -46,9 +46,7 @@ type Source struct {
 	versions map[*kind]string // API version in which each kind is followed
 	missing  map[*kind]bool   // kinds that discovery did not find
 	synced   bool
-	wanted   map[member.Ref]bool
-	// Removed from wanted since followWanted last ran. If they are requested again, they are delivered again.
-	unwanted    map[member.Ref]bool
+	requests
 	expected    map[*kind]map[key]bool   // see Expect; removed by the first list of their kind
 	problems    map[string]string        // what failed -> explanation
 	ownStatuses map[member.Ref]ownStatus // not written, because the cluster is read-only
@@ -58,6 +56,7 @@ type Source struct {
 var (
 	_ member.Source         = (*Source)(nil)
 	_ member.OnDemandSource = (*Source)(nil)
+	_ member.Requester      = (*Source)(nil)
 	_ member.DeletionHolder = (*Source)(nil)
 	_ member.Finalizing     = (*Source)(nil)
 	_ member.Notifier       = (*Source)(nil)
@@ -81,7 +80,7 @@ func New(c kubeclient.Cluster, hold func(context.Context) (bool, error)) (*Sourc
 		budget: kubeclient.NewBudget(c.MaxObjects, c.MaxBytes),
 		writes: flowcontrol.NewTokenBucketRateLimiter(writesPerSecond, writesAtOnce),
 		kept:   map[*kind]*kept{}, versions: map[*kind]string{}, missing: map[*kind]bool{},
-		wanted: map[member.Ref]bool{}, unwanted: map[member.Ref]bool{}, problems: map[string]string{},
+		requests: newRequests(), problems: map[string]string{},
 		ownStatuses: map[member.Ref]ownStatus{},
 	}
 	s.scope.Store(&c.Scope)
