@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -13,48 +15,68 @@ import (
 // stays. "Access denied" is an answer too: the compiler then keeps the last good record, or, if there is none, the
 // listener reports the reason.
 type onDemand struct {
-	request   func(before, now map[event.Ref]bool) (wait bool)
-	wait      bool // objects are delivered only on request, so one without an answer may exist
-	requested map[event.Ref]bool
-	answered  map[event.Ref]bool
-	held      map[store.Key]bool // records that must not be proposed yet
-	progress  time.Time          // when requests last changed or were answered, or the cluster was unreachable
+	request    func(added, dropped []event.Ref) // nil = the source delivers every object without a request
+	requested  map[event.Ref]bool
+	unanswered map[event.Ref]bool
+	held       map[store.Key]bool // records that must not be proposed yet
+	progress   time.Time          // when requests last changed or were answered, or the cluster was unreachable
 }
 
-// observe records which requests the events answer.
-func (a *onDemand) observe(events []event.Event) {
+func newOnDemand(request func(added, dropped []event.Ref)) onDemand {
+	return onDemand{request: request, requested: map[event.Ref]bool{}, unanswered: map[event.Ref]bool{}}
+}
+
+// observe records which requests the events answer. It removes the events of objects that are not requested, so that
+// the compiler keeps no Secret that it does not need.
+func (a *onDemand) observe(events []event.Event) []event.Event {
+	if a.request == nil {
+		return events
+	}
 	for _, e := range events {
-		if translate.ByName(e.Kind) && (!e.Unknown || e.Denied) && !a.answered[e.Ref()] {
-			a.answered[e.Ref()], a.progress = true, time.Now()
+		if a.unanswered[e.Ref()] && (!e.Unknown || e.Denied) {
+			delete(a.unanswered, e.Ref())
+			a.progress = time.Now()
 		}
 	}
+	return slices.DeleteFunc(events, func(e event.Event) bool {
+		return translate.ByName(e.Kind) && e.Name != "" && !a.requested[e.Ref()]
+	})
 }
 
 // update requests the objects that the compiler currently needs, and finds the records that must wait for an answer.
 func (a *onDemand) update(c *translate.Compiler) {
-	if refs, changed := c.NeededObjects(); changed {
-		now := make(map[event.Ref]bool, len(refs))
-		for _, r := range refs {
-			now[r] = true
-		}
-		for r := range a.answered {
-			if !now[r] {
-				delete(a.answered, r)
-			}
-		}
-		a.wait = a.request(a.requested, now)
-		a.requested, a.progress = now, time.Now()
-	}
-	clear(a.held)
-	if !a.wait {
+	added, dropped := c.Requests()
+	if a.request == nil {
 		return
 	}
-	for r := range a.requested {
-		if a.answered[r] {
-			continue
+	for _, r := range dropped {
+		delete(a.requested, r)
+		delete(a.unanswered, r)
+	}
+	for _, r := range added {
+		a.requested[r], a.unanswered[r] = true, true
+	}
+	if len(added)+len(dropped) > 0 {
+		a.request(added, dropped)
+		a.progress = time.Now()
+	}
+	if len(a.unanswered) == 0 {
+		if a.held != nil { // maps never shrink, and after a start these have held all Secrets of the shard
+			a.unanswered, a.held = map[event.Ref]bool{}, nil
 		}
+		return
+	}
+	a.held = make(map[store.Key]bool, len(a.unanswered))
+	for r := range a.unanswered {
 		for _, k := range c.Readers(r) {
 			a.held[k] = true
 		}
+	}
+}
+
+// dropAll ends all requests.
+func (a *onDemand) dropAll() {
+	if len(a.requested) > 0 {
+		a.request(nil, slices.Collect(maps.Keys(a.requested)))
 	}
 }

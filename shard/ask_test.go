@@ -8,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -30,20 +29,17 @@ func newWorld(c *cache) *world {
 		Committed: func(k record.Key) []byte { return w.last[k] }, ControllerNames: []string{"ours"},
 		Owns: func(string) bool { return true },
 		Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }, Version: func([]byte) string { return "v" }})
-	w.asking = &onDemand{requested: map[event.Ref]bool{}, answered: map[event.Ref]bool{},
-		held: map[store.Key]bool{},
-		request: func(before, now map[event.Ref]bool) bool {
-			w.wanted = c.setRequests(w.ctl, before, now)
-			return true
-		}}
+	w.asking = new(newOnDemand(func(added, dropped []event.Ref) {
+		c.updateRequests(w.ctl, added, dropped)
+		w.wanted = c.requested()
+	}))
 	return w
 }
 
 // step does what a controller does with events, and with the immediate answers of the cache.
 func (w *world) step(events ...event.Event) {
 	for len(events) > 0 {
-		w.asking.observe(events)
-		w.compiler.Apply(events)
+		w.compiler.Apply(w.asking.observe(events))
 		w.asking.update(w.compiler)
 		events, w.ctl.queue = w.ctl.queue, nil
 	}

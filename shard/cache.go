@@ -21,14 +21,14 @@ type cache struct {
 	synced  bool
 	unknown map[event.Ref]bool // objects that may exist, as in event.Event
 	subs    map[*Controller]bool
-	asks    map[event.Ref]int  // objects that are read by name -> number of controllers that request them
-	absent  map[event.Ref]bool // requested objects that are known not to exist
-	denied  map[event.Ref]bool // requested objects that may not be read
+	asks    map[event.Ref][]*Controller // objects that are read by name -> the controllers that request them
+	absent  map[event.Ref]bool          // requested objects that are known not to exist
+	denied  map[event.Ref]bool          // requested objects that may not be read
 }
 
 func newCache() *cache {
 	return &cache{objects: map[event.Ref]*event.Compact{}, counts: map[string]uint64{"": 1},
-		unknown: map[event.Ref]bool{}, subs: map[*Controller]bool{}, asks: map[event.Ref]int{},
+		unknown: map[event.Ref]bool{}, subs: map[*Controller]bool{}, asks: map[event.Ref][]*Controller{},
 		absent: map[event.Ref]bool{}, denied: map[event.Ref]bool{}}
 }
 
@@ -78,7 +78,7 @@ func (c *cache) observe(events []event.Event, synced bool) {
 		delete(c.denied, id)
 		switch {
 		case e.Denied:
-			if c.asks[id] > 0 {
+			if len(c.asks[id]) > 0 {
 				c.denied[id] = true
 			}
 			continue
@@ -89,7 +89,7 @@ func (c *cache) observe(events []event.Event, synced bool) {
 		delete(c.unknown, id)
 		delete(c.absent, id)
 		c.set(id, e.Pack())
-		if e.Object == nil && c.asks[id] > 0 {
+		if e.Object == nil && len(c.asks[id]) > 0 {
 			c.absent[id] = true
 		}
 	}
@@ -101,17 +101,17 @@ func (c *cache) observe(events []event.Event, synced bool) {
 	}
 }
 
-// setRequests replaces the set of objects that a controller requests by name, and delivers at once those that are
-// known. It returns the objects that any controller requests.
-func (c *cache) setRequests(s *Controller, before, now map[event.Ref]bool) []event.Ref {
+// updateRequests changes which objects a controller requests by name, and delivers at once those that are known. It
+// returns the objects that have got their first request, and those that have lost their last.
+func (c *cache) updateRequests(s *Controller, added, dropped []event.Ref) (first, last []event.Ref) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var known []event.Event
-	for id := range now {
-		if before[id] {
-			continue
+	for _, id := range added {
+		if len(c.asks[id]) == 0 {
+			first = append(first, id)
 		}
-		c.asks[id]++
+		c.asks[id] = append(c.asks[id], s)
 		switch o := c.objects[id]; {
 		case o != nil || c.absent[id]:
 			known = append(known, eventOf(id, o))
@@ -120,11 +120,10 @@ func (c *cache) setRequests(s *Controller, before, now map[event.Ref]bool) []eve
 				Denied: true})
 		}
 	}
-	for id := range before {
-		if now[id] {
-			continue
-		}
-		if c.asks[id]--; c.asks[id] == 0 {
+	for _, id := range dropped {
+		c.asks[id] = slices.DeleteFunc(c.asks[id], func(other *Controller) bool { return other == s })
+		if len(c.asks[id]) == 0 {
+			last = append(last, id)
 			delete(c.asks, id)
 			delete(c.absent, id)
 			delete(c.denied, id)
@@ -134,6 +133,13 @@ func (c *cache) setRequests(s *Controller, before, now map[event.Ref]bool) []eve
 	if len(known) > 0 {
 		s.deliver(known, c.synced)
 	}
+	return first, last
+}
+
+// requested returns the objects that any controller requests by name.
+func (c *cache) requested() []event.Ref {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	return slices.Collect(maps.Keys(c.asks))
 }
 

@@ -105,12 +105,10 @@ func newController(shard store.Shard, m *Manager) *Controller {
 			m.cfg.SendEndpoints(all)
 		}
 	}
-	c.onDemand = onDemand{requested: map[event.Ref]bool{}, answered: map[event.Ref]bool{},
-		held:    map[store.Key]bool{},
-		request: func(before, now map[event.Ref]bool) bool { return m.updateRequests(c, before, now) }}
+	c.onDemand = newOnDemand(m.requestFunc(c))
 	cfg := m.cfg.Translate
 	cfg.Cluster = shard.Cluster
-	cfg.OnDemand = m.requestFunc(shard.Cluster) != nil
+	cfg.OnDemand = c.onDemand.request != nil
 	cfg.SlicesFollow = m.cfg.SlicesFollow != nil && m.cfg.SlicesFollow(shard.Cluster)
 	if m.cfg.Addresses != nil {
 		cfg.Addresses = m.cfg.Addresses(shard.Cluster)
@@ -368,7 +366,7 @@ func (c *Controller) reconsider(ctx context.Context, res result) {
 
 // compile feeds the compiler. Its output is not proposed before the first sweep, because unknown does not mean absent.
 func (c *Controller) compile(events []event.Event, dirty map[store.Key]bool, resync bool) {
-	c.onDemand.observe(events)
+	events = c.onDemand.observe(events)
 	for _, e := range events {
 		if delete(c.authors, e.Ref()); e.By != "" {
 			c.authors[e.Ref()] = strings.ToValidUTF8(e.By, "?") // the log accepts no other text, and a file may have any name

@@ -30,6 +30,8 @@ type Config struct {
 	// Want returns the function that tells the source of a member cluster which objects are requested by name; each
 	// call replaces the complete list. nil = the source delivers every object without a request.
 	Want func(cluster string) func(wanted []event.Ref)
+	// Request replaces Want if it is set. Its function gets only the changes of the list.
+	Request func(cluster string) func(added, dropped []event.Ref)
 	// SlicesFollow reports whether a cluster has a controller that creates EndpointSlices
 	// (translate.Config.SlicesFollow); nil = none has.
 	SlicesFollow func(cluster string) bool
@@ -59,7 +61,7 @@ type Manager struct {
 	rates   changeRates
 
 	turns  *turns
-	asking sync.Mutex // held while Want's function is called, so that it sees changes in order
+	asking sync.Mutex // held while a source is told of requests, so that it sees changes in order
 }
 
 type running struct {
@@ -129,26 +131,26 @@ func (m *Manager) Observe(cluster string, events []event.Event, synced bool) {
 	m.cacheOf(cluster).observe(events, synced)
 }
 
-// requestFunc returns the function that requests objects of a cluster by name, or nil if its source delivers everything
-// without a request.
-func (m *Manager) requestFunc(cluster string) func([]event.Ref) {
-	if m.cfg.Want == nil {
+// requestFunc returns the function with which a controller requests objects by name, or nil if the source of its
+// cluster delivers everything without a request.
+func (m *Manager) requestFunc(c *Controller) func(added, dropped []event.Ref) {
+	cluster := c.shard.Cluster
+	var request func(added, dropped []event.Ref)
+	if m.cfg.Request != nil {
+		request = m.cfg.Request(cluster)
+	} else if m.cfg.Want != nil {
+		if want := m.cfg.Want(cluster); want != nil {
+			request = func(_, _ []event.Ref) { want(m.cacheOf(cluster).requested()) }
+		}
+	}
+	if request == nil {
 		return nil
 	}
-	return m.cfg.Want(cluster)
-}
-
-// updateRequests updates what a controller requests by name. It reports whether the controller must wait for answers:
-// if a source delivers everything, a missing object does not exist.
-func (m *Manager) updateRequests(c *Controller, before, now map[event.Ref]bool) bool {
-	want := m.requestFunc(c.shard.Cluster)
-	if want == nil {
-		return false
+	return func(added, dropped []event.Ref) {
+		m.asking.Lock()
+		defer m.asking.Unlock()
+		request(m.cacheOf(cluster).updateRequests(c, added, dropped))
 	}
-	m.asking.Lock()
-	defer m.asking.Unlock()
-	want(m.cacheOf(c.shard.Cluster).setRequests(c, before, now))
-	return true
 }
 
 // Object returns the last known state of an object, or nil if there is none.
@@ -343,7 +345,7 @@ func (m *Manager) runOnce(ctx context.Context, ctl *Controller, c *cache) (err e
 	ctl.mayExist = c.mayExist
 	c.join(ctl)
 	defer c.leave(ctl)
-	defer func() { m.updateRequests(ctl, ctl.onDemand.requested, nil) }()
+	defer ctl.onDemand.dropAll()
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v\n%s", p, debug.Stack())

@@ -16,7 +16,7 @@ type Config struct {
 	// Owns reports whether this compiler's shard covers a namespace. Cluster-scoped kinds hash as namespace "".
 	Owns func(namespace string) bool
 	// OnDemand means that the source delivers objects of the kinds in ByName only after they were requested (see
-	// NeededObjects). Until then, it is unknown whether such an object exists.
+	// Requests). Until then, it is unknown whether such an object exists.
 	OnDemand bool
 	// SlicesFollow means that a controller creates EndpointSlices for every Service with a selector, including an empty
 	// one if no pod is ready, as Kubernetes does. If a Service has no slices yet, its endpoints are therefore unknown:

@@ -18,8 +18,8 @@ func ByName(kind string) bool {
 // shards do not need them. These kinds are the most numerous.
 func Local(kind string) bool {
 	switch kind {
-	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "EndpointSlice", kindExport,
-		kindImport:
+	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "EndpointSlice", kindExport, kindImport,
+		"Secret", "ConfigMap", "BackendTLSPolicy", kindTraffic, kindTelemetry:
 		return true
 	}
 	return false
@@ -30,8 +30,10 @@ func (c *Compiler) setRequested(in input, read bool) {
 	if !ByName(in.kind) {
 		return
 	}
-	c.requestsChanged = true
 	r := event.Ref{Kind: in.kind, Namespace: in.namespace, Name: in.name}
+	if _, changed := c.wasRequested[r]; !changed {
+		c.wasRequested[r] = !read
+	}
 	if read {
 		c.requested[r] = struct{}{}
 	} else {
@@ -39,18 +41,35 @@ func (c *Compiler) setRequested(in input, read bool) {
 	}
 }
 
-// NeededObjects returns the objects of the kinds in ByName that some unit reads, whether they were found or not. If
-// they have not changed since the last call, it returns nil and false. The caller thus knows which objects to watch,
-// without a list of the fields that can contain references.
+// Requests returns the objects of the kinds in ByName that units have started and stopped to read since the last call,
+// whether they were found or not. The caller thus knows which objects to watch, without a list of the fields that can
+// contain references. If the source delivers on demand, the compiler forgets the dropped objects.
+func (c *Compiler) Requests() (added, dropped []event.Ref) {
+	if len(c.wasRequested) == 0 {
+		return nil, nil
+	}
+	for r, before := range c.wasRequested {
+		switch _, now := c.requested[r]; {
+		case now && !before:
+			added = append(added, r)
+		case before && !now:
+			dropped = append(dropped, r)
+			if in := (input{r.Kind, r.Namespace, r.Name}); c.cfg.OnDemand {
+				delete(c.answers, in)
+				delete(c.facts, in)
+			}
+		}
+	}
+	c.wasRequested = map[event.Ref]bool{}
+	return added, dropped
+}
+
+// NeededObjects is like Requests, but returns all objects that some unit reads. If they have not changed since the last
+// call of either, it returns nil and false.
 func (c *Compiler) NeededObjects() (refs []event.Ref, changed bool) {
-	if !c.requestsChanged {
+	if added, dropped := c.Requests(); len(added)+len(dropped) == 0 {
 		return nil, false
 	}
-	c.requestsChanged = false
-	maps.DeleteFunc(c.answers, func(in input, _ reply) bool {
-		_, asked := c.requested[event.Ref{Kind: in.kind, Namespace: in.namespace, Name: in.name}]
-		return !asked
-	})
 	return slices.Collect(maps.Keys(c.requested)), true
 }
 

@@ -41,8 +41,8 @@ type Compiler struct {
 	wanted     map[record.Key]int                // number of references to a backend, endpoints or secret record
 	referenced map[record.Key]struct{}           // records that committed references of other shards need
 
-	requested       map[event.Ref]struct{} // objects that are read by name, and that some unit reads
-	requestsChanged bool
+	requested    map[event.Ref]struct{} // objects that are read by name, and that some unit reads
+	wasRequested map[event.Ref]bool     // at the last call of Requests, for those that have changed since
 
 	unknown    map[input]bool // objects that may or may not exist; input{} = all objects
 	revisiting bool           // compiling because unknown changed, which alone must not change a record
@@ -109,6 +109,7 @@ func New(cfg Config) *Compiler {
 		wanted:       map[record.Key]int{},
 		referenced:   map[record.Key]struct{}{},
 		requested:    map[event.Ref]struct{}{},
+		wasRequested: map[event.Ref]bool{},
 		backlog:      backlog{since: map[record.Key]uint64{}},
 		earlier:      map[record.Key][]record.Key{},
 		members:      map[quota]map[input]*member{},
