@@ -64,11 +64,11 @@ func (r *replica) connect(c *memberCluster, to kubeclient.Cluster) (err error) {
 
 // want returns a function that requests Secrets and ConfigMaps of a cluster, or nil if its source delivers every object
 // without a request.
-func (r *replica) want(cluster string) func([]event.Ref) {
+func (r *replica) want(cluster string) func(added, dropped []event.Ref) {
 	if !r.slicesFollow(cluster) {
 		return nil
 	}
-	return func(refs []event.Ref) { r.members.want(cluster, refs) }
+	return func(added, dropped []event.Ref) { r.members.want(cluster, added, dropped) }
 }
 
 // slicesFollow reports whether a cluster creates EndpointSlices itself. One with an API server does; those in a

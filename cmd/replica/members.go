@@ -52,12 +52,13 @@ func (r *replica) newMember(c ClusterConfig) *memberCluster {
 type members struct {
 	mu      sync.Mutex
 	all     map[string]*memberCluster
-	wanted  map[string][]event.Ref // by cluster: see want
-	changed chan struct{}          // closed and replaced when a cluster joins
+	wanted  map[string]map[event.Ref]bool // by cluster: see want
+	changed chan struct{}                 // closed and replaced when a cluster joins
 }
 
 func newMembers(all ...*memberCluster) *members {
-	m := &members{all: map[string]*memberCluster{}, wanted: map[string][]event.Ref{}, changed: make(chan struct{})}
+	m := &members{all: map[string]*memberCluster{}, wanted: map[string]map[event.Ref]bool{},
+		changed: make(chan struct{})}
 	for _, c := range all {
 		m.all[c.Name] = c
 	}
@@ -70,7 +71,7 @@ func (m *members) add(c *memberCluster) {
 	defer m.mu.Unlock()
 	m.all[c.Name] = c
 	if s, ok := c.source.(member.OnDemandSource); ok && m.wanted[c.Name] != nil {
-		s.Want(m.wanted[c.Name])
+		s.Want(slices.Collect(maps.Keys(m.wanted[c.Name])))
 	}
 	close(m.changed)
 	m.changed = make(chan struct{})
@@ -102,15 +103,23 @@ func (m *members) list() []*memberCluster {
 	})
 }
 
-// want requests Secrets and ConfigMaps of a cluster, in place of those that were requested before. The cluster may join
-// later: its shards are in the store before this replica has opened it.
-func (m *members) want(cluster string, refs []event.Ref) {
+// want changes which Secrets and ConfigMaps of a cluster are requested. The cluster may join later: its shards are in
+// the store before this replica has opened it.
+func (m *members) want(cluster string, added, dropped []event.Ref) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.wanted[cluster] = refs
+	for _, ref := range dropped {
+		delete(m.wanted[cluster], ref)
+	}
+	for _, ref := range added {
+		if m.wanted[cluster] == nil {
+			m.wanted[cluster] = map[event.Ref]bool{}
+		}
+		m.wanted[cluster][ref] = true
+	}
 	if c := m.all[cluster]; c != nil {
-		if s, ok := c.source.(member.OnDemandSource); ok {
-			s.Want(refs)
+		if s, ok := c.source.(member.Requester); ok {
+			s.Request(added, dropped)
 		}
 	}
 }

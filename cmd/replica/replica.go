@@ -407,7 +407,7 @@ func (r *replica) build() {
 	}, r.log)
 	r.manager = shard.NewManager(shard.Config{SendEndpoints: r.sendEndpoints, Corrupt: r.group.ReplaceState,
 		Session: r.session, Store: r.db, Proposer: r.group, Logger: r.log, Guard: shard.Guard{Share: 0.5, Min: 10},
-		Want: r.want, SlicesFollow: r.slicesFollow, Hears: r.isFollowing,
+		Request: r.want, SlicesFollow: r.slicesFollow, Hears: r.isFollowing,
 		Addresses: r.configuredAddresses,
 		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.key.Seal, Version: r.key.Version,
 			Committed: r.committedPayload, KeepSpecs: true,
