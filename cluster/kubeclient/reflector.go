@@ -6,10 +6,10 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
 )
 
 // ListWatch returns a ListerWatcher that passes the outcome of every request to report, and whose lists count against
@@ -50,15 +50,50 @@ func ListWatch(arriving *Reservation, narrow func(*metav1.ListOptions), report f
 	}
 }
 
-// Reflect keeps a store up to date with what listWatch returns, until ctx ends. It logs nothing: ListWatch reports the
-// outcome of each request.
+// Reflect is Link.Reflect for a reflector that shares its Link with no other.
 func Reflect(ctx context.Context, kind string, listWatch cache.ListerWatcher, into cache.ReflectorStore) {
-	quiet, backoff := klog.Logger{}, retry
-	r := cache.NewReflectorWithOptions(listWatch, nil, into,
-		cache.ReflectorOptions{Name: kind, TypeDescription: kind, Backoff: &backoff, Logger: &quiet})
-	r.RunWithContext(klog.NewContext(ctx, quiet))
+	new(Link).Reflect(ctx, kind, listWatch, into)
 }
 
-// retry is the backoff after failed requests to an API server. Its cap bounds the delay until changes are seen once the
-// server is back.
-var retry = wait.Backoff{Duration: 200 * time.Millisecond, Factor: 2, Jitter: 0.5, Steps: 6, Cap: 5 * time.Second}
+// Reflect keeps a store up to date with what listWatch returns, until ctx ends. It logs nothing: ListWatch reports the
+// outcome of each request.
+func (l *Link) Reflect(ctx context.Context, kind string, listWatch cache.ListerWatcher, into cache.ReflectorStore) {
+	quiet, pace := klog.Logger{}, &pacer{link: l}
+	r := cache.NewReflectorWithOptions(observed(cache.ToListerWatcherWithContext(listWatch), pace.observe), nil, into,
+		cache.ReflectorOptions{Name: kind, TypeDescription: kind, Logger: &quiet,
+			Clock: pacedClock{wait: func() { pace.wait(ctx) }}})
+	for ctx.Err() == nil {
+		_ = r.ListAndWatchWithContext(klog.NewContext(ctx, quiet)) // reported by ListWatch
+		pace.wait(ctx)
+	}
+}
+
+// observed returns a ListerWatcher that passes the outcome of each request to observe.
+func observed(next cache.ListerWatcherWithContext, observe func(error)) *cache.ListWatch {
+	return &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			list, err := next.ListWithContext(ctx, o)
+			observe(err)
+			return list, err
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			w, err := next.WatchWithContext(ctx, o)
+			observe(err)
+			return w, err
+		},
+	}
+}
+
+// pacedClock replaces the backoff of a reflector, which calls After only to pause before it repeats a request.
+type pacedClock struct {
+	clock.RealClock
+	wait func()
+}
+
+// After implements clock.Clock.
+func (c pacedClock) After(time.Duration) <-chan time.Time {
+	over := make(chan time.Time, 1)
+	c.wait()
+	over <- time.Now()
+	return over
+}

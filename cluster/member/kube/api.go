@@ -28,6 +28,7 @@ type api struct {
 	typed    map[schema.GroupVersion]*rest.RESTClient
 	metadata metadata.Interface
 	discover *discovery.DiscoveryClient
+	link     kubeclient.Link
 }
 
 // options encodes list and watch options for every API group.

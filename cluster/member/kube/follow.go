@@ -69,7 +69,7 @@ func (f *follower) start(ctx context.Context, a *api, running *sync.WaitGroup) {
 		namespace, name = f.only.Namespace, f.only.Name
 	}
 	running.Go(func() {
-		kubeclient.Reflect(ctx, f.kind.name, a.listWatch(f.arriving, f.kind, f.version, namespace, name, f.report), f)
+		a.link.Reflect(ctx, f.kind.name, a.listWatch(f.arriving, f.kind, f.version, namespace, name, f.report), f)
 		_ = f.arriving.Release()
 	})
 }

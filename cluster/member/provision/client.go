@@ -35,6 +35,7 @@ type Client struct {
 	log      *slog.Logger
 	scope    scope.Scope
 	budget   *kubeclient.Budget
+	link     kubeclient.Link
 
 	mu      sync.Mutex
 	known   types.UID       // of the cluster, "" = not known yet

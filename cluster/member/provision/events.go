@@ -71,7 +71,7 @@ func (c *Client) followEvents(ctx context.Context, of fleets) withEvents {
 			p := &provisioned{namespace: namespace, of: involved, synced: make(chan struct{}), budget: budget,
 				report: report, changed: of.notifyNamed}
 			p.Indexer = cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{belongsTo: p.indexed})
-			go kubeclient.Reflect(ctx, events.Resource, c.eventsListWatch(budget, namespace, selector, report), p)
+			go c.link.Reflect(ctx, events.Resource, c.eventsListWatch(budget, namespace, selector, report), p)
 			view.events = append(view.events, p)
 		}
 	}

@@ -55,7 +55,7 @@ func (c *Client) follow(ctx context.Context, r schema.GroupVersionResource, sele
 		p := &provisioned{namespace: namespace, of: of, changed: changed, synced: make(chan struct{}), budget: c.budget,
 			report: func(err error) { c.note(strings.TrimPrefix(namespace+"/"+r.Resource, "/")+" in memory", err) }}
 		p.Indexer = cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{belongsTo: p.indexed})
-		go kubeclient.Reflect(ctx, r.Resource, c.listWatch(r, namespace, selector), p)
+		go c.link.Reflect(ctx, r.Resource, c.listWatch(r, namespace, selector), p)
 		all = append(all, p)
 	}
 	return all
