@@ -17,7 +17,8 @@ type cache struct {
 	mu      sync.Mutex
 	objects map[event.Ref]*event.Compact
 	counts  map[string]uint64 // number of objects that count as load, by namespace
-	copied  map[string]uint64 // copy of counts for weights; nil = counts has changed since
+	copied  map[string]uint64 // copy of counts for weights
+	stale   int               // changes of counts since it was copied
 	synced  bool
 	unknown map[event.Ref]bool // objects that may exist, as in event.Event
 	subs    map[*Controller]bool
@@ -56,7 +57,7 @@ func (c *cache) set(id event.Ref, o *event.Compact) {
 	if !counts || before == (o != nil) {
 		return
 	}
-	c.copied = nil
+	c.stale++
 	switch {
 	case o != nil:
 		c.counts[namespace]++
@@ -149,7 +150,7 @@ func (c *cache) join(s *Controller) {
 	defer c.mu.Unlock()
 	var events []event.Event
 	for id, o := range c.objects {
-		if s.isRelevant(id) {
+		if s.isRelevant(id) && (!translate.Borrowed(id.Kind) || Contains(s.shard, id.Namespace)) {
 			events = append(events, eventOf(id, o))
 		}
 	}
@@ -179,13 +180,17 @@ func (c *cache) isSynced() bool {
 	return c.synced
 }
 
+// staleShare bounds how far weights lag behind: by one object for this many namespaces. New weights lead to a new plan,
+// which costs time for each namespace.
+const staleShare = 64
+
 // weights returns the number of objects of each namespace, by which Plan balances, and whether the cluster is synced.
 // Callers share the map and must not modify it.
 func (c *cache) weights() (map[string]uint64, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.copied == nil {
-		c.copied = maps.Clone(c.counts)
+	if c.copied == nil || c.stale*staleShare > len(c.counts) {
+		c.copied, c.stale = maps.Clone(c.counts), 0
 	}
 	return c.copied, c.synced
 }
@@ -201,10 +206,10 @@ func (c *cache) mayExist(k record.Key) bool {
 }
 
 // get returns an object, or nil.
-func (c *cache) get(kind, namespace, name string) *event.Compact {
+func (c *cache) get(id event.Ref) *event.Compact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.objects[event.Ref{Kind: kind, Namespace: namespace, Name: name}]
+	return c.objects[id]
 }
 
 // shardOf returns the shard that covers a namespace.

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -34,6 +35,27 @@ func TestWeightsFollowTheObjects(t *testing.T) {
 		c.observe([]event.Event{step.event}, true)
 		if got, _ := c.weights(); !cmp.Equal(got, step.want) {
 			t.Errorf("after %+v: %v, want %v", step.event, got, step.want)
+		}
+	}
+}
+
+// TestWeightsAreRarelyCopied: each copy of the weights leads to a new plan. The namespaces in all copies that are made
+// for a number of new ones do not depend on how many there are.
+func TestWeightsAreRarelyCopied(t *testing.T) {
+	for _, n := range []int{500, 5000} {
+		c, copied, last := newCache(), 0, 0
+		for i := range n + 500 {
+			c.observe([]event.Event{namespaceNamed(fmt.Sprint("t", i))}, true)
+			w, _ := c.weights()
+			if i >= n && len(w) != last {
+				copied += len(w)
+			}
+			if last = len(w); i+2-last > (i+2)/50 {
+				t.Fatalf("the weights have %d of %d namespaces", last, i+2)
+			}
+		}
+		if copied > 2*staleShare*500 {
+			t.Errorf("500 more namespaces among %d: %d are copied", n, copied)
 		}
 	}
 }

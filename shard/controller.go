@@ -80,6 +80,7 @@ type Controller struct {
 	// mayExist reports whether the object of a record exists in the cluster, or may exist, as far as this session
 	// knows.
 	mayExist func(record.Key) bool
+	lookup   func(event.Ref) *event.Compact // see translate.Config.Lookup
 	fastPath fastPath
 	turn     turn
 	over     <-chan struct{} // the Done channel of the context of run
@@ -118,6 +119,7 @@ func newController(shard store.Shard, m *Manager) *Controller {
 	cfg.NamespaceBudget = compileShare
 	cfg.MayGoOn = c.mayGoOn
 	cfg.Owns = func(ns string) bool { return Contains(shard, ns) }
+	cfg.Lookup = func(id event.Ref) *event.Compact { return c.lookup(id) }
 	c.compiler = translate.New(cfg)
 	return c
 }
@@ -146,6 +148,9 @@ func (c *Controller) relevantEvents(events []event.Event) []event.Event {
 
 // isRelevant reports whether an object can affect a record of this shard.
 func (c *Controller) isRelevant(id event.Ref) bool {
+	if id.Kind == "Namespace" && id.Name != "" {
+		return Contains(c.shard, id.Name)
+	}
 	return !translate.Local(id.Kind) || id.Name == "" || Contains(c.shard, id.Namespace)
 }
 

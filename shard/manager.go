@@ -155,10 +155,11 @@ func (m *Manager) requestFunc(c *Controller) func(added, dropped []event.Ref) {
 
 // Object returns the last known state of an object, or nil if there is none.
 func (m *Manager) Object(cluster, kind, namespace, name string) *event.Compact {
-	return m.cacheOf(cluster).get(kind, namespace, name)
+	return m.cacheOf(cluster).get(event.Ref{Kind: kind, Namespace: namespace, Name: name})
 }
 
-// Weights returns the number of objects in each namespace of each synced cluster.
+// Weights returns the number of objects in each namespace of each synced cluster. With many namespaces, it
+// may lack the last few changes.
 func (m *Manager) Weights() map[string]map[string]uint64 {
 	m.mu.Lock()
 	caches := make(map[string]*cache, len(m.caches))
@@ -342,7 +343,7 @@ func (m *Manager) keepRunning(ctx context.Context, r *running, c *cache) {
 
 // runOnce runs a controller until it returns or panics.
 func (m *Manager) runOnce(ctx context.Context, ctl *Controller, c *cache) (err error) {
-	ctl.mayExist = c.mayExist
+	ctl.mayExist, ctl.lookup = c.mayExist, c.get
 	c.join(ctl)
 	defer c.leave(ctl)
 	defer ctl.onDemand.dropAll()

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -15,6 +16,9 @@ type Config struct {
 	ControllerNames []string // we serve the GatewayClasses that name one of these
 	// Owns reports whether this compiler's shard covers a namespace. Cluster-scoped kinds hash as namespace "".
 	Owns func(namespace string) bool
+	// Lookup returns an object of a kind in Borrowed, or nil if there is none. Apply must get the events of its later
+	// changes. If Lookup is nil, the compiler holds the objects of all namespaces.
+	Lookup func(event.Ref) *event.Compact
 	// OnDemand means that the source delivers objects of the kinds in ByName only after they were requested (see
 	// Requests). Until then, it is unknown whether such an object exists.
 	OnDemand bool

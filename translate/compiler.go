@@ -30,11 +30,10 @@ const MaxPayload = 512 << 10
 type Compiler struct {
 	cfg   Config
 	facts map[input]any
-	// sets holds the facts that are read as a set, by name: grants by namespace, slices by (namespace, service) and so
-	// on.
-	sets map[input]map[string]any
-	// sliceService maps an EndpointSlice to the service under which it is stored in sets.
-	sliceService map[input]string
+	// sets holds the facts that are read as a set, by name: slices by (namespace, service), and so on.
+	sets     map[input]map[string]any
+	inSets   map[input][]input // by object: see setsOf
+	borrowed map[input]bool    // objects of other shards that were looked up, whether they exist or not
 
 	results    map[record.Key]*result
 	readers    smallset.Index[input, record.Key] // the units that read a fact
@@ -67,20 +66,16 @@ const (
 	inputPorts       = "/ports"
 	inputClass       = "Gateway/class"                // the class of a Gateway
 	inputController  = "GatewayClass/controller"      // the controller of a GatewayClass
-	inputGrants      = "ReferenceGrant/all"           // all grants of a namespace
-	inputTLS         = "BackendTLSPolicy/all"         // all BackendTLSPolicies of a namespace
-	inputTraffic     = "XBackendTrafficPolicy/all"    // all XBackendTrafficPolicies of a namespace
-	inputTelemetry   = "XTelemetryPolicy/all"         // all XTelemetryPolicies of a namespace
+	inputGrants      = "ReferenceGrant/all"           // all grants for one use: see grantedUse
+	inputTLS         = "BackendTLSPolicy/all"         // all BackendTLSPolicies of a Service
+	inputTraffic     = "XBackendTrafficPolicy/all"    // all XBackendTrafficPolicies of a backend
+	inputTelemetry   = "XTelemetryPolicy/all"         // all XTelemetryPolicies of a Gateway
 	inputSlices      = "EndpointSlice/all"            // all slices of a Service
 	inputDefinitions = "CustomResourceDefinition/all" // all Gateway API CRDs of a cluster
 	// inputDefaults is all Gateways of a cluster that accept routes that do not name them.
 	inputDefaults  = "Gateway/defaults"
 	inputEntrances = "Gateway/entrances" // all east-west Gateways of a cluster
 )
-
-// policySets maps a kind of policy to the set, one per namespace, in which units look for policies by target.
-var policySets = map[string]string{"BackendTLSPolicy": inputTLS, kindTraffic: inputTraffic,
-	kindTelemetry: inputTelemetry}
 
 // result is the result of compiling a unit.
 type result struct {
@@ -101,7 +96,8 @@ func New(cfg Config) *Compiler {
 		cfg:          cfg,
 		facts:        map[input]any{},
 		sets:         map[input]map[string]any{},
-		sliceService: map[input]string{},
+		inSets:       map[input][]input{},
+		borrowed:     map[input]bool{},
 		unknown:      map[input]bool{},
 		answers:      map[input]reply{},
 		results:      map[record.Key]*result{},
@@ -132,6 +128,9 @@ func (c *Compiler) Apply(events []event.Event) Output {
 	for _, e := range events {
 		if !c.cfg.MayGoOn() {
 			return Output{}
+		}
+		if c.mustBorrow(input{e.Kind, e.Namespace, e.Name}) {
+			continue
 		}
 		if e.Unpack() != nil { // one by one, to limit the peak of memory
 			e.Unknown = true
@@ -243,10 +242,8 @@ func (c *Compiler) setFacts(e event.Event) []input {
 	switch e.Kind {
 	case "CustomResourceDefinition":
 		return c.updateSet(input{inputDefinitions, "", ""}, e.Name, fact)
-	case "ReferenceGrant":
-		return c.updateSet(input{inputGrants, e.Namespace, ""}, e.Name, fact)
-	case "EndpointSlice":
-		return c.setSlice(e, fact)
+	case "ReferenceGrant", "EndpointSlice":
+		return c.placeInSets(input{e.Kind, e.Namespace, e.Name}, fact)
 	}
 	in := input{e.Kind, e.Namespace, e.Name}
 	old := c.facts[in]
@@ -264,9 +261,7 @@ func (c *Compiler) setFacts(e event.Event) []input {
 	}
 	c.updateQuota(in, fact)
 	changed = append(append(changed, in), aspects(in, old, fact)...)
-	if set, ok := policySets[e.Kind]; ok {
-		c.updateSet(input{set, e.Namespace, ""}, e.Name, fact)
-	}
+	changed = append(changed, c.placeInSets(in, fact)...)
 	if e.Kind == "Gateway" {
 		return append(changed, c.updateSet(input{inputDefaults, "", ""}, record.Join(e.Namespace, e.Name),
 			defaultOf(e, fact))...)
@@ -277,9 +272,6 @@ func (c *Compiler) setFacts(e event.Event) []input {
 // aspects returns the changed inputs that cover only a part of an object. For example, a new label selector in a
 // Gateway does not recompile redirects, which read only its ports.
 func aspects(in input, old, fact any) []input {
-	if set, ok := policySets[in.kind]; ok {
-		return []input{{set, in.namespace, ""}}
-	}
 	switch in.kind {
 	case "Gateway", "ListenerSet":
 		var out []input
@@ -296,45 +288,6 @@ func aspects(in input, old, fact any) []input {
 		}
 	}
 	return nil
-}
-
-func (c *Compiler) setSlice(e event.Event, fact any) []input {
-	id := input{e.Kind, e.Namespace, e.Name}
-	old, was := c.sliceService[id]
-	s, _ := fact.(*sliceFact)
-	var changed []input
-	if was && (s == nil || s.service != old) {
-		changed = c.updateSet(input{inputSlices, e.Namespace, old}, e.Name, nil)
-		delete(c.sliceService, id)
-	}
-	if s == nil || s.service == "" {
-		return changed
-	}
-	c.sliceService[id] = s.service
-	return append(changed, c.updateSet(input{inputSlices, e.Namespace, s.service}, e.Name, s)...)
-}
-
-// updateSet stores a fact in a set, or removes it if fact is nil. It returns the set if it changed.
-func (c *Compiler) updateSet(set input, name string, fact any) []input {
-	old, had := c.sets[set][name]
-	if fact == nil {
-		delete(c.sets[set], name)
-		if len(c.sets[set]) == 0 {
-			delete(c.sets, set)
-		}
-		if !had {
-			return nil
-		}
-		return []input{set}
-	}
-	if had && reflect.DeepEqual(old, fact) {
-		return nil
-	}
-	if c.sets[set] == nil {
-		c.sets[set] = map[string]any{}
-	}
-	c.sets[set][name] = fact
-	return []input{set}
 }
 
 // unitOf returns the record that corresponds to an object, and reports whether this shard compiles it.
@@ -448,6 +401,7 @@ func (c *Compiler) removeReader(in input, k record.Key) {
 	c.readers.Remove(in, k)
 	if c.readers[in].Len() == 0 {
 		c.setRequested(in, false)
+		c.giveBack(in)
 	}
 }
 

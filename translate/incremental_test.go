@@ -118,6 +118,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 	if seed%2 == 0 {
 		w.cfg.Owns = func(ns string) bool { return ns != "b" }
 	}
+	if seed%4 == 0 {
+		w.cfg.Lookup = func(r event.Ref) *event.Compact { return event.Pack(w.objects[input{r.Kind, r.Namespace, r.Name}]) }
+	}
 	if seed%3 == 0 {
 		w.cfg.NamespaceBudget = 1 // each call compiles one route per namespace
 	}
@@ -222,8 +225,31 @@ func (w *world) compare(seed int) {
 	if !maps.EqualFunc(got, w.records, samePut) {
 		w.t.Errorf("sequence %d: outputs do not add up (-outputs +records):\n%s", seed, cmp.Diff(w.records, got))
 	}
+	w.compareWithoutLookup(seed, events)
 	if a, b := full.size(), w.c.size(); a != b {
 		w.t.Errorf("sequence %d: leak: incremental holds %v, full %v", seed, b, a)
+	}
+}
+
+// compareWithoutLookup checks that borrowing changes no record, and that no unit reads what is local to another shard.
+func (w *world) compareWithoutLookup(seed int, events []event.Event) {
+	for in := range w.c.readers {
+		kind, _, _ := strings.Cut(in.kind, "/")
+		if Local(kind) && !w.cfg.Owns(in.namespace) || kind == "Namespace" && !w.cfg.Owns(in.name) {
+			w.t.Errorf("sequence %d: a unit reads %v, which its shard does not get", seed, in)
+		}
+	}
+	if w.cfg.Lookup == nil {
+		return
+	}
+	cfg := w.cfg
+	cfg.Lookup = nil
+	all := New(cfg)
+	setReferenced(all, w.referenced...)
+	all.Apply(events)
+	all.Finish()
+	if got, want := w.c.Records(), all.Records(); !maps.EqualFunc(got, want, samePut) {
+		w.t.Errorf("sequence %d: borrowing changes records (-without +with):\n%s", seed, cmp.Diff(want, got))
 	}
 }
 
@@ -240,7 +266,7 @@ func (c *Compiler) size() [7]int {
 	for _, s := range c.sets {
 		sets += len(s)
 	}
-	return [7]int{len(c.facts), sets, len(c.sliceService), len(c.results), readers, len(c.wanted), len(c.referenced)}
+	return [7]int{len(c.facts), sets, len(c.inSets) + len(c.borrowed), len(c.results), readers, len(c.wanted), len(c.referenced)}
 }
 
 func pick[T any](r *rand.Rand, options ...T) T { return options[r.IntN(len(options))] }

@@ -17,7 +17,7 @@ import (
 // tlsPolicies returns the BackendTLSPolicies of a namespace that target a Service, each with the port name that it
 // targets ("" = all ports). The policy with the highest precedence comes first.
 func tlsPolicies(v *view, namespace, service string) (out []policyTarget) {
-	for _, p := range set[policyFact](v, input{inputTLS, namespace, ""}) {
+	for _, p := range set[policyFact](v, input{inputTLS, namespace, service}) {
 		for _, t := range p.spec.TargetRefs {
 			if isService(t) && string(t.Name) == service {
 				out = append(out, policyTarget{p, string(value(t.SectionName))})

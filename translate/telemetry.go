@@ -19,7 +19,7 @@ const kindTelemetry = "XTelemetryPolicy"
 
 // telemetryPolicies returns the XTelemetryPolicies of a namespace that target a Gateway, by precedence.
 func telemetryPolicies(v *view, namespace, gateway string) (out []*telemetryFact) {
-	for _, p := range set[telemetryFact](v, input{inputTelemetry, namespace, ""}) {
+	for _, p := range set[telemetryFact](v, input{inputTelemetry, namespace, gateway}) {
 		if slices.ContainsFunc(p.spec.TargetRefs, func(t gatewayv1.LocalObjectReference) bool {
 			return isGateway(t) &&
 				string(t.Name) == gateway

@@ -21,12 +21,7 @@ const kindTraffic = "XBackendTrafficPolicy"
 // trafficPolicies returns the XBackendTrafficPolicies of a namespace that target a backend, by precedence. service is
 // the name of the Service, or the prefixed name of an XBackend (see xbackendPrefix).
 func trafficPolicies(v *view, namespace, service string) (out []*trafficFact) {
-	for _, p := range set[trafficFact](v, input{inputTraffic, namespace, ""}) {
-		if slices.ContainsFunc(p.spec.TargetRefs,
-			func(t gatewayv1.LocalPolicyTargetReference) bool { return targeted(t) == service }) {
-			out = append(out, p)
-		}
-	}
+	out = set[trafficFact](v, input{inputTraffic, namespace, service})
 	slices.SortStableFunc(out, func(a, b *trafficFact) int { return older(a.identity, b.identity) })
 	return out
 }

@@ -22,7 +22,7 @@ type view struct {
 
 func (v *view) read(in input) any {
 	v.reads.Add(in)
-	f, ok := v.c.facts[in]
+	f, ok := v.c.find(in)
 	if !ok {
 		v.missing(in.kind, in.namespace, in.name)
 	}
@@ -32,7 +32,7 @@ func (v *view) read(in input) any {
 // aspect reads the part of an object that a unit needs. The unit is compiled again only when that part changes.
 func (v *view) aspect(aspect, kind, namespace, name string) any {
 	v.reads.Add(input{aspect, namespace, name})
-	f, ok := v.c.facts[input{kind, namespace, name}]
+	f, ok := v.c.find(input{kind, namespace, name})
 	if !ok {
 		v.missing(kind, namespace, name)
 	}
@@ -93,9 +93,13 @@ func (v *view) granted(fromKind, fromNamespace, toKind, toNamespace, toName stri
 	if fromNamespace == toNamespace {
 		return true
 	}
-	for _, g := range set[grantFact](v, input{inputGrants, toNamespace, ""}) {
-		if g.allows(fromKind, fromNamespace, toKind, toName) {
-			return true
+	for _, name := range []string{"", toName} {
+		in := input{inputGrants, toNamespace, grantedUse(fromNamespace, name)}
+		v.reads.Add(in)
+		for _, g := range v.c.sets[in] {
+			if g.(*grantFact).allows(fromKind, fromNamespace, toKind, toName) {
+				return true
+			}
 		}
 	}
 	v.missingInSet(input{inputGrants, toNamespace, ""})
