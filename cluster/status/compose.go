@@ -37,6 +37,9 @@ type Convergence struct {
 // Live reports whether every counted proxy runs it, and there is at least one.
 func (c Convergence) Live() bool { return c.Counted > 0 && c.Acked >= c.Counted && c.Rejected == "" }
 
+// lags reports whether nothing but ACKs is missing.
+func (c Convergence) lags() bool { return c.Acked < c.Counted && c.Rejected == "" }
+
 // condition returns the condition that describes the convergence. A new leader has no reports yet of proxies whose
 // replica hangs or has just started. These proxies still run what they ran before, so a condition that was True for
 // this generation stays True.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -182,20 +181,21 @@ func TestUnreachableClusterIsNotTriedForEachObject(t *testing.T) {
 // TestNamespacesTakeTurns: a namespace whose 10,000 routes all change at once delays neither the one change of another
 // namespace, even if that is older, nor its own oldest changes forever.
 func TestNamespacesTakeTurns(t *testing.T) {
-	now := time.Now()
-	changes := []*change{{key: record.Key{Namespace: "quiet", Name: "route"}, since: now.Add(-time.Hour)}}
-	for i := range 10_000 {
-		changes = append(changes, &change{key: record.Key{Namespace: "loud", Name: fmt.Sprint(i)},
-			since: now.Add(-time.Duration(i) * time.Millisecond)})
+	var q queue
+	q.push(&mark{key: record.Key{Namespace: "quiet", Name: "route"}})
+	q.push(&mark{key: record.Key{Namespace: "loud", Kind: record.KindGateway, Name: "gateway"}})
+	for i := 9_999; i >= 0; i-- {
+		q.push(&mark{key: record.Key{Namespace: "loud", Name: fmt.Sprint(i)}})
 	}
-	changes = append(changes, &change{key: record.Key{Namespace: "loud", Kind: record.KindGateway, Name: "gateway"},
-		since: now.Add(-9 * time.Second)})
-	got := inTurns(changes)
-	if len(got) != 10_002 || got[0].Name != "0" || got[1].Name != "gateway" || got[2].Name != "route" ||
-		got[3].Name != "1" || got[7].Name != "9999" || got[15].Name != "9998" {
+	var got []string
+	for m := q.pop(); m != nil; m = q.pop() {
+		got = append(got, m.key.Name)
+	}
+	if len(got) != 10_002 || !slices.Equal(got[:4], []string{"0", "gateway", "route", "1"}) || got[7] != "9999" ||
+		got[15] != "9998" {
 		t.Errorf("the order of %d begins with %v", len(got), got[:16])
 	}
-	slices.SortFunc(got, func(a, b record.Key) int { return strings.Compare(a.Name, b.Name) })
+	slices.Sort(got)
 	if n := len(slices.Compact(got)); n != 10_002 {
 		t.Errorf("%d of 10,002 changes get a turn", n)
 	}

@@ -1,19 +1,19 @@
 package status
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
+	"math"
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"golang.org/x/time/rate"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
@@ -25,16 +25,18 @@ import (
 
 const (
 	settleDelay = 300 * time.Millisecond // delay of the first write after a change, to include changes that follow at once
-	// How long the status of a route waits for ACKs, so that a healthy change causes only one write even if proxies or
-	// replicas are busy.
+	// How long the status of a route or a ListenerSet waits for ACKs, so that a healthy change causes only one write even
+	// if proxies or replicas are busy.
 	ackTimeout = time.Second
+	// How long an object whose generation is programmed stays so while proxies lag. They may need seconds for the changes
+	// of other tenants before they ACK its renewed certificate.
+	lagTimeout = 10 * time.Second
 	interval   = time.Second / 2 // in the long run, an object is written at most once per interval
 	outage     = time.Second     // pause after a member cluster did not answer
 	// Number of writes of an object that need not be an interval apart: when it is pending, when it is live, and when its
 	// author changes it again.
-	burst           = 3
-	parallel        = 8                      // concurrent writes to one member cluster
-	recheckInterval = 200 * time.Millisecond // interval of checks for newer changes while all workers are busy
+	burst    = 3
+	parallel = 8 // concurrent writes to one member cluster
 )
 
 // StateReader provides the state that the writer reads. All methods may be called from any goroutine.
@@ -50,7 +52,7 @@ type StateReader interface {
 	Converged(fleet string, index uint64, part record.Key) Convergence
 	// AckedIndex returns the index up to which every counted proxy of a fleet (see Convergence) has ACKed its updates, and
 	// whether one of them rejects something. The index is 0 if no proxy is counted, and the highest number if all have
-	// ACKed everything. It is called once per fleet in each pass, however many objects wait for the fleet.
+	// ACKed everything. It is called at most once per report, however many objects wait for the fleet.
 	AckedIndex(fleet string) (index uint64, rejects bool)
 	// Addresses returns the addresses at which a Gateway is reachable.
 	Addresses(gateway record.Key) FleetAddresses
@@ -68,34 +70,11 @@ type Writer struct {
 	// Features returns the features that the status of a GatewayClass of ours lists, sorted.
 	Features func(assemble.ClassStatus) []gatewayv1.SupportedFeature
 
+	reviewing atomic.Int64 // number of lanes that are being reviewed
+
 	mu     sync.Mutex
 	lanes  map[string]*lane
 	opened chan struct{}
-}
-
-// lane is the work queue of one member cluster.
-type lane struct {
-	dirty map[record.Key]*mark
-	acks  uint64 // number of calls of Acked
-	wake  chan struct{}
-	until time.Time // no writes before this time, because the cluster does not answer; zero = it does
-}
-
-// mark is an object whose status may have to change.
-type mark struct {
-	since time.Time // when due was set
-	waits []wait    // fleets that do not run it yet; it is checked again when they have ACKed it
-	due   bool
-	at    time.Time     // earliest time of the next check; zero = now
-	busy  bool          // a worker is processing it
-	acks  uint64        // the lane's acks when waits was last compared with the proxies' ACKs
-	pace  *rate.Limiter // its tokens are the writes that are allowed now
-}
-
-// wait is a fleet and the index that it has to ACK.
-type wait struct {
-	fleet string
-	index uint64
 }
 
 // NewWriter returns a Writer; Run starts it.
@@ -108,33 +87,43 @@ func NewWriter(f StateReader, controllers []string, log *slog.Logger) *Writer {
 func (w *Writer) Touch(keys []record.Key) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	now := w.Now()
 	for _, k := range keys {
-		l := w.lanes[k.Cluster]
-		if l == nil {
-			l = &lane{dirty: map[record.Key]*mark{}, wake: make(chan struct{}, 1)}
-			w.lanes[k.Cluster] = l
-			signal(w.opened)
-		}
-		m := l.dirty[k]
-		if m == nil {
-			m = &mark{pace: rate.NewLimiter(rate.Every(interval), burst)}
-			l.dirty[k] = m
-		}
-		if !m.due {
-			m.due, m.since = true, w.Now()
-		}
-		m.at = time.Time{}
-		signal(l.wake)
+		w.laneOf(k.Cluster).touch(k, now, false)
 	}
 }
 
-// Acked signals that ACKs have arrived, so that objects that wait for them are checked again.
+// laneOf returns the lane of a member cluster. The caller holds mu.
+func (w *Writer) laneOf(cluster string) *lane {
+	l := w.lanes[cluster]
+	if l == nil {
+		l = newLane()
+		w.lanes[cluster] = l
+		signal(w.opened)
+	}
+	return l
+}
+
+// Reported signals that a proxy of a fleet has reported, so that the objects that waited for its ACK are checked again.
+// rejections means that it rejects something else than before, which may concern any object that waits for the fleet.
+func (w *Writer) Reported(fleet string, rejections bool) {
+	cluster, _, _ := record.SplitName(fleet)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if l := w.lanes[cluster]; l != nil {
+		l.noteReport(fleet, rejections)
+	}
+}
+
+// Acked signals that anything may have changed about the proxies of any fleet.
 func (w *Writer) Acked() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, l := range w.lanes {
-		l.acks++
-		signal(l.wake)
+		l.reports.add(true)
+		for fleet := range l.waiting {
+			l.noteReport(fleet, true)
+		}
 	}
 }
 
@@ -163,6 +152,7 @@ func (w *Writer) Run(ctx context.Context) {
 			if !running[cluster] {
 				running[cluster] = true
 				wg.Go(func() { w.run(ctx, l) })
+				wg.Go(func() { w.runReviews(ctx, l) })
 			}
 		}
 		w.mu.Unlock()
@@ -174,182 +164,148 @@ func (w *Writer) Run(ctx context.Context) {
 	}
 }
 
-// run writes the due objects of one lane until ctx ends. Its workers take the newest changes first, and look for newer
-// ones before they have processed all: while a cluster with thousands of routes is being added, a route that its author
-// has just written gets its status at once.
+// run processes the queued objects of one lane until ctx ends.
 func (w *Writer) run(ctx context.Context, l *lane) {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	slots := make(chan struct{}, parallel)
-	for ctx.Err() == nil {
-		began := w.Now()
-		due, next := w.candidates(l)
-		recheck := time.NewTimer(min(next, time.Minute))
-		if len(due) > 0 {
-			recheck.Reset(max(recheckInterval, 10*w.Now().Sub(began))) // with many objects, a check is expensive
+	for {
+		select {
+		case slots <- struct{}{}:
+		case <-ctx.Done():
+			return
 		}
-		for _, k := range due {
-			if w.pause(l) > 0 {
-				break
-			}
-			select {
-			case slots <- struct{}{}:
-				m, due, since := w.take(l, k)
-				workers.Go(func() {
-					defer func() {
-						if p := recover(); p != nil {
-							// The other objects still get their status, and this one gets it when it changes.
-							w.Logger.Error("composing a status failed: report this", "object", k, "panic", p, "stack",
-								string(debug.Stack()))
-							w.release(l, k, m, true)
-						}
-						<-slots
-					}()
-					w.process(ctx, l, k, m, due, since)
-				})
-				continue
-			case <-recheck.C: // changes made in the meantime come first
-			case <-ctx.Done():
-			}
-			break
+		j, ok := w.next(ctx, l)
+		if !ok {
+			return
 		}
-		if len(due) == 0 {
-			select {
-			case <-ctx.Done():
-			case <-l.wake:
-			case <-recheck.C:
-			}
-		}
-		recheck.Stop()
+		workers.Go(func() {
+			w.release(l, j, w.process(ctx, l, j))
+			<-slots
+		})
 	}
 }
 
-// candidates returns the objects that are due, newest changes first, including those whose wait for ACKs may be over;
-// next is the time until another one is due. It deletes marks that are no longer needed.
-func (w *Writer) candidates(l *lane) (due []record.Key, next time.Duration) {
-	if pause := w.pause(l); pause > 0 {
-		return nil, pause
-	}
-	moved, acks := w.finishedWaits(l)
-	now := w.Now()
-	next = time.Minute
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	var changes []*change
-	for k, m := range l.dirty {
-		switch {
-		case m.busy: // its worker signals when it is done
-		case m.due && !now.Before(m.at) || m.acks < acks && slices.ContainsFunc(m.waits, moved):
-			changes = append(changes, &change{key: k, since: m.since})
-			continue // take updates m.acks, if this pass gets to it
-		case m.due:
-			next = min(next, m.at.Sub(now))
-		case len(m.waits) == 0 && m.pace.TokensAt(now) >= burst:
-			delete(l.dirty, k)
-		}
-		if !m.busy {
-			m.acks = max(m.acks, acks)
-		}
-	}
-	return inTurns(changes), next
-}
-
-// pause returns how long to wait before anything is written to a cluster that did not answer. Otherwise, thousands of
-// objects would each be retried every second.
-func (w *Writer) pause(l *lane) time.Duration {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if l.until.IsZero() {
-		return 0
-	}
-	return l.until.Sub(w.Now())
-}
-
-// change is an object whose status is due.
-type change struct {
-	key   record.Key
+// job is a mark as a worker has taken it. A later Touch is about a change that is not composed yet, so it makes the
+// mark due again.
+type job struct {
+	mark  *mark
+	due   bool // false = one of its waits has ended
 	since time.Time
-	turn  int  // number of newer changes of its kind in its namespace
-	taken bool // it is already in the order
+	seen  reportCount // of the lane
 }
 
-// inTurns returns the order in which to process changes: the newest change of each kind in each namespace, then the
-// second newest of each, and so on. A namespace with thousands of changes therefore does not delay the others, and its
-// routes do not delay the Gateway that counts them. Every eighth place goes to the oldest remaining change, which could
-// otherwise wait forever while newer ones arrive.
-func inTurns(changes []*change) []record.Key {
-	type group struct {
-		namespace string
-		kind      record.Kind
-	}
-	slices.SortFunc(changes, func(a, b *change) int { return b.since.Compare(a.since) })
-	oldest, turns := slices.Clone(changes), map[group]int{}
-	slices.Reverse(oldest)
-	for _, c := range changes {
-		in := group{c.key.Namespace, c.key.Kind}
-		c.turn = turns[in]
-		turns[in]++
-	}
-	slices.SortStableFunc(changes, func(a, b *change) int { return cmp.Compare(a.turn, b.turn) })
-	out := make([]record.Key, len(changes))
-	for i := range out {
-		queue := &changes
-		if i%8 == 7 {
-			queue = &oldest
+// outcome says when an object has to be checked again.
+type outcome struct {
+	waits []wait        // when one of them ends
+	again time.Duration // and after this time; 0 = never
+}
+
+// next waits for an object to process. It returns false if ctx ends.
+func (w *Writer) next(ctx context.Context, l *lane) (job, bool) {
+	for ctx.Err() == nil {
+		w.endWaits(l)
+		j, pause := w.take(l)
+		if j.mark != nil {
+			return j, true
 		}
-		for (*queue)[0].taken {
-			*queue = (*queue)[1:]
+		var resume <-chan time.Time
+		if pause > 0 {
+			resume = time.After(pause)
 		}
-		(*queue)[0].taken, out[i] = true, (*queue)[0].key
+		select {
+		case <-ctx.Done():
+		case <-l.wake:
+		case <-resume:
+		}
 	}
-	return out
+	return job{}, false
 }
 
-// finishedWaits returns a function that reports whether a wait may be over, because its fleet has reached the index or
-// rejects something; acks is the lane's count for which that holds. It queries State without holding the lock, because
-// State may be calling Touch at the same time.
-func (w *Writer) finishedWaits(l *lane) (over func(wait) bool, acks uint64) {
-	type reach struct {
-		index   uint64
-		rejects bool
+// endWaits queues the objects whose fleets have ACKed them, or have begun to reject something. It queries State without
+// holding the lock, because State may be calling Touch at the same time.
+func (w *Writer) endWaits(l *lane) {
+	w.mu.Lock()
+	reported := l.reported
+	l.reported = map[string]bool{}
+	w.mu.Unlock()
+	for fleet, rejections := range reported {
+		index, rejects := w.State.AckedIndex(fleet)
+		if rejects && rejections {
+			index = math.MaxUint64
+		}
+		w.mu.Lock()
+		l.endWaits(fleet, index)
+		w.mu.Unlock()
 	}
-	known := map[string]reach{}
-	fleets, acks := w.waitedFor(l)
-	for _, fleet := range fleets {
-		var r reach
-		r.index, r.rejects = w.State.AckedIndex(fleet)
-		known[fleet] = r
-	}
-	return func(x wait) bool {
-		r, asked := known[x.fleet]
-		return !asked || r.rejects || r.index >= x.index // not asked: a worker has added this wait since
-	}, acks
 }
 
-// waitedFor returns the fleets of those waits that were not compared with the latest ACKs, and the lane's count of
-// ACKs.
-func (w *Writer) waitedFor(l *lane) (fleets []string, acks uint64) {
+// take returns the next job, if there is one. After a cluster did not answer, it returns how long to wait instead.
+// Otherwise, thousands of objects would each be retried every second.
+func (w *Writer) take(l *lane) (j job, pause time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	found := map[string]bool{}
-	for _, m := range l.dirty {
-		for _, x := range m.waits {
-			if m.acks < l.acks {
-				found[x.fleet] = true
-			}
-		}
+	if now := w.Now(); now.Before(l.until) {
+		return j, l.until.Sub(now)
 	}
-	return slices.Collect(maps.Keys(found)), l.acks
+	if m := l.queue.pop(); m != nil {
+		j = job{m, m.due, m.since, l.reports}
+		m.due, m.busy = false, true
+	}
+	return j, 0
 }
 
-// process writes the status of an object if it is due, and otherwise records when to check it again.
-func (w *Writer) process(ctx context.Context, l *lane, k record.Key, m *mark, due bool, since time.Time) {
+// process writes the status of an object, unless it is better to wait.
+func (w *Writer) process(ctx context.Context, l *lane, j job) outcome {
+	k := j.mark.key
+	defer func() {
+		if p := recover(); p != nil {
+			// The other objects still get their status, and this one gets it when it changes.
+			w.Logger.Error("composing a status failed: report this", "object", k, "panic", p, "stack",
+				string(debug.Stack()))
+		}
+	}()
 	want, known := w.compose(k)
-	if w.postpone(k, m, want, known, due, since) {
-		w.release(l, k, m, known)
-		return
+	if !known {
+		return outcome{}
 	}
+	if !j.due && len(want.waits) > 0 && !want.rejected { // a changed number of ACKs alone causes no write
+		return outcome{waits: want.waits}
+	}
+	if pause := w.delay(j, want); pause > 0 {
+		return outcome{want.waits, pause}
+	}
+	patience := lagTimeout - w.Now().Sub(j.since)
+	want.lags = want.lags && patience > 0
 	wrote, err := w.write(ctx, k, want)
+	if errors.Is(err, errLagging) {
+		return outcome{want.waits, patience}
+	}
+	w.noteWrite(l, j.mark, wrote, err)
+	if err != nil {
+		return outcome{want.waits, interval}
+	}
+	return outcome{waits: want.waits}
+}
+
+// delay returns how long a write is put off, so that it includes what is about to follow, and keeps the object's pace.
+func (w *Writer) delay(j job, want composed) (pause time.Duration) {
+	now, kind := w.Now(), j.mark.key.Kind
+	switch {
+	case !j.due || want.rejected:
+	case len(want.waits) > 0 && (kind == record.KindRoute || kind == record.KindListenerSet):
+		pause = ackTimeout - now.Sub(j.since)
+	case len(want.waits) > 0 || want.pending:
+		pause = settleDelay - now.Sub(j.since)
+	}
+	if lack := 1 - j.mark.pace.TokensAt(now); lack > 0 {
+		pause = max(pause, time.Duration(lack*float64(interval)))
+	}
+	return pause
+}
+
+// noteWrite records the result of a write.
+func (w *Writer) noteWrite(l *lane, m *mark, wrote bool, err error) {
 	unavailable := errors.Is(err, member.ErrUnavailable)
 	w.mu.Lock()
 	reported := unavailable && !l.until.IsZero()
@@ -360,71 +316,58 @@ func (w *Writer) process(ctx context.Context, l *lane, k record.Key, m *mark, du
 		l.until = time.Time{}
 		m.pace.AllowN(w.Now(), 1)
 	}
-	if err != nil {
-		m.due, m.at = true, w.Now().Add(interval)
-	}
 	w.mu.Unlock()
-	w.release(l, k, m, true)
 	if err != nil && !errors.Is(err, member.ErrConflict) && !reported {
 		w.Logger.Warn("writing a status failed, retrying", "object",
-			fmt.Sprintf("%s %s/%s", k.Kind, k.Namespace, k.Name), "err", err)
+			fmt.Sprintf("%s %s/%s", m.key.Kind, m.key.Namespace, m.key.Name), "err", err)
 	}
 }
 
-// postpone reports whether nothing has to be written now. If a write is due later, it records when.
-func (w *Writer) postpone(k record.Key, m *mark, want composed, known, due bool, since time.Time) bool {
-	now := w.Now()
+// release ends a job. It queues the mark again, lets it rest, or deletes it.
+func (w *Writer) release(l *lane, j job, o outcome) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !known {
-		return true
+	m := j.mark
+	touched := m.due
+	if m.busy = false; o.again > 0 {
+		m.due, m.since = true, j.since
 	}
-	pause := time.Duration(0)
+	if touched || len(o.waits) > 0 && j.seen.rejections != l.reports.rejections {
+		l.enqueue(m)
+		return
+	}
+	l.await(m, o.waits, j.seen.all)
+	refill := time.Duration((burst - m.pace.TokensAt(w.Now())) * float64(interval))
 	switch {
-	case due && !want.rejected && len(want.waits) > 0 && k.Kind == record.KindRoute:
-		pause = ackTimeout - now.Sub(since)
-	case due && !want.rejected && (len(want.waits) > 0 || want.pending):
-		pause = settleDelay - now.Sub(since)
-	case !due && len(want.waits) > 0 && !want.rejected: // a changed number of ACKs alone causes no write
-		return true
+	case m.due:
+		w.setTimer(m, o.again, func() { l.enqueue(m) })
+	case len(m.waits) > 0:
+	case refill > 0:
+		w.setTimer(m, refill, func() { delete(l.dirty, m.key) })
+	default:
+		delete(l.dirty, m.key)
 	}
-	if lack := 1 - m.pace.TokensAt(now); lack > 0 {
-		pause = max(pause, time.Duration(lack*float64(interval)))
-	}
-	m.waits = want.waits
-	if pause > 0 {
-		m.due, m.since, m.at = true, since, now.Add(pause)
-	}
-	return pause > 0
 }
 
-// take marks an object as being processed. A later Touch is about a change that is not composed yet, so it makes the
-// object due again.
-func (w *Writer) take(l *lane, k record.Key) (m *mark, due bool, since time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	m = l.dirty[k]
-	due, since = m.due, m.since
-	m.due, m.busy, m.acks = false, true, l.acks
-	return m, due, since
-}
-
-// release ends the processing that take began.
-func (w *Writer) release(l *lane, k record.Key, m *mark, known bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	m.busy = false
-	if !known && !m.due {
-		delete(l.dirty, k)
-	}
-	signal(l.wake)
+// setTimer calls f with mu held, unless the mark is queued before. The caller holds mu.
+func (w *Writer) setTimer(m *mark, after time.Duration, f func()) {
+	var t *time.Timer
+	t = time.AfterFunc(after, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if m.timer == t {
+			f()
+		}
+	})
+	m.timer = t
 }
 
 // composed contains what is needed to build a status once the present one has been read.
 type composed struct {
 	object    record.Object
 	waits     []wait // fleets that do not run it yet
-	pending   bool   // objects that it refers to are missing
+	lags      bool   // the fleets in waits have proxies, and only their ACKs are missing
+	pending   bool   // objects that belong to it are missing, and may follow at once
 	finalizer string // finalizer that protects the object while it is used, "" = none
 	used      bool
 	rejected  bool // a proxy rejects it, which is reported without waiting for the others
@@ -472,7 +415,7 @@ func (w *Writer) gateway(k record.Key) (composed, bool) {
 		return Gateway(s, w.State.Addresses(k), c, now, p), err
 	}}
 	if s.Valid && !c.Live() {
-		out.waits = []wait{{fleet, s.Index}}
+		out.waits, out.lags = []wait{{fleet, s.Index}}, c.lags()
 	}
 	return out, ok
 }
@@ -487,8 +430,11 @@ func (w *Writer) listenerSet(k record.Key) (composed, bool) {
 		return ListenerSet(s, c, now, p), err
 	}}
 	if s.Valid && !c.Live() {
-		out.waits = []wait{{s.Fleet, s.Index}}
+		out.waits, out.lags = []wait{{s.Fleet, s.Index}}, c.lags()
 	}
+	// The certificate and the routes of a new ListenerSet are often created with it.
+	out.pending = !s.Valid || slices.ContainsFunc(s.Listeners,
+		func(l gatewayv1.ListenerEntryStatus) bool { return l.AttachedRoutes == 0 })
 	return out, ok
 }
 
@@ -510,9 +456,11 @@ func (w *Writer) route(k record.Key) (composed, bool) {
 	for fleet, c := range fleets {
 		out.rejected = out.rejected || c.Rejected != "" || rejects[fleet]
 		if !c.Live() && !rejects[fleet] { // a rejection is final: nothing to wait for
+			out.lags = c.lags() && (out.lags || len(out.waits) == 0)
 			out.waits = append(out.waits, wait{fleet, s.Index})
 		}
 	}
+	out.lags = out.lags && !out.rejected && !out.pending
 	return out, ok
 }
 
@@ -554,37 +502,76 @@ func (w *Writer) write(ctx context.Context, k record.Key, c composed) (bool, err
 	return wrote, err
 }
 
-// writeStatus reads the present status, and replaces it if it differs.
-func (w *Writer) writeStatus(ctx context.Context, src member.Source, c composed) (bool, error) {
+// update is a status that has to be replaced.
+type update struct {
+	present, want []byte
+	version       string // of the object
+}
+
+// updateFor reads the present status, and returns its replacement, or nil if it needs none.
+func (w *Writer) updateFor(ctx context.Context, src member.Source, c composed) (*update, error) {
 	present, version, err := src.ReadStatus(ctx, c.object.Kind, c.object.Namespace, c.object.Name)
 	if errors.Is(err, member.ErrNotFound) {
-		return false, nil
+		return nil, nil
 	}
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	now := metav1.NewTime(w.Now().UTC().Truncate(time.Second))
 	want, err := c.build(present, now)
 	if err != nil {
-		return false, fmt.Errorf("decoding the current status: %w", err)
+		return nil, fmt.Errorf("decoding the current status: %w", err)
 	}
 	b, err := json.Marshal(want)
 	if err != nil {
-		return false, fmt.Errorf("encoding the status: %w", err)
+		return nil, fmt.Errorf("encoding the status: %w", err)
 	}
 	if sameJSON(present, b) {
-		return false, nil
+		return nil, nil
+	}
+	return &update{present, b, version}, nil
+}
+
+// errLagging means that a status was not written, because the ACKs that keep it programmed may still arrive.
+var errLagging = errors.New("the proxies lag")
+
+// writeStatus replaces the status if it differs.
+func (w *Writer) writeStatus(ctx context.Context, src member.Source, c composed) (bool, error) {
+	u, err := w.updateFor(ctx, src, c)
+	if u == nil {
+		return false, err
+	}
+	if c.lags && turnsPending(u.present, u.want, w.isOurs) {
+		return false, errLagging
 	}
 	_, err = src.WriteStatus(ctx, member.Status{Kind: c.object.Kind, Namespace: c.object.Namespace, Name: c.object.Name,
-		UID: c.object.UID, ResourceVersion: version, Status: b})
+		UID: c.object.UID, ResourceVersion: u.version, Status: u.want})
 	if errors.Is(err, member.ErrNotFound) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	w.notify(src, c.object, present, b)
+	w.notify(src, c.object, u.present, u.want)
 	return true, nil
+}
+
+// turnsPending reports whether a condition that was True becomes pending for the same generation.
+func turnsPending(before, after []byte, ours func(gatewayv1.GatewayController) bool) bool {
+	var was, is commonStatus
+	if json.Unmarshal(before, &was) != nil || json.Unmarshal(after, &is) != nil {
+		return false
+	}
+	old := was.parts(ours)
+	for at, conditions := range is.parts(ours) {
+		for _, c := range conditions {
+			if o := conditionOf(old[at], c.Type); c.Reason == "Pending" && o.Status == metav1.ConditionTrue &&
+				o.ObservedGeneration == c.ObservedGeneration && !foreign(c.Type) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // notify sends a notice about each condition that has turned bad or has recovered.
@@ -607,6 +594,9 @@ func (w *Writer) notify(src member.Source, o record.Object, before, after []byte
 // sameJSON reports whether two statuses are equivalent. null, an empty list and a missing field are equal, so that an
 // object that is not ours is left alone.
 func sameJSON(a, b []byte) bool {
+	if bytes.Equal(a, b) {
+		return true
+	}
 	var x, y any
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
 		return false
