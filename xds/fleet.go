@@ -175,6 +175,7 @@ const noFloor = ^uint64(0)
 type Update struct {
 	Fleet     string
 	Index     uint64 // the store index of the fleet after the update
+	First     uint64 // the lowest store index whose changes the update contains; 0 = Index
 	Resources []resource.Resource
 	Deleted   bool // the fleet was deleted: all its other resources are removed
 	Full      bool // Resources are all that the fleet has: others are removed
@@ -186,6 +187,9 @@ func (f *fleet) apply(u Update, prepared []*item) {
 	defer f.mu.Unlock()
 	f.seq++
 	floor := max(u.Index, 1) - 1
+	if u.First > 0 {
+		floor = u.First - 1
+	}
 	if u.Deleted || u.Full {
 		f.removeOthers(u.Resources, floor)
 	}
