@@ -13,10 +13,13 @@ type subscription struct {
 	closed sync.Once
 }
 
+// ready is how many events a subscriber that has fallen behind can receive without blocking.
+const ready = 1024
+
 // Subscribe returns a channel that receives every event from now on, in order. The channel is closed by cancel, or when
 // the store closes.
 func (s *Store) Subscribe() (events <-chan Event, cancel func()) {
-	sub := &subscription{wake: make(chan struct{}, 1), out: make(chan Event), done: make(chan struct{})}
+	sub := &subscription{wake: make(chan struct{}, 1), out: make(chan Event, ready), done: make(chan struct{})}
 	s.mu.Lock()
 	if s.subs == nil { // closed
 		sub.close()
