@@ -72,6 +72,8 @@ type Config struct {
 type Provisioner struct {
 	Config
 	*workqueue.Queue
+	rechecks *workqueue.Queue
+	decided  sync.Map // workqueue.ID -> Gateway: as of the last reconciliation
 	rendered sync.Map // workqueue.ID -> rendering
 	applied  sync.Map // workqueue.ID -> map[write]bool: the writes of the last pass
 
@@ -92,7 +94,7 @@ type write struct{ id, hash, version string }
 
 // NewProvisioner returns a provisioner that is idle until Run.
 func NewProvisioner(c Config) *Provisioner {
-	p := &Provisioner{Config: c, Queue: workqueue.NewQueue()}
+	p := &Provisioner{Config: c, Queue: workqueue.NewQueue(), rechecks: workqueue.NewQueue()}
 	p.Grant(Turn{})
 	return p
 }
@@ -109,6 +111,9 @@ func (p *Provisioner) Run(ctx context.Context) error {
 	for _, g := range append(p.All(), view.Gateways()...) {
 		p.Add(g[0], g[1])
 	}
+	var rechecking sync.WaitGroup
+	defer rechecking.Wait()
+	rechecking.Go(func() { p.rechecks.Work(ctx, p.recheck) })
 	p.Work(ctx, func(id workqueue.ID) { p.reconcile(ctx, view, id) })
 	return nil
 }
@@ -116,7 +121,7 @@ func (p *Provisioner) Run(ctx context.Context) error {
 // reconcile reconciles one fleet and reports its state.
 func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	have := view.Of(id[0], id[1])
-	g, decision := p.Decide(id[0], id[1])
+	g, decision := p.decide(id)
 	var m mark
 	if decision == Run {
 		if m = p.mark(g, have); m.Revision > len(revisions) { // only a later version can render it
@@ -170,8 +175,8 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	p.publish(ctx, id, &state)
 }
 
-// render returns the objects of a Gateway. It uses the cached result if the Gateway has not changed, since every new
-// route triggers a check of its fleet.
+// render returns the objects of a Gateway. It uses the cached result if the Gateway has not changed, since every
+// change of a pod triggers a check of its fleet.
 func (p *Provisioner) render(id workqueue.ID, g Gateway, m mark) ([]Object, error) {
 	if last, ok := p.rendered.Load(id); ok && last.(rendering).mark == m &&
 		reflect.DeepEqual(last.(rendering).gateway, g) {

@@ -95,7 +95,7 @@ func (r *replica) touchFleets(keys []record.Key) {
 			continue
 		}
 		if c := r.members.get(k.Cluster); c != nil && c.provisioner.Load() != nil {
-			c.provisioner.Load().Add(k.Namespace, k.Name)
+			c.provisioner.Load().Recheck(k.Namespace, k.Name)
 		}
 	}
 }
