@@ -15,9 +15,9 @@ import (
 // reviewSlice is how long a review works before it rests.
 const reviewSlice = 2 * time.Millisecond
 
-// reviewRest is how many times as long as it has worked a review rests, so that all reviews together use at most a
-// quarter of a core. Work is measured by the clock, so they use less while the cores are busy.
-const reviewRest = 3
+// reviewShare limits all reviews together to one part in so many of a core. Work is measured by the clock, so they use
+// less while the cores are busy.
+const reviewShare = 2
 
 // longestRest limits the rest after a check that was blocked rather than working.
 const longestRest = time.Second
@@ -92,7 +92,7 @@ func (w *Writer) reviewAll(ctx context.Context, l *lane) {
 			w.mu.Unlock()
 		}
 		if worked := time.Since(began); worked >= reviewSlice {
-			rest := worked * time.Duration((reviewRest+1)*w.reviewing.Load()-1)
+			rest := worked * time.Duration(reviewShare*w.reviewing.Load()-1)
 			select {
 			case <-ctx.Done():
 			case <-time.After(min(rest, longestRest)):

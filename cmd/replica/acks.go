@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"sort"
 	"strings"
@@ -60,7 +61,9 @@ type acks struct {
 	replica string
 	log     *slog.Logger
 	now     func() time.Time
-	changed func() // wakes the leader's status writer
+	changed func() // tells the leader's status writer that anything may have changed about any proxy
+	// tells it that proxies of one fleet have reported, and whether what they reject has changed
+	reported func(fleet string, rejections bool)
 	// makes the status writer recompute all statuses, because proxies that it waited for after a start have not
 	// reconnected
 	recheckAll func()
@@ -148,7 +151,8 @@ func (p proxyReport) preferLive(live func(session string) bool) proxyReport {
 
 func newAcks(replica string, log *slog.Logger) *acks {
 	return &acks{replica: replica, log: log, now: time.Now, changed: func() {},
-		proxies: map[string]map[string]proxyReport{}, full: map[string]uint64{},
+		reported: func(string, bool) {},
+		proxies:  map[string]map[string]proxyReport{}, full: map[string]uint64{},
 		reporting: map[string]map[string]bool{},
 		rejecting: map[string]bool{}, last: map[string]laggard{}, rejected: make(chan struct{}, 1),
 		own: map[string]xds.Report{}, unsent: map[string]bool{}, wake: make(chan struct{}, 1),
@@ -247,6 +251,7 @@ func (a *acks) take(session string, full bool) reportBatch {
 
 // receive records a batch on the leader.
 func (a *acks) receive(b reportBatch) {
+	fleets := map[string]bool{} // true = its rejections have changed
 	a.mu.Lock()
 	for _, r := range b.Reports {
 		fleet := a.proxies[r.Fleet]
@@ -254,7 +259,9 @@ func (a *acks) receive(b reportBatch) {
 			fleet = map[string]proxyReport{}
 			a.proxies[r.Fleet] = fleet
 		}
-		fleet[r.Proxy] = fleet[r.Proxy].with(r, b.Session, a.now())
+		before := fleet[r.Proxy]
+		fleet[r.Proxy] = before.with(r, b.Session, a.now())
+		fleets[r.Fleet] = fleets[r.Fleet] || !reflect.DeepEqual(before.Rejected, fleet[r.Proxy].Rejected)
 		if fleet[r.Proxy].Acked < a.last[r.Fleet].acked { // a new proxy, or a new stream
 			delete(a.last, r.Fleet)
 		}
@@ -272,7 +279,12 @@ func (a *acks) receive(b reportBatch) {
 		delete(a.reporting, b.Session)
 	}
 	a.mu.Unlock()
-	a.changed()
+	for fleet, rejections := range fleets {
+		a.reported(fleet, rejections)
+	}
+	if b.Full {
+		a.changed()
+	}
 }
 
 // noteReported records the proxies that a session names while it sends a full report. The caller holds mu.

@@ -62,7 +62,7 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 			leader.receive(reportBatch{Session: "b@1", Full: true, Reports: []xds.Report{on("b", "leaves", true)}})
 			leader.refresh(everybody, nobody)
 			c.leave(leader)
-			leader.changed = func() { looks++ }
+			leader.changed, leader.reported = func() { looks++ }, func(string, bool) { looks++ }
 			leader.receive(reportBatch{Session: "a@1",
 				Reports: []xds.Report{{Fleet: fleet, Proxy: "stays", Connected: true, Acked: 2}}})
 			for second := range 120 {

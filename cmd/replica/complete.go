@@ -48,6 +48,13 @@ func (c *completeness) withhold(fleet string, on bool) {
 	}
 }
 
+// withholds reports whether a fleet's Gateway is unusable.
+func (c *completeness) withholds(fleet string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.withheld[fleet] != nil
+}
+
 // ofFleet returns the channel that is closed once a fleet's configuration is complete.
 func (c *completeness) ofFleet(cluster, fleet string) <-chan struct{} {
 	c.mu.Lock()

@@ -136,22 +136,26 @@ func (r *replica) renewTraffic(ctx context.Context) error {
 	return nil
 }
 
-// reissue issues all certificates again.
+// reissue issues all certificates again. Changes wait for one fleet at most.
 func (p *pipeline) reissue() {
+	for _, fleet := range p.fleetNames() {
+		p.reissueFor(fleet)
+	}
+}
+
+func (p *pipeline) reissueFor(fleet string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for fleet, index := range p.fleets {
-		u := xds.Update{Fleet: fleet, Index: index}
-		for _, r := range p.state.Resources(fleet) {
-			if r.Issue == resource.None {
-				continue
-			}
-			if r, ok := p.unseal(r); ok {
-				u.Resources = append(u.Resources, r)
-			}
+	u := xds.Update{Fleet: fleet, Index: p.fleets[fleet]}
+	for _, r := range p.state.Resources(fleet) {
+		if r.Issue == resource.None {
+			continue
 		}
-		if len(u.Resources) > 0 {
-			p.guard(fleet, func() { p.server.Apply([]xds.Update{u}) })
+		if r, ok := p.unseal(r); ok {
+			u.Resources = append(u.Resources, r)
 		}
+	}
+	if len(u.Resources) > 0 {
+		p.guard(fleet, func() { p.server.Apply([]xds.Update{u}) })
 	}
 }

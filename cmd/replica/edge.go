@@ -105,6 +105,7 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 	endpoints := newOwnEndpoints(c.Name, r.db, r.pipe)
 	c.valve.deliver = endpoints.observe
 	run("following the group", r.follower.Run)
+	run("aligning the indexes of fleets", r.alignEdge)
 	run("watching the endpoints of the cluster", func(ctx context.Context) error {
 		r.keepFollowing(ctx, c)
 		return nil

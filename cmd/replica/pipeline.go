@@ -31,11 +31,13 @@ type pipeline struct {
 	complete   completeness
 	loading    loading
 	confirming confirming
+	unread     unread // used only by the goroutine that applies changes
 
+	// mu is held for a whole step. Queries of state do not hold it, since state has its own lock: they would delay
+	// endpoints that are sent ahead of the log.
 	mu     sync.RWMutex
 	state  *assemble.State
 	config assemble.Config
-	unread unread
 	// fleets whose last update failed: their next one contains all resources
 	missedStep  map[string]bool
 	fleets      map[string]uint64                  // fleet -> index of the last step that changed something for it
@@ -49,16 +51,10 @@ type pipeline struct {
 	events      <-chan store.Event
 }
 
-// rebuild assembles everything from the store.
+// rebuild assembles everything from the store. That takes seconds, during which the old state is served, with the
+// endpoints that are sent ahead of the log.
 func (p *pipeline) rebuild() error {
 	clusters := completeClusters(p.db) // read before the scan: a cluster that becomes complete later causes an event
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	old := p.fleets
-	p.state, p.fleets, p.missedStep = assemble.New(p.config), map[string]uint64{}, map[string]bool{}
-	if len(p.uncommitted) > 0 { // they may be older or newer than the snapshot
-		notify(p.confirming.doubted)
-	}
 	p.unread = unread{changed: true}
 	var changes []assemble.Change
 	index, err := p.db.Snapshot(func(c store.Change) error {
@@ -71,9 +67,16 @@ func (p *pipeline) rebuild() error {
 	if err != nil {
 		return fmt.Errorf("reading the route store: %w", err)
 	}
-	p.from = index
-	delta := p.state.Apply(changes)
-	p.publish(index, delta)
+	state := assemble.New(p.config)
+	delta := state.Apply(changes)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old := p.fleets
+	p.state, p.fleets, p.missedStep, p.from = state, map[string]uint64{}, map[string]bool{}, index
+	if len(p.uncommitted) > 0 { // they may be older or newer than the snapshot
+		notify(p.confirming.doubted)
+	}
+	p.publish(span{first: index}, delta)
 	for fleet := range old {
 		if _, still := p.fleets[fleet]; !still {
 			p.server.Apply([]xds.Update{{Fleet: fleet, Index: index, Deleted: true}})
@@ -142,44 +145,14 @@ func (p *pipeline) run(ctx context.Context) error {
 			if !ok {
 				return nil
 			}
-			if err := p.step(e); err != nil {
+			if err := p.step(p.waiting(e)...); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-func (p *pipeline) step(e store.Event) error {
-	if e.Reset {
-		return p.rebuild()
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if e.Completed != "" {
-		defer p.finish(e.Completed)
-	}
-	if e.Removed != "" {
-		p.complete.forget(e.Removed)
-	}
-	if e.Index <= p.from {
-		return nil // the scan included it: applying it now could restore older bytes
-	}
-	p.dropCommitted(e.Put, e.Changes)
-	changes := make([]assemble.Change, 0, len(e.Changes))
-	for _, c := range e.Changes {
-		changes = append(changes, p.change(c))
-	}
-	if len(changes) > 0 {
-		p.publish(e.Index, p.state.Apply(changes))
-	}
-	if e.TableMoved {
-		p.doubtStale()
-	}
-	p.markServed(e.Index)
-	return nil
-}
-
-// change converts a stored record to the input of assembly. The caller holds mu.
+// change converts a stored record to the input of assembly. For a deletion, the caller holds mu.
 func (p *pipeline) change(c store.Change) assemble.Change {
 	p.dropDeleted(c)
 	p.unread.note(c)
@@ -202,7 +175,7 @@ func (p *pipeline) change(c store.Change) assemble.Change {
 }
 
 // publish passes the changes of a step to xds. The caller holds mu.
-func (p *pipeline) publish(index uint64, d assemble.Delta) {
+func (p *pipeline) publish(at span, d assemble.Delta) {
 	for _, u := range d.Unusable {
 		p.log.Error("a record was set aside, since it makes Fleetgate fail; everything else is served. Change its "+
 			"object, and report this", "record", u.Key, "panic", u.Reason)
@@ -212,6 +185,7 @@ func (p *pipeline) publish(index uint64, d assemble.Delta) {
 			u.Key, "err", u.Reason)
 	}
 	for _, f := range d.Fleets {
+		index := at.indexOf(f)
 		p.fleets[f.Fleet] = index
 		if p.complete.withhold(f.Fleet, f.Withheld); f.Withheld {
 			continue
@@ -219,7 +193,7 @@ func (p *pipeline) publish(index uint64, d assemble.Delta) {
 		if f.Gone {
 			delete(p.fleets, f.Fleet)
 		}
-		p.updateFleet(index, f)
+		p.updateFleet(at.first, index, f)
 	}
 	if p.unread.changed {
 		p.complete.awaitCertificates(p.unread.fleets())
@@ -234,12 +208,12 @@ func (p *pipeline) publish(index uint64, d assemble.Delta) {
 }
 
 // updateFleet passes the changes of one fleet to xds. The caller holds mu.
-func (p *pipeline) updateFleet(index uint64, f assemble.FleetDelta) {
+func (p *pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 	if p.missedStep[f.Fleet] && !f.Gone {
 		f.Whole, f.Resources = true, p.state.Resources(f.Fleet)
 	}
 	done := p.guard(f.Fleet, func() {
-		u := xds.Update{Fleet: f.Fleet, Index: index, Deleted: f.Gone, Full: f.Whole}
+		u := xds.Update{Fleet: f.Fleet, First: first, Index: index, Deleted: f.Gone, Full: f.Whole}
 		for _, r := range f.Resources {
 			if r, ok := p.unseal(p.newest(f.Fleet, r)); ok {
 				u.Resources = append(u.Resources, r)
@@ -268,9 +242,7 @@ func (p *pipeline) guard(fleet string, f func()) (done bool) {
 
 // setAside returns the records whose newest content this replica cannot use.
 func (p *pipeline) setAside() []assemble.Unusable {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.SetAside()
+	return p.assembled().SetAside()
 }
 
 // assembled returns the state that proxies are served from.
@@ -327,55 +299,41 @@ func secretContext(name string) []byte {
 
 // Class returns the committed state that a GatewayClass's status is computed from.
 func (p *pipeline) Class(k record.Key) (assemble.ClassStatus, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.ClassStatus(k)
+	return p.assembled().ClassStatus(k)
 }
 
 // Gateway returns the committed state that a Gateway's status is computed from.
 func (p *pipeline) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.GatewayStatus(k)
+	return p.assembled().GatewayStatus(k)
 }
 
 // Infrastructure returns what a Gateway requires of its fleet.
 func (p *pipeline) Infrastructure(k record.Key) (assemble.Infrastructure, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Infrastructure(k)
+	return p.assembled().Infrastructure(k)
 }
 
 // Selection returns which pods an XBackend selects.
 func (p *pipeline) Selection(k record.Key) (*assemble.Selection, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Selection(k)
+	return p.assembled().Selection(k)
 }
 
 // selections returns the records of all XBackends.
 func (p *pipeline) selections() []record.Key {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Selections()
+	return p.assembled().Selections()
 }
 
 // ListenerSet returns the committed state that a ListenerSet's status is computed from.
 func (p *pipeline) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.ListenerSetStatus(k)
+	return p.assembled().ListenerSetStatus(k)
 }
 
 // Route returns the committed state that a route's status is computed from.
 func (p *pipeline) Route(k record.Key) (assemble.RouteStatus, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.RouteStatus(k)
+	return p.assembled().RouteStatus(k)
 }
 
 // due returns the index that a fleet must have ACKed for everything up to index to be live. There is nothing to ACK
-// beyond the fleet's last change.
+// beyond the fleet's last change. It waits for the step in progress, whose index the caller may have read from state.
 func (p *pipeline) due(fleet string, index uint64) uint64 {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -384,66 +342,47 @@ func (p *pipeline) due(fleet string, index uint64) uint64 {
 
 // Policy returns the committed state that a backend policy's status is computed from.
 func (p *pipeline) Policy(k record.Key) (assemble.PolicyStatus, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.PolicyStatus(k)
+	return p.assembled().PolicyStatus(k)
 }
 
 // Export returns the committed state that a ServiceExport's status is computed from.
 func (p *pipeline) Export(k record.Key) (assemble.ExportStatus, bool) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.ExportStatus(k)
+	return p.assembled().ExportStatus(k)
 }
 
 // exports returns the records of all ServiceExports.
 func (p *pipeline) exports() []record.Key {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Exports()
+	return p.assembled().Exports()
 }
 
-// objects returns all records whose objects have a status.
+// objects returns all records whose objects have a status, the one that changed last first.
 func (p *pipeline) objects() []record.Key {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Objects()
+	return p.assembled().NewestObjects()
 }
 
 // attached returns the records of ListenerSets and policies, which have a status because of a Gateway.
 func (p *pipeline) attached() []record.Key {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return append(p.state.ListenerSets(), p.state.Policies()...)
+	return p.assembled().SortedKeys(record.KindListenerSet, record.KindPolicy)
 }
 
-// dependents returns the records whose status depends on one Gateway: its own, its routes, and all ListenerSets and
-// policies.
+// dependents returns the records whose status depends on the proxies of one Gateway.
 func (p *pipeline) dependents(gateway record.Key) []record.Key {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return slices.Concat([]record.Key{gateway}, p.state.RoutesOf(gateway), p.state.ListenerSets(), p.state.Policies())
+	return p.assembled().Dependents(gateway)
 }
 
 // gateways returns the records of the managed Gateways, sorted.
 func (p *pipeline) gateways() []record.Key {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Gateways()
+	return p.assembled().Gateways()
 }
 
 // routes returns the records of all routes, sorted.
 func (p *pipeline) routes() []record.Key {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Routes()
+	return p.assembled().SortedKeys(record.KindRoute)
 }
 
 // clusters returns the member clusters that have a record.
 func (p *pipeline) clusters() []string {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.state.Clusters()
+	return p.assembled().Clusters()
 }
 
 // lastRebuild returns the index of the last rebuild.

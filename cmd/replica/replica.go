@@ -337,6 +337,23 @@ func (r *replica) touchStatus(keys []record.Key) {
 	}
 }
 
+// reviewStatus is touchStatus for many objects that have not changed themselves. All but Gateways are checked in the
+// background.
+func (r *replica) reviewStatus(keys []record.Key) {
+	if !r.leading.Load() {
+		return
+	}
+	r.routeViews.touch(keys)
+	var gateways []record.Key
+	for _, k := range keys {
+		if k.Kind == record.KindGateway {
+			gateways = append(gateways, k)
+		}
+	}
+	r.status.Touch(gateways)
+	r.status.Review(slices.DeleteFunc(keys, func(k record.Key) bool { return k.Kind == record.KindGateway }))
+}
+
 // noteObserved records that a status was written, or that a member cluster has sent events.
 func (r *replica) noteObserved() {
 	r.observed.Add(1)
@@ -374,6 +391,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	r.handle()
 	run("following the shard table", func(ctx context.Context) error { r.manager.Run(ctx); return nil })
 	run("broadcasting endpoints", r.broadcaster.run)
+	run("aligning the indexes of fleets", r.alignWithLeader)
 	run("checking for deleted pods", r.checkPods)
 	run("sending heartbeats", func(ctx context.Context) error { r.sendHeartbeats(ctx); return nil })
 	run("reporting proxies", func(ctx context.Context) error {
@@ -432,8 +450,8 @@ func (r *replica) makeStatus() {
 		r.noteObserved()
 	}
 	r.acks = newAcks(r.cfg.Pod, r.log)
-	r.acks.changed = r.status.Acked
-	r.acks.recheckAll = func() { r.status.Touch(r.pipe.objects()) }
+	r.acks.changed, r.acks.reported = r.status.Acked, r.status.Reported
+	r.acks.recheckAll = func() { r.reviewStatus(r.pipe.objects()) }
 }
 
 // committedPayload returns the committed payload of a record. It stays in use if the record's object makes the compiler
@@ -453,12 +471,11 @@ func (r *replica) lead(ctx context.Context) {
 	r.acks.lead(r.group.Term())
 	r.routeViews.forget()
 	r.leading.Store(true)
-	r.status.Touch(r.pipe.objects())
 	var wg sync.WaitGroup
 	wg.Go(func() { r.leader.Run(ctx) })
 	wg.Go(func() { r.watchProxies(ctx) })
 	wg.Go(func() { r.maintainPins(ctx) })
-	wg.Go(func() { r.writeStatus(ctx) })
+	wg.Go(func() { r.reviewStatus(r.pipe.objects()); r.writeStatus(ctx) })
 	wg.Go(func() { r.withFleetBundle(ctx, r.provision) })
 	wg.Go(func() { r.rotateKeys(ctx) })
 	wg.Go(func() { r.selectPods(ctx) })
@@ -577,6 +594,7 @@ func (r *replica) handle() {
 	r.group.Handle("reports", r.handleReports)
 	r.group.Handle("endpoints", r.handleEndpoints)
 	r.group.Handle(OwnerCall, r.handleOwnerCall)
+	r.group.Handle(alignCall, r.handleAlign)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
 	r.handleKeys()

@@ -453,5 +453,5 @@ func refName(p gatewayv1.ParentReference, namespace string) string {
 
 // touchFleet queues the statuses that depend on a Gateway, after the set of proxies that count for it has changed.
 func (r *replica) touchFleet(cluster, namespace, name string) {
-	r.touchStatus(r.pipe.dependents(gatewayKey(cluster, namespace, name)))
+	r.reviewStatus(r.pipe.dependents(gatewayKey(cluster, namespace, name)))
 }

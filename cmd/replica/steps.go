@@ -1,0 +1,140 @@
+package replica
+
+import (
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A step assembles all events of the store that are waiting, as far as their order allows. During a burst, a Gateway is
+// therefore rebuilt and sent once for many log entries, and the longer a step takes, the more the next one includes.
+
+// maxStep is the number of changes at which a step takes no further event. Endpoints that are sent ahead of the log
+// wait for the step in progress.
+const maxStep = 2048
+
+// step serves events, in as few calls of State.Apply as possible.
+func (p *pipeline) step(events ...store.Event) error {
+	for len(events) > 0 {
+		n := together(events)
+		if !events[0].Reset {
+			p.apply(events[:n])
+		} else if err := p.rebuild(); err != nil {
+			return err
+		}
+		events = events[n:]
+	}
+	return nil
+}
+
+// waiting returns an event and those that have arrived after it. It does not block.
+func (p *pipeline) waiting(first store.Event) []store.Event {
+	events := []store.Event{first}
+	for range len(p.events) {
+		events = append(events, <-p.events)
+	}
+	return events
+}
+
+// together returns how many events at the start of a list can be applied as one: at least one.
+func together(events []store.Event) int {
+	changes, endpoints := 0, map[store.Key]bool{}
+	for i, e := range events {
+		if i > 0 && (e.Reset || changes >= maxStep) || repeatsEndpoints(e, endpoints) && i > 0 {
+			return i
+		}
+		if e.Reset || e.TableMoved || e.Completed != "" || e.Removed != "" { // these refer to the state after the event
+			return i + 1
+		}
+		changes += len(e.Changes)
+	}
+	return len(events)
+}
+
+// repeatsEndpoints adds the endpoints records that an event writes to seen, and reports whether one was there. Such
+// events must be applied separately: if the second takes back the first, assembly would see no change, and proxies
+// would keep the endpoints that were sent ahead of the first.
+func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
+	if e.Put == nil {
+		return false
+	}
+	for _, op := range e.Put.Ops {
+		if op.Key.Kind == record.KindEndpoints {
+			repeats, seen[op.Key] = repeats || seen[op.Key], true
+		}
+	}
+	return repeats
+}
+
+// apply serves events that can be applied as one; see together.
+func (p *pipeline) apply(events []store.Event) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := events[len(events)-1]
+	if last.Completed != "" {
+		defer p.finish(last.Completed)
+	}
+	if last.Removed != "" {
+		p.complete.forget(last.Removed)
+	}
+	if last.Index <= p.from {
+		return
+	}
+	var changes []assemble.Change
+	var at span
+	for _, e := range events {
+		if e.Index <= p.from {
+			continue // the scan included it: applying it now could restore older bytes
+		}
+		p.dropCommitted(e.Put, e.Changes)
+		for _, c := range e.Changes {
+			changes = append(changes, p.change(c))
+			at.add(c.Key.Cluster, e.Index)
+		}
+	}
+	if len(changes) > 0 {
+		p.publish(at, p.state.Apply(newestOf(changes)))
+	}
+	if last.TableMoved {
+		p.doubtStale()
+	}
+	p.markServed(last.Index)
+}
+
+// newestOf removes the changes that a later one of the same record replaces.
+func newestOf(changes []assemble.Change) []assemble.Change {
+	last := make(map[record.Key]int, len(changes))
+	for i, c := range changes {
+		last[c.Key] = i
+	}
+	out := changes[:0]
+	for i, c := range changes {
+		if last[c.Key] == i {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// span describes the log entries whose changes a step contains.
+type span struct {
+	first, last uint64
+	clusters    map[string]uint64 // index of the last entry that changed a record of a member cluster
+}
+
+func (s *span) add(cluster string, index uint64) {
+	if s.clusters == nil {
+		s.first, s.clusters = index, map[string]uint64{}
+	}
+	s.clusters[cluster], s.last = index, index
+}
+
+// indexOf returns the index of the last entry that may have caused the changes of a fleet. Entries of other clusters
+// count only if the fleet imports from them, since the edge replicas of its cluster never see the rest.
+func (s span) indexOf(f assemble.FleetDelta) uint64 {
+	index := max(s.first, s.clusters[f.Gateway.Cluster])
+	for _, r := range f.Resources {
+		index = max(index, min(r.Index, s.last))
+	}
+	return index
+}

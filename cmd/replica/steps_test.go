@@ -1,0 +1,187 @@
+package replica
+
+import (
+	"crypto/tls"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+const testFleet = testCluster + "/default/gw"
+
+// takeAll applies the next n events as if all had been waiting.
+func takeAll(t *testing.T, p *pipeline, n int) {
+	t.Helper()
+	var events []store.Event
+	for len(events) < n {
+		events = append(events, p.waiting(<-p.events)...)
+	}
+	if err := p.step(events...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestWaitingEventsAreOneStep: 5 or 50 entries are assembled once, with the result of applying them one by one.
+func TestWaitingEventsAreOneStep(t *testing.T) {
+	for _, n := range []int{5, 50} {
+		c := newCommitted(t)
+		merged, single, steps := c.serving(), c.serving(), 0
+		merged.touch = func([]record.Key) { steps++ }
+		for i := range n {
+			c.put(gatewayWith("80", fmt.Sprint(8000+i)))
+			take(t, single)
+		}
+		takeAll(t, merged, n)
+		same := slices.EqualFunc(merged.state.Resources(testFleet), single.state.Resources(testFleet),
+			func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version })
+		if steps != 1 || !same || merged.servedIndex() != c.db.Applied() || merged.fleets[testFleet] != c.db.Applied() {
+			t.Errorf("%d entries: %d steps up to %d, fleets %v, same resources: %t", n, steps, merged.servedIndex(),
+				merged.fleets, same)
+		}
+	}
+}
+
+func TestEventsThatEndAStep(t *testing.T) {
+	endpoints := func(name string) store.Event {
+		return store.Event{Put: &store.PutCommand{Ops: []store.Op{{Key: store.Key{Kind: record.KindEndpoints, Name: name}}}}}
+	}
+	for name, c := range map[string]struct {
+		events []store.Event
+		want   int
+	}{
+		"none":                     {[]store.Event{{}, endpoints("a"), endpoints("b")}, 3},
+		"a snapshot":               {[]store.Event{{Reset: true}, {}}, 1},
+		"a snapshot that follows":  {[]store.Event{{}, {}, {Reset: true}}, 2},
+		"a complete cluster":       {[]store.Event{{}, {Completed: "c"}, {}}, 2},
+		"a removed cluster":        {[]store.Event{{}, {Removed: "c"}, {}}, 2},
+		"another table":            {[]store.Event{{}, {TableMoved: true}, {}}, 2},
+		"the same endpoints again": {[]store.Event{endpoints("a"), {}, endpoints("a")}, 2},
+		"many changes":             {[]store.Event{{}, {Changes: make([]store.Change, maxStep)}, {}}, 2},
+	} {
+		if got := together(c.events); got != c.want {
+			t.Errorf("%s: %d events are applied together, want %d", name, got, c.want)
+		}
+	}
+}
+
+// reporting returns a pipeline whose server sends the reports of its proxies to a channel.
+func (c *committed) reporting() (*pipeline, <-chan xds.Report) {
+	p, reports := c.serving(), make(chan xds.Report, 100)
+	p.server = xds.New(xds.Config{Report: func(r xds.Report) { reports <- r },
+		Identify: func(*tls.ConnectionState) (xds.Identity, error) {
+			return xds.Identity{Cluster: testCluster, Namespace: "default", Gateway: "gw", Proxy: "p"}, nil
+		}})
+	return p, reports
+}
+
+// tcpGateway has no route configurations, so a proxy that asks only for listeners has everything.
+func tcpGateway(ports ...string) string {
+	return strings.ReplaceAll(gatewayWith(ports...), "protocol: HTTP", "protocol: TCP") + `---
+apiVersion: gateway.networking.k8s.io/v1
+kind: TCPRoute
+metadata: {name: db, namespace: default}
+spec:
+  parentRefs: [{name: gw}]
+  rules: [{backendRefs: [{name: db, port: 80}]}]
+`
+}
+
+// TestStepIsNotAckedInPart: until a proxy has answered a step, it has none of the step's entries.
+func TestStepIsNotAckedInPart(t *testing.T) {
+	c := newCommitted(t)
+	p, reports := c.reporting()
+	c.put(tcpGateway("8080"))
+	take(t, p)
+	before, next := c.db.Applied(), listens(t, p.server)
+	next()
+	for (<-reports).Acked != before {
+	}
+	for _, port := range []string{"8081", "8082", "8083"} {
+		c.put(tcpGateway("8080", port))
+	}
+	takeAll(t, p, 3)
+	if r := <-reports; r.Acked != before {
+		t.Errorf("without an answer, the proxy has %d after %d", r.Acked, before)
+	}
+	next()
+	for (<-reports).Acked != c.db.Applied() {
+	}
+}
+
+// TestProxiesReachTheIndexOfTheLeader: the leader has merged the last change of a fleet with an entry that does not
+// concern it, and a follower has not.
+func TestProxiesReachTheIndexOfTheLeader(t *testing.T) {
+	c := newCommitted(t)
+	leader := c.serving()
+	follower, reports := c.reporting()
+	c.put(tcpGateway("8080"))
+	take(t, follower)
+	listens(t, follower.server)()
+	c.propose(store.Op{Key: store.Key{Cluster: testCluster, Namespace: "other", Kind: record.KindNamespace, Name: "other"},
+		Content: encoded(t, record.Namespace{})})
+	takeAll(t, leader, 2)
+	last := c.db.Applied()
+	if aligned := follower.raise(leader.indexesAfter(0)); aligned != last-1 || follower.fleets[testFleet] != last-1 {
+		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.fleets)
+	}
+	take(t, follower)
+	if follower.raise(leader.indexesAfter(last-1)) != last || follower.fleets[testFleet] != leader.due(testFleet, last) {
+		t.Fatalf("the follower has %v, the leader %v", follower.fleets, leader.fleets)
+	}
+	for (<-reports).Acked != last {
+	}
+}
+
+// TestEntriesOfOtherClustersDoNotCountForAFleet: edge replicas never receive them.
+func TestEntriesOfOtherClustersDoNotCountForAFleet(t *testing.T) {
+	var at span
+	at.add("a", 5)
+	at.add("b", 6)
+	at.add("b", 7)
+	own := assemble.FleetDelta{Gateway: gatewayKey("a", "default", "gw")}
+	imports := assemble.FleetDelta{Gateway: own.Gateway, Resources: []resource.Resource{{Index: 6}}}
+	if at.indexOf(own) != 5 || at.indexOf(imports) != 6 {
+		t.Errorf("index %d, and with imports %d", at.indexOf(own), at.indexOf(imports))
+	}
+}
+
+// TestDependentsAreThoseOfOneGateway: their number does not grow with the tenants of another.
+func TestDependentsAreThoseOfOneGateway(t *testing.T) {
+	tenant := func(name, gateway string) string {
+		return strings.NewReplacer("NAME", name, "GATEWAY", gateway).Replace(`---
+apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: NAME, namespace: default}
+spec: {parentRef: {name: GATEWAY}, listeners: [{name: http, protocol: HTTP, port: 80, hostname: NAME.example}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: NAME, namespace: default}
+spec: {parentRefs: [{kind: ListenerSet, name: NAME}], rules: [{}]}
+`)
+	}
+	const allow = "  allowedListeners: {namespaces: {from: All}}\n"
+	_, other, _ := strings.Cut(strings.ReplaceAll(gatewayWith("8080"), "name: gw", "name: other"), "---")
+	for _, n := range []int{3, 30} {
+		manifests := gatewayWith("8080") + allow + tenant("own", "gw") + "---" + other + allow
+		for i := range n {
+			manifests += tenant(fmt.Sprint("t", i), "other")
+		}
+		c := newCommitted(t)
+		p := c.serving()
+		c.put(manifests)
+		take(t, p)
+		own, others := p.dependents(gatewayKey(testCluster, "default", "gw")),
+			p.dependents(gatewayKey(testCluster, "default", "other"))
+		if len(own) != 3 || len(others) != 1+2*n || len(p.attached()) != 1+n || len(p.routes()) != 1+n {
+			t.Errorf("beside %d tenants: %v, and %d of the other Gateway", n, own, len(others))
+		}
+	}
+}
