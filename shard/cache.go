@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate"
@@ -20,6 +21,7 @@ type cache struct {
 	copied  map[string]uint64 // copy of counts for weights
 	stale   int               // changes of counts since it was copied
 	synced  bool
+	recent  recent
 	unknown map[event.Ref]bool // objects that may exist, as in event.Event
 	subs    map[*Controller]bool
 	asks    map[event.Ref][]*Controller // objects that are read by name -> the controllers that request them
@@ -74,6 +76,9 @@ func (c *cache) observe(events []event.Event, synced bool) {
 	defer c.mu.Unlock()
 	before := c.synced
 	c.synced = c.synced || synced
+	if before {
+		c.noteChanges(events)
+	}
 	for _, e := range events {
 		id := e.Ref()
 		delete(c.denied, id)
@@ -160,6 +165,7 @@ func (c *cache) join(s *Controller) {
 		}
 	}
 	c.subs[s] = true
+	s.turn.quiet.Store(!c.recent.changed(s.shard, time.Now()))
 	s.deliver(events, c.synced)
 }
 

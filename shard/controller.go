@@ -287,6 +287,7 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 			return -1, err
 		}
 		c.swept, c.again = true, false
+		c.turn.quiet.Store(false)
 	}
 	if !c.swept || ctx.Err() != nil {
 		return -1, nil

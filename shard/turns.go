@@ -2,7 +2,9 @@ package shard
 
 import (
 	"runtime"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,10 +17,16 @@ type turns struct {
 	arrived  queue // controllers with new work, most of which need a single short turn
 	resuming queue // controllers that have used up a turn
 	ahead    int   // consecutive turns given to arrived
+	resumed  int   // turns given to resuming
 }
 
-// queue holds a channel for each waiting controller, which is closed when its turn begins.
-type queue []chan struct{}
+// queue holds the waiting controllers.
+type queue []waiter
+
+type waiter struct {
+	begins chan struct{} // closed when its turn begins
+	quiet  *atomic.Bool  // see turn
+}
 
 func newTurns() *turns { return &turns{free: runtime.GOMAXPROCS(0)} }
 
@@ -28,54 +36,66 @@ const longestTurn = time.Millisecond
 // mostAhead is how many consecutive turns arrived may get while a controller waits in resuming.
 const mostAhead = 3
 
-// wait blocks until the caller has a turn. in is the queue to wait in.
-func (t *turns) wait(in *queue) {
-	t.mu.Lock()
-	if t.free > 0 {
-		t.free--
-		t.mu.Unlock()
-		return
-	}
-	mine := make(chan struct{})
-	*in = append(*in, mine)
-	t.mu.Unlock()
-	<-mine
-}
+// quietEvery is the distance between the turns of resuming that a quiet controller gets although others wait.
+const quietEvery = 16
 
-// give passes the caller's turn to the next controller, if one waits.
+// give passes the caller's turn to the next controller, if one waits. The caller holds mu.
 func (t *turns) give() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	from := &t.arrived
+	from, next := &t.arrived, 0
 	if t.ahead++; len(t.arrived) == 0 || len(t.resuming) > 0 && t.ahead > mostAhead {
 		from, t.ahead = &t.resuming, 0
+		if t.resumed++; t.resumed%quietEvery != 0 {
+			next = max(0, slices.IndexFunc(t.resuming, func(w waiter) bool { return !w.quiet.Load() }))
+		}
 	}
 	if len(*from) == 0 {
 		t.free++
 		return
 	}
-	close((*from)[0])
-	*from = (*from)[1:]
+	close((*from)[next].begins)
+	*from = slices.Delete(*from, next, next+1)
 }
 
 // turn is the turn of one controller. During its turn, a controller must not wait for another one that needs a turn.
 type turn struct {
 	all   *turns
 	since time.Time
+	quiet atomic.Bool // it is taking over a shard in which nothing has changed, so others go first; see recent
 }
 
 func (t *turn) begin() {
-	t.all.wait(&t.all.arrived)
+	t.all.mu.Lock()
+	begins := t.join(&t.all.arrived)
+	if t.all.free > 0 {
+		t.all.free--
+		t.all.give()
+	}
+	t.all.mu.Unlock()
+	<-begins
 	t.since = time.Now()
 }
 
-func (t *turn) end() { t.all.give() }
+// join adds the controller to a queue. The caller holds the mutex of all.
+func (t *turn) join(in *queue) (begins <-chan struct{}) {
+	w := waiter{make(chan struct{}), &t.quiet}
+	*in = append(*in, w)
+	return w.begins
+}
+
+func (t *turn) end() {
+	t.all.mu.Lock()
+	defer t.all.mu.Unlock()
+	t.all.give()
+}
 
 // pass yields to the next controller if this turn has lasted for longestTurn.
 func (t *turn) pass() {
 	if time.Since(t.since) >= longestTurn {
+		t.all.mu.Lock()
+		begins := t.join(&t.all.resuming)
 		t.all.give()
-		t.all.wait(&t.all.resuming)
+		t.all.mu.Unlock()
+		<-begins
 		t.since = time.Now()
 	}
 	runtime.Gosched()

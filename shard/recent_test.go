@@ -1,0 +1,73 @@
+package shard
+
+import (
+	"log/slog"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/event"
+)
+
+// TestChangedShardIsCompiledFirst: among ten times as many shards that are taken over, the one with a change takes as
+// long. The clock is that of the test.
+func TestChangedShardIsCompiledFirst(t *testing.T) {
+	among := func(shards int) (took time.Duration) {
+		synctest.Test(t, func(*testing.T) {
+			all := &turns{free: 1}
+			var others sync.WaitGroup
+			for range shards {
+				others.Go(func() {
+					mine := turn{all: all}
+					mine.quiet.Store(true)
+					mine.begin()
+					defer mine.end()
+					for range 200 {
+						time.Sleep(longestTurn)
+						mine.pass()
+					}
+				})
+			}
+			time.Sleep(100 * longestTurn)
+			took = compute(all, 1_000)
+			others.Wait()
+		})
+		return took
+	}
+	if few, many := among(3), among(30); few > 120*longestTurn || many > 120*longestTurn {
+		t.Errorf("100 turns took %v among 3 shards, and %v among 30", few, many)
+	}
+}
+
+// TestShardsWithRecentChangesAreNotQuiet: a change counts whether it arrives before the shard or after it, but the
+// first list of a cluster does not.
+func TestShardsWithRecentChangesAreNotQuiet(t *testing.T) {
+	s := newSingle(t)
+	synctest.Test(t, func(t *testing.T) {
+		m := NewManager(Config{Session: "a@1", Store: s.db, Proposer: s, Logger: slog.New(slog.DiscardHandler)})
+		change := func(namespace string) {
+			m.Observe("c", []event.Event{{Kind: "HTTPRoute", Namespace: namespace, Name: "r"}}, true)
+		}
+		own := func(namespace string) *Controller {
+			at := store.Hash(namespace)
+			c := newController(store.Shard{Cluster: "c", From: at, To: at + 1}, m)
+			m.cacheOf("c").join(c)
+			return c
+		}
+		change("listed")
+		if !own("listed").turn.quiet.Load() {
+			t.Error("a list counts as a change")
+		}
+		change("long-ago")
+		time.Sleep(2 * recentFor)
+		change("before")
+		old, before, after := own("long-ago"), own("before"), own("after")
+		change("after")
+		if !old.turn.quiet.Load() || before.turn.quiet.Load() || after.turn.quiet.Load() {
+			t.Errorf("quiet after a change long ago: %t, just before: %t, just after: %t", old.turn.quiet.Load(),
+				before.turn.quiet.Load(), after.turn.quiet.Load())
+		}
+	})
+}
