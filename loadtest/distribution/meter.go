@@ -78,7 +78,7 @@ func (m *meter) cpuDuring(
 
 // waitIdle waits until the server has processed the last ACKs, and returns its usage until then.
 func (m *meter) waitIdle(ctx context.Context) (local.Usage, error) {
-	const patience = 1200
+	const patience = 6000 // a new leader reviews 100,000 statuses for minutes
 	for i := 0; ; i++ {
 		used, after, err := m.cpuDuring(ctx, window)
 		if err != nil || used <= 2*m.idle+time.Millisecond {

@@ -64,7 +64,11 @@ func (i *installation) killInTurn(
 ) error {
 	for round := range rounds {
 		victim := i.Replicas[round%len(i.Replicas)]
-		if err := storm(ctx, b, size, proxies, i, victim); err != nil {
+		f := fault{metric: "recovery", choose: func() (*local.Replica, change, error) {
+			text, write := i.change()
+			return victim, change{text, write}, nil
+		}}
+		if err := storm(ctx, b, size, proxies, i, f); err != nil {
 			return err
 		}
 		if err := i.restart(ctx, b, size, victim); err != nil {
@@ -93,16 +97,34 @@ func (i *installation) restart(
 	return victim.Ready(ctx)
 }
 
+// fault is the loss of a replica.
+type fault struct {
+	metric string // of the time until the change is live
+	// choose returns the replica, and the change that follows its loss. It is called when the replicas are idle.
+	choose func() (*local.Replica, change, error)
+}
+
+// change is a change of a route. Only the version that write applies contains text.
+type change struct {
+	text  string
+	write func() error
+}
+
 // storm kills one replica and measures how long it takes until all proxies have a change that is made right afterwards.
 func storm(
-	ctx context.Context, b *study.Bench, size map[string]int, fleet int, i *installation, victim *local.Replica,
+	ctx context.Context, b *study.Bench, size map[string]int, fleet int, i *installation, f fault,
 ) error {
 	proxies, err := i.fleet(ctx, "proxy-", fleet, 0, i.XDS()...) // a new fleet is spread over all replicas
 	if err != nil {
 		return err
 	}
 	defer proxies.Close()
+	var victim *local.Replica
 	m, err := newMeter(ctx, b, size, proxies, func() (local.Usage, error) { return usageWithout(i.Group, victim) })
+	if err != nil {
+		return err
+	}
+	victim, next, err := f.choose()
 	if err != nil {
 		return err
 	}
@@ -113,14 +135,13 @@ func storm(
 	resent := proxies.Counts().Resent
 	peak := watchMemory(m.usage)
 	defer peak()
-	text, write := i.change()
-	change, began := proxies.Expect(resource.Route, text), time.Now()
+	expected, began := proxies.Expect(resource.Route, next.text), time.Now()
 	victim.Kill()
 	b.Event("%s killed", victim.Name)
-	if err := write(); err != nil {
+	if err := next.write(); err != nil {
 		return err
 	}
-	times, err := change.Wait(ctx)
+	times, err := expected.Wait(ctx)
 	if err != nil {
 		return err
 	}
@@ -128,7 +149,7 @@ func storm(
 	if err != nil {
 		return err
 	}
-	m.record("recovery", times[len(times)-1].Sub(began).Seconds())
+	m.record(f.metric, times[len(times)-1].Sub(began).Seconds())
 	m.record("recovery-cpu", (after.CPU - before.CPU).Seconds())
 	m.record("peak-memory", float64(peak()))
 	m.record("resent-bytes", float64(proxies.Counts().Resent-resent))

@@ -25,6 +25,7 @@ type scaling struct {
 	Namespaces   int  // see scale
 	ScopedRoutes bool `yaml:"scopedRoutes"` // of the Gateways' EnvoyFleet
 	Kills        int  // number of replicas that are killed and started again, one after the other
+	LeaderKills  int  `yaml:"leaderKills"` // number of times that the leader is killed before these
 }
 
 // Estimate implements study.Step.
@@ -33,7 +34,7 @@ func (s *scaling) Estimate() time.Duration {
 	var sum time.Duration
 	for _, n := range s.Proxies {
 		sum += start + time.Duration(s.Changes)*200*time.Millisecond +
-			time.Duration(n*(10+s.Changes))*time.Millisecond + time.Duration(s.Kills)*start/3
+			time.Duration(n*(10+s.Changes))*time.Millisecond + time.Duration(s.Kills+s.LeaderKills)*start/3
 	}
 	return sum
 }
@@ -77,6 +78,9 @@ func (s *scaling) measure(ctx context.Context, b *study.Bench, proxies int) (err
 	size := map[string]int{"proxies": proxies, "routes": s.Routes, "replicas": s.Replicas, "clusters": s.Clusters}
 	inFirst := part(proxies, s.Clusters, 0)
 	if _, err := installed.measure(ctx, b, size, inFirst, s.Changes); err != nil {
+		return err
+	}
+	if err := installed.killLeaders(ctx, b, size, inFirst, s.LeaderKills); err != nil {
 		return err
 	}
 	return installed.killInTurn(ctx, b, size, inFirst, s.Kills)

@@ -46,6 +46,8 @@ var Metrics = []Metric{
 	{Name: "memory", Title: "Resident memory of the control plane", Unit: Bytes},
 	{Name: "bytes-per-change", Title: "Bytes to each proxy for each change", Unit: Bytes},
 	{Name: "recovery", Title: "Fault to first new change live", Unit: Seconds},
+	{Name: "leader-recovery", Title: "Leader lost to first new change live in a namespace that it compiled",
+		Unit: Seconds},
 	{Name: "restart", Title: "Replica started to first proxy fully configured by it", Unit: Seconds},
 	{Name: "recovery-cpu", Title: "CPU of the control plane for each recovery", Unit: CPUSeconds},
 	{Name: "peak-memory", Title: "Highest resident memory of the control plane during a recovery", Unit: Bytes},
