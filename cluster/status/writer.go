@@ -28,9 +28,9 @@ const (
 	// How long the status of a route or a ListenerSet waits for ACKs, so that a healthy change causes only one write even
 	// if proxies or replicas are busy.
 	ackTimeout = time.Second
-	// How long an object whose generation is programmed stays so while proxies lag. They may need seconds for the changes
-	// of other tenants before they ACK its renewed certificate.
-	lagTimeout = 10 * time.Second
+	// How long an object whose generation is programmed stays so while proxies lag. They ACK a renewed certificate only
+	// with all earlier changes, and a listener with 12,000 tenants is sent about twice a minute.
+	lagTimeout = 45 * time.Second
 	interval   = time.Second / 2 // in the long run, an object is written at most once per interval
 	outage     = time.Second     // pause after a member cluster did not answer
 	// Number of writes of an object that need not be an interval apart: when it is pending, when it is live, and when its
