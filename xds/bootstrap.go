@@ -97,6 +97,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 		"static_resources":      object{"clusters": clusters},
 		"stats_config":          statsConfig(),
 		"deferred_stat_options": object{"enable_deferred_creation_stats": true},
+		"cluster_manager":       object{"enable_deferred_cluster_creation": true}, // in each worker, at its first use
 	}
 	out["overload_manager"] = overloadManager(c)
 	if c.NameServer != 0 {
@@ -191,9 +192,10 @@ func overloadManager(c BootstrapConfig) object {
 }
 
 // statsConfig excludes the statistics about a cluster's internals. They are about half of its statistics, and nobody
-// reads them for a single Service. Those about requests, connections and members remain.
+// reads them for a single Service. Those about requests, connections and members remain. It also excludes those about
+// fetching each tenant's connection manager, which never changes.
 func statsConfig() object {
-	var patterns []any
+	patterns := []any{object{"prefix": "extension_config_discovery."}}
 	for _, part := range []string{".circuit_breakers.", ".lb_", ".assignment_", ".upstream_flow_control_",
 		".upstream_cx_http", ".upstream_internal_", ".retry_or_shadow_", ".bind_errors", ".original_dst_",
 		".max_host_weight"} {

@@ -233,11 +233,12 @@ const websocket = "websocket"
 
 // otherThan matches all words except one, ignoring case. A server may ignore an offer to upgrade (RFC 9110 7.8), but
 // Envoy would answer 403. Apache's HttpClient, and with it every Spring application, offers an upgrade to TLS. RE2 has
-// no negation, and Envoy rejects long expressions, hence one short expression for each length of a common prefix.
+// no negation, hence one alternative for each length of a common prefix. They form a single expression, because each
+// one costs 3 KiB in every connection manager.
 func otherThan(word string) []*matcherv3.StringMatcher {
-	var out []*matcherv3.StringMatcher
-	for i := range word {
-		out = append(out, regexMatch("(?i)"+word[:i]+"([^"+word[i:i+1]+"].*)?"))
+	rest := "."
+	for i := len(word) - 1; i >= 0; i-- {
+		rest = "$|[^" + word[i:i+1] + "]|" + word[i:i+1] + "(?:" + rest + ")"
 	}
-	return append(out, regexMatch("(?i)"+word+".+"))
+	return []*matcherv3.StringMatcher{regexMatch("(?i)(?:" + rest + ").*")}
 }

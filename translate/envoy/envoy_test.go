@@ -137,8 +137,8 @@ func TestListenerBytesAreFrozen(t *testing.T) {
 		l    *listenerv3.Listener
 		want string
 	}{
-		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "a3173827b06ad13e"},
-		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "432cb8607e47aca2"},
+		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "458b2690e716a140"},
+		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "25ece690bfe25f46"},
 		{"tcp", must(Listener("l", "", 9000, false, "", nil, must(StreamChain("tcp", nil, nil, "c", AccessLog{}))(t)))(
 			t), "d7e61fdfd2510bf0"},
 		{"udp", must(DatagramListener("l", "", 53, "c"))(t), "e7896413e96b43de"},

@@ -73,10 +73,9 @@ var PlainLocation = mustAny(&routev3.FilterConfig{Config: &anypb.Any{}})
 // the Location headers of backends pass it too; it must therefore never change the meaning of a Location.
 func locationFilter() *headermutationv3.HeaderMutation {
 	const (
-		withPort = `'^(https://[^/]*):443(/.*)?$|^(http://[^/]*):80(/.*)?$'`
-		location = `response.headers['location']`
-		plain    = location + `.matches(` + withPort + `) ? re.extract(` + location + `, ` + withPort +
-			`, '\\1\\2\\3\\4') : ` + location
+		// The last alternative keeps any other bytes. A test before re.extract would cost 8 KiB in each manager.
+		parts = `'^(https://[^/]*):443(/.*)?$|^(http://[^/]*):80(/.*)?$|^(\\C*)$'`
+		plain = `re.extract(response.headers['location'], ` + parts + `, '\\1\\2\\3\\4\\5')`
 	)
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
 		ResponseMutations: []*mutationv3.HeaderMutation{{
