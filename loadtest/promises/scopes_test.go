@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
@@ -76,50 +77,68 @@ listeners:`)
 	}
 }
 
-// TestGatewayGrowsIntoScopedRoutes: a Gateway grows to a thousand hostnames. Its running Envoys keep their listener and
-// thus their connections, whereas an Envoy that starts afterwards has scoped routes. Both serve old and new hostnames.
+// TestGatewayGrowsIntoScopedRoutes: a Gateway with two listeners grows to a thousand hostnames. Its running Envoys get
+// scoped routes, and neither close a connection nor lose a request. Their old connections still get changes. An Envoy
+// that starts afterwards has only scoped routes.
 func TestGatewayGrowsIntoScopedRoutes(t *testing.T) {
 	long(t)
-	port := freeport.Take(t)
-	manifests := map[string]string{
-		"backend.yaml": service("web", "", answerWeb(t, "server")),
-		"gateway.yaml": "apiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {name: envoy}\n" +
-			"spec: {controllerName: fleetgate.io/gatewayclass-controller}\n" +
-			object("Gateway", "gw", fmt.Sprintf(
-				"gatewayClassName: envoy\nlisteners: [{name: http, protocol: HTTP, port: %d}]", port)),
+	drainSoon(t)
+	const first = "host-0.first.example"
+	ca, port, securePort := newSigner(t), freeport.Take(t), freeport.Take(t)
+	r := start(t, map[string]string{
+		"backend.yaml": service("web", "", answerWeb(t, "server")) + ca.secret("all", 1, first),
+		"gateway.yaml": envoyClass + object("Gateway", "gw", fmt.Sprintf(`gatewayClassName: envoy
+listeners:
+- {name: http, protocol: HTTP, port: %d}
+- {name: https, protocol: HTTPS, port: %d, tls: {certificateRefs: [{name: all}]}}`, port, securePort)),
 		"first.yaml": hosts("first", 1),
-	}
-	r := start(t, manifests)
-	p := probe(port, "host-0.first.example")
+	})
+	r.waitLive("default", "first-0", 1, soon)
+	p := probe(port, first)
 	r.until("the first host is served", soon, func() bool { return p.settled() > 50 })
-	before := r.envoyStats("gw-2", "^listener_manager\\.")
+	talks, plain := newTalks(20*time.Millisecond), place{address: fmt.Sprint("127.0.0.1:", port), host: first}
+	holdAll(t, talks, plain)
+	holdAll(t, talks, place{address: fmt.Sprint("127.0.0.1:", securePort), host: first, tls: ca.trust()})
+	old, err := talkHTTP1(plain)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.close()
+	if err := exchange(old); err != nil {
+		t.Fatal(err)
+	}
 
 	r.save("more.yaml", hosts("more", 1000))
 	more := probe(port, "host-999.more.example")
-	r.until("the last of a thousand hosts is served", soon, func() bool { return more.settled() > 50 })
+	for _, proxy := range []string{"gw-1", "gw-2"} {
+		r.until(proxy+" has grown both listeners", soon, func() bool {
+			return r.envoyStats(proxy, "in_place")["listener_manager.listener_in_place_updated"] == 2
+		})
+	}
+	r.nothingDrains()
+	r.save("last.yaml", hosts("last", 1))
+	r.waitLive("default", "last-0", 1, soon)
+	old.(*requestTalk).at.host = "host-0.last.example"
+	if err := exchange(old); err != nil {
+		t.Errorf("a new route, on an old connection: %v", err)
+	}
+	if talks.end(); len(talks.why) > 0 {
+		t.Errorf("%d connections or exchanges failed, the first: %s", len(talks.why), talks.why[0])
+	}
 
 	if err := syscall.Kill(r.pidsOf("gw-1")[0], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	scopes := func(proxy string) (all int64) {
-		for _, n := range r.envoyStats(proxy, "scoped_rds.*all_scopes$") {
-			all += n
-		}
-		return all
-	}
-	r.until("the new Envoy has scopes", soon, func() bool { return scopes("gw-1") > 0 })
-	r.until("both Envoys answer", soon, func() bool { return p.settled() > 50 && more.settled() > 50 })
+	r.until("the new Envoy has scopes, and has not grown", soon, func() bool {
+		s := r.envoyStats("gw-1", "in_place|scoped_rds.*all_scopes$")
+		return len(s) > 1 && s["listener_manager.listener_in_place_updated"] == 0
+	})
+	asked := more.asked()
+	r.until("both Envoys answer", soon, func() bool {
+		return p.settled() > 50 && more.settled() > 50 && more.asked() > asked+50
+	})
 	p.end()
 	more.end()
-	after := r.envoyStats("gw-2", "^listener_manager\\.")
-	for _, name := range []string{"listener_added", "listener_modified", "listener_in_place_updated"} {
-		if name = "listener_manager." + name; after[name] != before[name] {
-			t.Errorf("the other Envoy changed its listener: %s was %d, and is %d", name, before[name], after[name])
-		}
-	}
-	if n := scopes("gw-2"); n != 0 {
-		t.Errorf("the other Envoy has %d scopes", n)
-	}
 }
 
 // hosts returns HTTPRoutes for hostnames host-N.DOMAIN.example, sixteen in each.
