@@ -138,6 +138,9 @@ func TestRealEnvoyWithExtensions(t *testing.T) {
 	w.apply(2, tenantsListener(port, false, 1, 2), extensionOf("t2"), routeOf("t2", "1", "a"))
 	e.awaitListeners(w, 2, 3)
 	connectTenant(t, port, 2)()
+	if stats := e.stat(".*(extension_config_discovery|[.]rds[.]).*"); stats != "" {
+		t.Errorf("there are statistics for each tenant:\n%s", stats)
+	}
 
 	bad := extensionOf("t3")
 	bad.Bytes = [][]byte{[]byte(strings.Replace(string(bad.Bytes[0]), "router.v3.Router", "router.v3.Nobody", 1))}
