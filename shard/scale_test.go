@@ -109,7 +109,8 @@ func newOwner(t *testing.T, shards int) *owner {
 	table, from := &store.TableCommand{}, uint64(0)
 	for i, to := range append(Cut(nil, shards), 0) {
 		id := uint64(i + 1)
-		table.Shards = append(table.Shards, store.Shard{ID: id, Cluster: "c", Owner: "a@1", Epoch: id, From: from, To: to})
+		table.Shards = append(table.Shards, store.Shard{ID: id, Cluster: "c", Owner: "a@1", Epoch: id,
+			From: from, To: to})
 		from = to
 	}
 	if res, err := o.group.Propose(t.Context(), store.Command{Table: table}); err != nil || res.Code != "" {
@@ -165,7 +166,8 @@ func (o *owner) costOf(change func(round int) []event.Event) cost {
 		before := o.total()
 		o.apply(events)
 		now := o.total()
-		least = cost{min(least.bytes, now.bytes-before.bytes), min(least.allocations, now.allocations-before.allocations),
+		least = cost{min(least.bytes, now.bytes-before.bytes),
+			min(least.allocations, now.allocations-before.allocations),
 			min(least.compiled, now.compiled-before.compiled), min(least.requests, now.requests-before.requests),
 			min(least.entries, now.entries-before.entries)}
 	}
@@ -187,7 +189,9 @@ var populations = []population{
 			"a renewal": func(t *testing.T, _ int) event.Event {
 				return event.Event{Kind: "Secret", Namespace: "t0", Name: "cert", Object: newCertificate(t)}
 			},
-			"a route":     func(_ *testing.T, i int) event.Event { return routeIn("t0", "web", fmt.Sprint(i), "t0", "web") },
+			"a route": func(_ *testing.T, i int) event.Event {
+				return routeIn("t0", "web", fmt.Sprint(i), "t0", "web")
+			},
 			"an endpoint": func(_ *testing.T, i int) event.Event { return sliceIn("t0", "web", "web", 1+i) },
 		}},
 	{name: "grants for as many namespaces", shared: []event.Event{serviceIn("n", "web")},

@@ -119,7 +119,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.cfg.Owns = func(ns string) bool { return ns != "b" }
 	}
 	if seed%4 == 0 {
-		w.cfg.Lookup = func(r event.Ref) *event.Compact { return event.Pack(w.objects[input{r.Kind, r.Namespace, r.Name}]) }
+		w.cfg.Lookup = func(r event.Ref) *event.Compact {
+			return event.Pack(w.objects[input{r.Kind, r.Namespace, r.Name}])
+		}
 	}
 	if seed%3 == 0 {
 		w.cfg.NamespaceBudget = 1 // each call compiles one route per namespace

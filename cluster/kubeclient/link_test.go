@@ -89,7 +89,8 @@ func followedBy(t *testing.T, reflectors int) *restarting {
 // of reflectors, and all have listed again within a second after it is ready. The clock is simulated.
 func TestReflectorsFollowAServerThatIsBack(t *testing.T) {
 	refused := &url.Error{Op: "Get", Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}
-	for name, down := range map[string]error{"refused": refused, "behind a proxy": apierrors.NewServiceUnavailable("")} {
+	faults := map[string]error{"refused": refused, "behind a proxy": apierrors.NewServiceUnavailable("")}
+	for name, down := range faults {
 		for _, reflectors := range []int{3, 30} {
 			for _, starting := range []time.Duration{0, 7 * time.Second} {
 				synctest.Test(t, func(t *testing.T) {

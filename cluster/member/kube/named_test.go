@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,8 @@ import (
 	"k8s.io/client-go/rest"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/loadtest/apiserver"
 )
 
@@ -174,4 +177,36 @@ func (l lagging) Read(b []byte) (int, error) {
 		<-*over
 	}
 	return n, err
+}
+
+// TestManyMissingBackends: the source goes on if a burst of routes refers to more unknown Services than it reads at a
+// time.
+func TestManyMissingBackends(t *testing.T) {
+	server := apiserver.Fake(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = fmt.Fprintf(w, `{"apiVersion":"v1","kind":"Service","metadata":{"namespace":"shop","name":%q}}`,
+			path.Base(r.URL.Path))
+	})
+	src, err := New(kubeclient.Cluster{Name: "c", Connect: server}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	src.versions[kindOf("Service")] = "v1"
+	r := &runner{Source: src, ctx: t.Context(), announced: true}
+	var routes []member.Object
+	for i := range 3 * parallelReads {
+		o := kindOf("HTTPRoute").object()
+		text := fmt.Appendf(nil, "{metadata: {namespace: shop}, spec: {rules: [{backendRefs: [{name: s%d}]}]}}", i)
+		if err := yaml.Unmarshal(text, o); err != nil {
+			t.Fatal(err)
+		}
+		routes = append(routes, o)
+	}
+	for range 100 { // on a slow machine, a call ends before it has read all
+		r.fresh = routes
+		r.fetchMissingBackends()
+	}
+	if len(r.events) != len(routes) {
+		t.Errorf("%d of %d Services were delivered", len(r.events), len(routes))
+	}
 }

@@ -1,0 +1,47 @@
+package kube
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+)
+
+// TestMeasureDefaultBudget fills a cluster's budget at its default values, without an API server, and logs the memory
+// that the source then holds. Its objects compress well, so those of a real cluster take more.
+func TestMeasureDefaultBudget(t *testing.T) {
+	if os.Getenv("FLEETGATE_MEASURE") != "1" {
+		t.Skip("takes a minute and a GiB: set FLEETGATE_MEASURE=1")
+	}
+	const large = 256 << 10
+	for name, c := range map[string]struct{ size, least, most int }{
+		"objects":   {0, kubeclient.DefaultObjects, kubeclient.DefaultObjects},
+		"megabytes": {large, kubeclient.DefaultBytes / large * 99 / 100, kubeclient.DefaultBytes / large},
+	} {
+		s, err := New(kubeclient.Cluster{Name: "c", Connect: &rest.Config{Host: "https://api.example"},
+			Logger: slog.New(slog.DiscardHandler)}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, f := &runner{Source: s, crowded: map[*follower]bool{}}, &follower{kind: kindOf("HTTPRoute")}
+		for i := range c.most + 1 {
+			r.handleDelta(delta{from: f, changed: routeOfSize(fmt.Sprint("r", i), 1, c.size)})
+			r.events, r.fresh = nil, nil
+		}
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		kept := len(s.kept[f.kind].objects)
+		t.Logf("%s: %d objects are kept in %d MiB", name, kept, m.HeapAlloc>>20)
+		p := s.Problems()
+		if kept < c.least || kept > c.most || len(p) != 1 || !strings.Contains(p[0].Message, "--limit") {
+			t.Errorf("%s: want %d to %d objects, and one problem: %v", name, c.least, c.most, p)
+		}
+	}
+}
