@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -14,38 +15,48 @@ import (
 // recentFor is how long a change may have waited for its shard's next owner.
 const recentFor = 15 * time.Second
 
-// recentBits is the number of leading bits of a namespace's hash by which recent tells namespaces apart.
-const recentBits = 10
-
-// recent holds, for ranges of namespaces, when an object last changed, in seconds of Unix time.
-type recent [1 << recentBits]int64
-
-func rangeOf(hash uint64) uint64 { return hash >> (64 - recentBits) }
-
-// note records changes.
-func (r *recent) note(events []event.Event, now time.Time) {
-	for _, e := range events {
-		r[rangeOf(store.Hash(e.Namespace))] = now.Unix()
-	}
+// recent holds when an object of each namespace last changed. It forgets those that were longer ago than recentFor.
+type recent struct {
+	newer, older map[string]time.Time
+	since        time.Time // when newer was begun
 }
 
-// changed reports whether an object of a shard, or one next to it, has changed recently.
+func (r *recent) note(namespace string, now time.Time) {
+	if now.Sub(r.since) > recentFor {
+		r.newer, r.older, r.since = map[string]time.Time{}, r.newer, now
+	}
+	r.newer[namespace] = now
+}
+
+// changed reports whether an object of a shard has changed recently.
 func (r *recent) changed(s store.Shard, now time.Time) bool {
-	since := now.Add(-recentFor).Unix()
-	for i := rangeOf(s.From); i <= rangeOf(s.To-1); i++ { // To is 0 at the end of the space
-		if r[i] >= since {
-			return true
+	for _, changes := range []map[string]time.Time{r.newer, r.older} {
+		for namespace, at := range changes {
+			if now.Sub(at) <= recentFor && Contains(s, namespace) {
+				return true
+			}
 		}
 	}
 	return false
 }
 
+// compiledIn returns the namespace whose shard compiles an object.
+func compiledIn(e event.Event) string {
+	if e.Kind == "Namespace" {
+		return e.Name
+	}
+	return e.Namespace
+}
+
 // noteChanges ends the quiet of the controllers that have changes to propose. The caller holds mu.
 func (c *cache) noteChanges(events []event.Event) {
 	now := time.Now()
-	c.recent.note(events, now)
+	for _, e := range events {
+		c.recent.note(compiledIn(e), now)
+	}
 	for s := range c.subs {
-		if s.turn.quiet.Load() && c.recent.changed(s.shard, now) {
+		own := func(e event.Event) bool { return Contains(s.shard, compiledIn(e)) }
+		if s.turn.quiet.Load() && slices.ContainsFunc(events, own) {
 			s.turn.quiet.Store(false)
 		}
 	}

@@ -42,7 +42,7 @@ func TestChangedShardIsCompiledFirst(t *testing.T) {
 }
 
 // TestShardsWithRecentChangesAreNotQuiet: a change counts whether it arrives before the shard or after it, but the
-// first list of a cluster does not.
+// first list of a cluster does not. Namespaces with similar names have similar hashes.
 func TestShardsWithRecentChangesAreNotQuiet(t *testing.T) {
 	s := newSingle(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -60,11 +60,11 @@ func TestShardsWithRecentChangesAreNotQuiet(t *testing.T) {
 		if !own("listed").turn.quiet.Load() {
 			t.Error("a list counts as a change")
 		}
-		change("long-ago")
+		change("tenant-1")
 		time.Sleep(2 * recentFor)
-		change("before")
-		old, before, after := own("long-ago"), own("before"), own("after")
-		change("after")
+		change("tenant-2")
+		old, before, after := own("tenant-1"), own("tenant-2"), own("tenant-3")
+		change("tenant-3")
 		if !old.turn.quiet.Load() || before.turn.quiet.Load() || after.turn.quiet.Load() {
 			t.Errorf("quiet after a change long ago: %t, just before: %t, just after: %t", old.turn.quiet.Load(),
 				before.turn.quiet.Load(), after.turn.quiet.Load())
