@@ -1,73 +1,99 @@
 package xds
 
-import "math/bits"
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+)
 
-// bitset is a set of interned ids. The zero value is an empty set.
-type bitset []uint64
+// bitset is a set of interned ids. The zero value is an empty set. It stores only the blocks that have ids, in
+// ascending order, so a set of one id is as small and as quick to visit in a fleet of 10,000 names as in one of ten.
+type bitset []block
+
+// block holds the ids from key*blockSize on. remove may leave it without any, until each drops it.
+type block struct{ key, bits uint32 }
+
+const blockSize = 32
+
+// find returns the position that the block with a key has, or would have.
+func (b bitset) find(key uint32) (at int, found bool) {
+	if int(key) < len(b) && b[key].key == key { // most large sets have no gaps
+		return int(key), true
+	}
+	return slices.BinarySearchFunc(b, key, func(x block, key uint32) int { return cmp.Compare(x.key, key) })
+}
 
 func (b bitset) has(id uint32) bool {
-	w := int(id / 64)
-	return w < len(b) && b[w]&(1<<(id%64)) != 0
+	at, found := b.find(id / blockSize)
+	return found && b[at].bits&(1<<(id%blockSize)) != 0
 }
 
 func (b *bitset) add(id uint32) {
-	w := int(id / 64)
-	for w >= len(*b) {
-		*b = append(*b, 0)
+	at, found := b.find(id / blockSize)
+	if !found {
+		*b = slices.Insert(*b, at, block{key: id / blockSize})
 	}
-	(*b)[w] |= 1 << (id % 64)
+	(*b)[at].bits |= 1 << (id % blockSize)
 }
 
 func (b bitset) remove(id uint32) {
-	if w := int(id / 64); w < len(b) {
-		b[w] &^= 1 << (id % 64)
+	if at, found := b.find(id / blockSize); found {
+		b[at].bits &^= 1 << (id % blockSize)
+	}
+}
+
+func (x block) empty() bool { return x.bits == 0 }
+
+func (x block) each(f func(id uint32)) {
+	for w := x.bits; w != 0; w &= w - 1 {
+		f(x.key*blockSize + uint32(bits.TrailingZeros32(w)))
 	}
 }
 
 func (b bitset) empty() bool {
-	for _, w := range b {
-		if w != 0 {
+	for _, x := range b {
+		if !x.empty() {
 			return false
 		}
 	}
 	return true
 }
 
-// each calls f for every id, in ascending order. f may remove the id that it is called with.
-func (b bitset) each(f func(id uint32)) {
-	for i, w := range b {
-		for ; w != 0; w &= w - 1 {
-			f(uint32(i*64 + bits.TrailingZeros64(w)))
-		}
+// each calls f for every id, in ascending order. f may remove or add the id that it is called with, but no other. each
+// writes only to a set from which ids were removed, so goroutines may share one that only grew.
+func (b *bitset) each(f func(id uint32)) {
+	for _, x := range *b {
+		x.each(f)
+	}
+	if slices.ContainsFunc(*b, block.empty) {
+		*b = slices.DeleteFunc(*b, block.empty)
 	}
 }
 
 // eachExcept calls f for every id that is not in o, in ascending order.
 func (b bitset) eachExcept(o bitset, f func(id uint32)) {
-	for i, w := range b {
-		if i < len(o) {
-			w &^= o[i]
+	for _, x := range b {
+		if at, found := o.find(x.key); found {
+			x.bits &^= o[at].bits
 		}
-		for ; w != 0; w &= w - 1 {
-			f(uint32(i*64 + bits.TrailingZeros64(w)))
-		}
+		x.each(f)
 	}
 }
 
 // keep drops all ids that are not in o.
 func (b bitset) keep(o bitset) {
 	for i := range b {
-		if i < len(o) {
-			b[i] &= o[i]
+		if at, found := o.find(b[i].key); found {
+			b[i].bits &= o[at].bits
 		} else {
-			b[i] = 0
+			b[i].bits = 0
 		}
 	}
 }
 
 func (b bitset) count() (n int) {
-	for _, w := range b {
-		n += bits.OnesCount64(w)
+	for _, x := range b {
+		n += bits.OnesCount32(x.bits)
 	}
 	return n
 }

@@ -1,0 +1,49 @@
+package xds
+
+import (
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// TestBitset compares two sets with maps, under random operations.
+func TestBitset(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	var sets [2]bitset
+	models := [2]map[uint32]bool{{}, {}}
+	for step := range 5000 {
+		n, id := random.IntN(2), random.Uint32N(8)*random.Uint32N(100)
+		set, model, other := &sets[n], models[n], models[1-n]
+		switch op := random.IntN(100); {
+		case op < 60:
+			set.add(id)
+			model[id] = true
+		case op < 97:
+			set.remove(id)
+			delete(model, id)
+		case op < 99:
+			set.each(func(x uint32) {
+				if x >= id {
+					set.remove(x)
+				}
+			})
+			maps.DeleteFunc(model, func(x uint32, _ bool) bool { return x >= id })
+		default:
+			set.keep(sets[1-n])
+			maps.DeleteFunc(model, func(x uint32, _ bool) bool { return !other[x] })
+		}
+		var all, only []uint32
+		copied := slices.Clone(*set) // each drops empty blocks, with which the other methods must cope too
+		copied.each(func(x uint32) { all = append(all, x) })
+		set.eachExcept(sets[1-n], func(x uint32) { only = append(only, x) })
+		want := slices.Sorted(maps.Keys(model))
+		if !slices.Equal(all, want) || set.count() != len(want) || set.empty() != (len(want) == 0) ||
+			set.has(id) != model[id] || slices.ContainsFunc(copied, block.empty) {
+			t.Fatalf("step %d: got %v, want %v", step, all, want)
+		}
+		if want = slices.DeleteFunc(want, func(x uint32) bool { return other[x] }); !slices.Equal(only, want) {
+			t.Fatalf("step %d: only in this set are %v, want %v", step, only, want)
+		}
+	}
+}
