@@ -1,8 +1,10 @@
 package xds
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -18,7 +20,7 @@ func (s *stream) handleAck(r *response, now time.Time) {
 		}
 		sub.acked.add(it.id)
 		sub.expired.remove(it.id)
-		if r.trial == nil {
+		if r.trial == nil && s.rejecting {
 			delete(sub.rejected, it.id)
 		}
 		if refers(r.typ) {
@@ -129,7 +131,7 @@ func (s *stream) current(r *response) (out []*item) {
 
 func (s *stream) probe(r *response, now time.Time) {
 	s.register(r, now)
-	s.probes = append(s.probes, r)
+	s.unsent = append(s.unsent, r)
 	if r.typ == resource.Cluster {
 		s.fleet.mu.RLock()
 		defer s.fleet.mu.RUnlock()
@@ -144,7 +146,7 @@ func (s *stream) reject(r *response, message string, now time.Time) {
 	s.srv.stats.rejected.Add(1)
 	good := s.fleet.lastGood(s.served(r.typ), sub.held[it.id], it)
 	rej := &rejection{version: it.version, message: message, parts: suspects(good, it)}
-	sub.rejected[it.id] = rej
+	sub.rejected[it.id], s.rejecting = rej, true
 	if s.srv.cfg.Trial != nil && len(it.parts.All()) > 1 {
 		rej.bad, rej.floor = it, r.floor
 		rej.search = newSearch(rej.parts, s.fleet.hint(s.served(r.typ), rej.parts, it))
@@ -224,7 +226,7 @@ func suspects(good, bad *item) map[string]string {
 // accepted records that a proxy of the fleet ACKed a version. If a proxy without a good version of its own rejects a
 // later one, the rejected version is compared with this one.
 func (f *fleet) accepted(t resource.Type, it *item) {
-	if it.accepted.Swap(true) {
+	if it.accepted.Load() || it.accepted.Swap(true) { // all streams share it, and reading is cheaper than writing
 		return
 	}
 	f.mu.Lock()
@@ -265,10 +267,15 @@ type reporter struct {
 	sent     time.Time
 	noticed  time.Time // when the first change after the last report was noticed, if it was not urgent
 	reported bool      // a report was sent
+	last     Report
+	answered bool // the client has answered a response since the last report
 }
 
 const (
-	reportEvery   = 100 * time.Millisecond
+	reportEvery = 100 * time.Millisecond
+	// quietReport is the delay of a report that only skips indices at which the fleet did not change. Every change causes
+	// one, and in a large fleet the ACK that replaces it takes longer than reportEvery.
+	quietReport   = time.Second
 	maxExceptions = 16
 )
 
@@ -282,7 +289,14 @@ func (r *reporter) due(now time.Time, index uint64, last, next Report) time.Time
 	if r.noticed.IsZero() {
 		r.noticed = now
 	}
+	if !r.answered && slices.Equal(last.Waiting, next.Waiting) {
+		return later(due, r.noticed.Add(quietReport))
+	}
 	return later(due, r.noticed.Add(reportEvery))
+}
+
+func (r *reporter) record(report Report, now time.Time) {
+	r.reported, r.last, r.sent, r.noticed, r.answered = true, report, now, time.Time{}, false
 }
 
 func later(a, b time.Time) time.Time {
@@ -299,10 +313,7 @@ func (s *stream) report(now time.Time) {
 	next := Report{Fleet: s.fleet.name, Proxy: s.id.Proxy, Replica: s.srv.cfg.Replica, Connected: true, Acked: s.acked,
 		Waiting: s.waiting(now), Rejected: s.rejections(), SinceUnix: s.reporter.start.Unix(), Level: s.level,
 		Pod: s.pod}
-	var last Report // zero if the first call comes after GateTimeout, on a busy machine
-	if known := s.last.Load(); known != nil {
-		last = *known
-	}
+	last := s.reporter.last
 	if s.reporter.reported && sameReport(last, next) {
 		return
 	}
@@ -310,7 +321,7 @@ func (s *stream) report(now time.Time) {
 	// none.
 	if !s.reporter.reported && next.Acked == 0 && len(next.Rejected) == 0 &&
 		now.Before(s.reporter.start.Add(s.srv.cfg.GateTimeout)) {
-		s.last.Store(&next)
+		s.last.Store(new(next))
 		s.wakeAt(s.reporter.start.Add(s.srv.cfg.GateTimeout))
 		return
 	}
@@ -318,8 +329,8 @@ func (s *stream) report(now time.Time) {
 		s.wakeAt(due)
 		return
 	}
-	s.reporter.reported, s.reporter.sent, s.reporter.noticed = true, now, time.Time{}
-	s.last.Store(&next)
+	s.reporter.record(next, now)
+	s.last.Store(new(next)) // a copy, so that only a call that gets here allocates
 	s.srv.report(next)
 }
 
@@ -362,13 +373,9 @@ func (s *stream) waiting(now time.Time) (out []Exception) {
 	for _, e := range s.pace.waiting {
 		add(e)
 	}
-	s.fleet.mu.RLock()
-	defer s.fleet.mu.RUnlock()
 	for t := range s.types {
-		for id := range s.types[t].gated {
-			it := s.table(resource.Type(t)).items[id]
-			add(Exception{Type: resource.URLs[t], Name: it.name, Index: it.index,
-				Why: "held back until the proxy has acknowledged the clusters or routes that it uses"})
+		if !s.types[t].due.empty() { // what is gated is due
+			s.eachGated(resource.Type(t), add)
 		}
 		for _, r := range s.types[t].inflight {
 			if late := r.sent.Add(s.srv.cfg.GateTimeout); now.Before(late) {
@@ -383,7 +390,20 @@ func (s *stream) waiting(now time.Time) (out []Exception) {
 	return out[:min(len(out), maxWaiting)]
 }
 
+func (s *stream) eachGated(t resource.Type, f func(Exception)) {
+	s.fleet.mu.RLock()
+	defer s.fleet.mu.RUnlock()
+	for id := range s.types[t].gated {
+		it := s.table(t).items[id]
+		f(Exception{Type: resource.URLs[t], Name: it.name, Index: it.index,
+			Why: "held back until the proxy has acknowledged the clusters or routes that it uses"})
+	}
+}
+
 func (s *stream) rejections() (out []Rejection) {
+	if !s.rejecting {
+		return nil
+	}
 	s.fleet.mu.RLock()
 	defer s.fleet.mu.RUnlock()
 	for t := range s.types {
@@ -400,13 +420,7 @@ func (s *stream) rejections() (out []Rejection) {
 }
 
 func compareNames(aType, aName, bType, bName string) int {
-	switch {
-	case aType+"\x00"+aName < bType+"\x00"+bName:
-		return -1
-	case aType == bType && aName == bName:
-		return 0
-	}
-	return 1
+	return cmp.Or(strings.Compare(aType, bType), strings.Compare(aName, bName))
 }
 
 func sameReport(a, b Report) bool {

@@ -22,7 +22,7 @@ type fleet struct {
 	gone         bool
 	tables       [resource.NumTypes]table
 	lastAccepted [resource.NumTypes]map[uint32]*item // the newest version of a listener or route that some proxy ACKed
-	streams      map[*stream]struct{}
+	streams      []*stream                           // oldest first: neighbours in memory are woken together
 	trials       trials
 	// closed when a renumbered copy has replaced this fleet: its streams end, and clients reconnect without being sent
 	// anything again
@@ -109,7 +109,7 @@ type item struct {
 func (i *item) exists() bool { return i.entry != nil }
 
 func newFleet(name string) *fleet {
-	f := &fleet{name: name, streams: map[*stream]struct{}{}, rebuilt: make(chan struct{})}
+	f := &fleet{name: name, rebuilt: make(chan struct{})}
 	for t := range f.tables {
 		f.tables[t] = table{ids: map[string]uint32{}}
 		f.lastAccepted[t] = map[uint32]*item{}
@@ -265,7 +265,7 @@ func (f *fleet) removeOthers(resources []resource.Resource, floor uint64) {
 }
 
 func (f *fleet) wake() {
-	for s := range f.streams {
+	for _, s := range f.streams {
 		s.notify()
 	}
 }

@@ -88,9 +88,9 @@ func FuzzRequests(f *testing.F) {
 			data = data[n:]
 			r, err := parseRequest(string(b))
 			if theirs := new(discovery.DeltaDiscoveryRequest); err == nil && proto.Unmarshal(b, theirs) == nil {
-				sameRequest(t, r, theirs)
+				sameRequest(t, &r, theirs)
 			}
-			if err != nil || st.handle(r, now) != nil || st.flush(now) != nil {
+			if err != nil || st.handle(&r, now) != nil || st.flush(now) != nil {
 				return
 			}
 			step(2)

@@ -65,7 +65,7 @@ func (s *stream) hold(unknown bool) {
 		s.holding, s.ahead = true, true
 		s.srv.running.Go(func() {
 			retryCaughtUp(s.grpc.Context(), cfg.WaitCaughtUp, s.fleet.name, cfg.HoldRetry, s.log)
-			s.caughtUp <- struct{}{}
+			s.caughtUp.Store(true)
 			s.notify()
 		})
 	}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/fleetgate/fleetgate/cluster/handshake"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // Limits on the resources that one client can use. Anyone who holds a proxy's certificate can send anything.
@@ -41,17 +42,21 @@ const (
 // DefaultProxies is the default of Config.MaxProxies.
 const DefaultProxies = 10_000
 
-// nameSet is a set of names that a client has sent, with their total size in bytes.
+// nameSet is a set of names that a client has sent, with their total size in bytes. Most are always empty, and
+// have no map.
 type nameSet struct {
 	names map[string]struct{}
 	bytes int
 }
 
-func newNameSet() nameSet { return nameSet{names: map[string]struct{}{}} }
+func newNameSet() nameSet { return nameSet{} }
 
 func (n *nameSet) has(name string) bool { _, ok := n.names[name]; return ok }
 
 func (n *nameSet) add(name string) {
+	if n.names == nil {
+		n.names = map[string]struct{}{}
+	}
 	if !n.has(name) {
 		n.names[name] = struct{}{}
 		n.bytes += len(name)
@@ -68,7 +73,21 @@ func (n *nameSet) remove(name string) bool {
 	return true
 }
 
-func (n *nameSet) clear() { clear(n.names); n.bytes = 0 }
+func (n *nameSet) clear() { *n = nameSet{} }
+
+// checkNames returns an error if the client has listed too many names of a type.
+func (s *stream) checkNames(t resource.Type) error {
+	sub := &s.types[t]
+	if n := sub.names(); n > s.srv.cfg.MaxNames {
+		return status.Errorf(codes.ResourceExhausted, "%d resource names of %s on one stream, the limit is %d", n,
+			resource.URLs[t], s.srv.cfg.MaxNames)
+	}
+	if sub.unknown.bytes+sub.stray.bytes > maxNameBytes {
+		return status.Errorf(codes.ResourceExhausted, "unknown resource names of %s exceed %d bytes on one stream",
+			resource.URLs[t], maxNameBytes)
+	}
+	return nil
+}
 
 // admit counts a new stream of a fleet, or returns an error if the stream must be refused. A full replica gives each
 // fleet an equal chance: a new stream of a smaller fleet replaces the newest stream of the largest one. So a fleet that
@@ -113,7 +132,7 @@ func (s *Server) newestOfLargest(than int) (last *stream) {
 	}
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	for st := range f.streams {
+	for _, st := range f.streams {
 		if !st.displaced && (last == nil || st.reporter.start.After(last.reporter.start)) {
 			last = st
 		}
@@ -180,12 +199,16 @@ func bounded(all []Rejection) []Rejection {
 // on its way, so the timeout depends on the size of that one.
 func (s *stream) transmit(f *frame) error {
 	patience := s.srv.cfg.SendTimeout + time.Duration(s.sent/minReadRate)*time.Second
-	timer := time.AfterFunc(patience, func() {
-		s.end(status.Errorf(codes.DeadlineExceeded, "the proxy has read nothing for %s", patience))
-	})
-	defer timer.Stop()
+	s.patience.Store(int64(patience))
+	s.blocked.Reset(patience)
+	defer s.blocked.Stop()
 	s.sent = f.buffers.Len()
 	return s.grpc.SendMsg(f)
+}
+
+// endBlocked ends a stream whose send has taken too long.
+func (s *stream) endBlocked() {
+	s.end(status.Errorf(codes.DeadlineExceeded, "the proxy has read nothing for %s", time.Duration(s.patience.Load())))
 }
 
 // end ends a stream at once, whatever it is doing.

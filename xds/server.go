@@ -50,7 +50,7 @@ import (
 type Config struct {
 	Replica string // shown to proxies as control_plane.identifier
 	Logger  *slog.Logger
-	// Report is called whenever the state of a proxy changes. It is called from the goroutine of the proxy's stream, so it
+	// Report is called whenever the state of a proxy changes. It is called from a goroutine of the proxy's stream, so it
 	// must not block.
 	Report func(Report)
 	// Gate holds back listeners and routes until their clusters are ACKed, and removals until nothing uses the removed
@@ -132,6 +132,7 @@ func (c Config) withDefaults() Config {
 // Server holds the resources of all fleets and serves their streams.
 type Server struct {
 	connections atomic.Pointer[connections] // nil until Serve is called with TLS
+	version     atomic.Pointer[indexText]   // the last one: all streams of a fleet need it in a row
 
 	cfg   Config
 	stats counters
@@ -260,7 +261,7 @@ func (s *Server) join(id Identity, g grpc.ServerStream) (*stream, error) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.streams[st] = struct{}{}
+	f.streams = append(f.streams, st)
 	return st, nil
 }
 
@@ -281,7 +282,7 @@ func (s *Server) leave(st *stream) {
 		s.release(st)
 	}
 	st.fleet.mu.Lock()
-	delete(st.fleet.streams, st)
+	st.fleet.streams = slices.DeleteFunc(st.fleet.streams, func(other *stream) bool { return other == st })
 	st.fleet.mu.Unlock()
 	s.mu.Unlock()
 	s.forget(st.fleet.name)
@@ -317,7 +318,18 @@ func (s *Server) systemVersion(index uint64) string {
 	if s.cfg.SystemVersion == nil {
 		return ""
 	}
-	return s.cfg.SystemVersion(index)
+	v := s.version.Load()
+	if v == nil || v.index != index {
+		v = &indexText{index, s.cfg.SystemVersion(index)}
+		s.version.Store(v)
+	}
+	return v.text
+}
+
+// indexText is a result of Config.SystemVersion.
+type indexText struct {
+	index uint64
+	text  string
 }
 
 // counters are the counts that Stats returns.
@@ -395,7 +407,7 @@ func (s *Server) eachStream(visit func(*stream)) {
 	defer s.mu.Unlock()
 	for _, f := range s.fleets {
 		f.mu.RLock()
-		for st := range f.streams {
+		for _, st := range f.streams {
 			visit(st)
 		}
 		f.mu.RUnlock()
@@ -470,7 +482,7 @@ func (s *Server) ServerOptions() []grpc.ServerOption {
 		grpc.ForceServerCodecV2(newCodec()),
 		grpc.MaxRecvMsgSize(maxRequest),
 		grpc.MaxHeaderListSize(16 << 10),
-		grpc.ReadBufferSize(readBuffer),
+		grpc.ReadBufferSize(0), // crypto/tls has a buffer already
 		grpc.WriteBufferSize(writeBuffer),
 		grpc.ConnectionTimeout(handshake.Timeout),
 		grpc.WaitForHandlers(true),
@@ -485,10 +497,6 @@ func (s *Server) ServerOptions() []grpc.ServerOption {
 			PermitWithoutStream: true}),
 	}
 }
-
-// readBuffer is the size in bytes of the read buffer of each connection. It is large enough for an ACK. For larger
-// requests, gRPC reads the rest without the buffer.
-const readBuffer = 512
 
 // writeBuffer is the size in bytes of the write buffers that connections share. Most responses fit into one.
 const writeBuffer = 64 << 10

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,8 +18,11 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// stream is one ADS stream. All of its state belongs to the goroutine of run, except for wake and last.
+// stream is one ADS stream. mu guards all of its state but the channels and atomics.
 type stream struct {
+	// mu is held by run, except while it waits to be woken. receive never waits for it, and never blocks while it holds it.
+	mu sync.Mutex
+
 	srv   *Server
 	fleet *fleet
 	id    Identity
@@ -29,16 +33,20 @@ type stream struct {
 
 	cut      chan error    // size 1: the error that ends the stream at once
 	sent     int           // bytes of the last frame
+	blocked  *time.Timer   // runs during a send: see transmit
+	patience atomic.Int64  // the time.Duration that blocked was set to
+	timer    *time.Timer   // wakes run at alarm
 	wake     chan struct{} // size 1: see notify
 	requests chan *request
-	ended    chan error    // the client closed the stream, or it broke
-	caughtUp chan struct{} // size 1: Config.WaitCaughtUp has succeeded
+	queued   atomic.Bool           // requests may have some
+	ended    atomic.Pointer[error] // the client closed the stream, or it broke
+	caughtUp atomic.Bool           // Config.WaitCaughtUp has succeeded
 
 	types     [resource.NumTypes]subscription
 	nonces    uint64
 	index     uint64             // the fleet's index at the last plan
 	deadline  time.Time          // when to plan again if nothing happens before
-	alarm     time.Time          // when the timer of run fires
+	alarm     time.Time          // when timer fires; zero = it is stopped
 	settled   time.Time          // until then the client may hold listeners or routes that it has not reported yet
 	answered  time.Time          // when the newest response that the client has answered was sent
 	progress  time.Time          // the last ACK of clusters or listeners: it makes the client request more
@@ -58,7 +66,8 @@ type stream struct {
 	confirmed atomic.Pointer[Confirmed] // the progress of Config.Confirm; nil = nothing is in doubt
 	doubt     *Confirmed                // confirmed, as of the current plan
 
-	probes []*response // responses that isolate a rejection, already registered, to be sent next
+	unsent    []*response // already registered, to be sent next
+	rejecting bool        // the client has rejected a resource at some time
 
 	// closed once the fleet's configuration is complete; nil = it was complete at the start, or completed has been called
 	incomplete <-chan struct{}
@@ -91,10 +100,10 @@ func newStream(srv *Server, f *fleet, id Identity, g grpc.ServerStream) *stream 
 	s := &stream{
 		srv: srv, fleet: f, id: id, grpc: g, log: srv.cfg.Logger.With("fleet", f.name, "proxy", id.Proxy),
 		cut: make(chan error, 1), wake: make(chan struct{}, 1), requests: make(chan *request, 16),
-		ended: make(chan error, 1), caughtUp: make(chan struct{}, 1),
 		settled: now.Add(srv.cfg.GateTimeout), progress: now, overdue: map[overdueKey]overdue{},
 		reporter: reporter{start: now}, retired: map[uint32]retired{},
 	}
+	s.timer, s.blocked = stoppedTimer(s.notify), stoppedTimer(s.endBlocked)
 	if srv.cfg.Complete != nil {
 		s.incomplete = srv.cfg.Complete(f.name)
 	}
@@ -125,9 +134,13 @@ func (s *stream) recoverPanic(f func() error) (err error) {
 // run serves the stream until the client, the server or the fleet ends it. Every event calls notify, so that run needs
 // to wait only on wake: a select over one channel for each kind of event takes as much CPU time as planning a response.
 func (s *stream) run() error {
-	go func() { s.ended <- s.recoverPanic(s.receive); s.notify() }()
-	alarm := time.AfterFunc(time.Hour, s.notify)
-	defer alarm.Stop()
+	s.mu.Lock() // it stays locked when run returns, so that receive changes nothing afterwards
+	defer s.timer.Stop()
+	go func() {
+		err := s.recoverPanic(s.receive)
+		s.ended.Store(&err)
+		s.notify()
+	}()
 	for {
 		if over, err := s.handleEvents(); over || err != nil {
 			return err
@@ -136,34 +149,47 @@ func (s *stream) run() error {
 		if err := s.flush(now); err != nil {
 			return err
 		}
-		s.arm(alarm, now)
-		if s.incomplete == nil { // a plain receive costs less than a select
-			<-s.wake
-			continue
-		}
-		select {
-		case <-s.wake:
-		case <-s.incomplete:
-		}
+		s.wait()
 	}
 }
 
-// arm sets the alarm to the stream's deadline. It keeps an earlier alarm: a spurious wake-up costs less than resetting
-// the timer after every response.
-func (s *stream) arm(alarm *time.Timer, now time.Time) {
-	if s.alarm.After(now) && !s.deadline.Before(s.alarm) || s.deadline.IsZero() {
+// wait releases mu until there is something to do.
+func (s *stream) wait() {
+	incomplete := s.incomplete
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	if incomplete == nil { // a plain receive costs less than a select
+		<-s.wake
 		return
 	}
-	s.alarm = s.deadline
-	alarm.Reset(max(s.deadline.Sub(now), time.Millisecond))
+	select {
+	case <-s.wake:
+	case <-incomplete:
+	}
+}
+
+func stoppedTimer(f func()) *time.Timer {
+	t := time.AfterFunc(time.Hour, f)
+	t.Stop()
+	return t
+}
+
+// arm sets the timer to the stream's deadline, or stops it if there is none.
+func (s *stream) arm(now time.Time) {
+	if s.alarm.Equal(s.deadline) && (s.alarm.IsZero() || s.alarm.After(now)) {
+		return
+	}
+	if s.alarm = s.deadline; s.alarm.IsZero() {
+		s.timer.Stop()
+	} else {
+		s.timer.Reset(max(s.alarm.Sub(now), time.Millisecond))
+	}
 }
 
 // handleEvents handles what has happened since the last call, and reports whether the stream is over.
 func (s *stream) handleEvents() (over bool, err error) {
-	select {
-	case err := <-s.ended:
-		return true, err
-	default:
+	if err := s.ended.Load(); err != nil {
+		return true, *err
 	}
 	select {
 	case <-s.srv.draining:
@@ -176,11 +202,7 @@ func (s *stream) handleEvents() (over bool, err error) {
 			"the fleet's resource names were renumbered: reconnect; no resource is sent again")
 	default:
 	}
-	select {
-	case <-s.caughtUp:
-		s.ahead = false
-	default:
-	}
+	s.ahead = s.ahead && !s.caughtUp.Load()
 	s.doubt = s.confirmed.Load()
 	select {
 	case <-s.incomplete:
@@ -194,6 +216,9 @@ func (s *stream) handleEvents() (over bool, err error) {
 
 // handleRequests handles all requests that have arrived, so that one plan answers them all.
 func (s *stream) handleRequests() error {
+	if !s.queued.Swap(false) {
+		return nil
+	}
 	for {
 		select {
 		case r := <-s.requests:
@@ -212,34 +237,65 @@ func (s *stream) handleRequests() error {
 
 // receive reads requests until the client closes the stream, or the stream breaks.
 func (s *stream) receive() error {
+	r := &request{}
 	for {
-		r := &request{}
+		*r = request{} // it must not keep a large message alive
 		if err := s.grpc.RecvMsg(r); errors.Is(err, io.EOF) || status.Code(err) == codes.Canceled {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		if r.size >= largeRequest { // otherwise, a client could fill the queue with large requests
-			r.handled = make(chan struct{})
-		}
-		select {
-		case s.requests <- r:
-		default: // only a full queue needs the select with the context, which costs more
-			select {
-			case s.requests <- r:
-			case <-s.grpc.Context().Done():
-				return nil
-			}
-		}
-		s.notify()
-		if r.handled == nil {
-			continue
-		}
-		select {
-		case <-r.handled:
-		case <-s.grpc.Context().Done():
+		if done, err := s.handleAtOnce(r); err != nil {
+			return err
+		} else if !done && !s.enqueue(*r) {
 			return nil
 		}
+	}
+}
+
+// handleAtOnce handles a plain ACK without waking run, if that is idle: most ACKs leave nothing to send. It reports
+// whether it has handled the request, and keeps no pointer to it.
+func (s *stream) handleAtOnce(r *request) (done bool, err error) {
+	if r.nack || r.listsNames() || !s.mu.TryLock() {
+		return false, nil
+	}
+	defer s.mu.Unlock()
+	if t, ok := resource.TypeOf(r.typeURL); !ok || !s.types[t].started || s.queued.Load() {
+		return false, nil
+	}
+	now := time.Now()
+	if err := s.handle(r, now); err != nil {
+		return true, err
+	}
+	planned, ok := s.plan(now)
+	if s.unsent = append(s.unsent, planned...); !ok || len(s.unsent) > 0 {
+		s.notify()
+	} else {
+		s.rest(now)
+	}
+	return true, nil
+}
+
+// enqueue passes a request to run. It returns false if the stream has ended.
+func (s *stream) enqueue(r request) bool {
+	if r.size >= largeRequest { // otherwise, a client could fill the queue with large requests
+		r.handled = make(chan struct{})
+	}
+	select {
+	case s.requests <- &r:
+	case <-s.grpc.Context().Done():
+		return false
+	}
+	s.queued.Store(true)
+	s.notify()
+	if r.handled == nil {
+		return true
+	}
+	select {
+	case <-r.handled:
+		return true
+	case <-s.grpc.Context().Done():
+		return false
 	}
 }
 
@@ -250,16 +306,23 @@ func (s *stream) flush(now time.Time) error {
 		return status.Error(codes.Unavailable,
 			"the fleet's listeners now exist in other forms: reconnect to be served the right one")
 	}
-	out := append(s.probes, planned...)
-	s.probes = nil
-	for _, r := range out {
+	if len(s.unsent) > 0 {
+		planned, s.unsent = append(s.unsent, planned...), nil
+	}
+	for _, r := range planned {
 		if err := s.send(r); err != nil {
 			return err
 		}
 	}
+	s.rest(now)
+	return nil
+}
+
+// rest follows a plan whose responses were sent. It reports the state of the proxy, and sets the timer.
+func (s *stream) rest(now time.Time) {
 	s.report(now)
 	s.noteSecrets()
-	return nil
+	s.arm(now)
 }
 
 func (s *stream) send(r *response) error {
@@ -300,14 +363,11 @@ func (s *stream) handle(r *request, now time.Time) error {
 	if !sub.started {
 		sub.since = now
 	}
-	s.subscribe(t, r)
-	if n := sub.names(); n > s.srv.cfg.MaxNames {
-		return status.Errorf(codes.ResourceExhausted, "%d resource names of %s on one stream, the limit is %d", n,
-			r.typeURL, s.srv.cfg.MaxNames)
-	}
-	if sub.unknown.bytes+sub.stray.bytes > maxNameBytes {
-		return status.Errorf(codes.ResourceExhausted, "unknown resource names of %s exceed %d bytes on one stream",
-			r.typeURL, maxNameBytes)
+	if !sub.started || r.listsNames() {
+		s.subscribe(t, r)
+		if err := s.checkNames(t); err != nil {
+			return err
+		}
 	}
 	if r.nonce == "" {
 		return nil
@@ -325,6 +385,7 @@ func (s *stream) handle(r *request, now time.Time) error {
 // markProcessed records when the newest response that the client has answered was sent. Since clients process responses
 // in order, this shows how far a client has got.
 func (s *stream) markProcessed(r *response) {
+	s.reporter.answered = true
 	if r.sent.After(s.answered) {
 		s.answered = r.sent
 	}

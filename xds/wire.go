@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/encoding/proto"
@@ -98,13 +99,16 @@ type request struct {
 	handled chan struct{} // closed when the request was handled; nil = nothing waits for that
 }
 
+// listsNames reports whether a request does more than answer a response, or open a wildcard subscription.
+func (r *request) listsNames() bool { return len(r.subscribe)+len(r.unsubscribe)+len(r.initial) > 0 }
+
 type nameVersion struct{ name, version string }
 
 var errWire = errors.New("malformed DeltaDiscoveryRequest")
 
 // parseRequest parses a request. The strings in it share the memory of b.
-func parseRequest(b string) (*request, error) {
-	r := &request{size: len(b)}
+func parseRequest(b string) (request, error) {
+	r := request{size: len(b)}
 	err := fields(b, func(n protowire.Number, v string) (err error) {
 		if max(len(r.subscribe), len(r.unsubscribe), len(r.initial)) > maxListed {
 			return fmt.Errorf("more than %d names in one request", maxListed)
@@ -192,9 +196,14 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if !ok {
 		return c.CodecV2.Unmarshal(data, v)
 	}
-	parsed, err := parseRequest(string(data.Materialize()))
+	var message strings.Builder
+	message.Grow(data.Len())
+	for _, b := range data {
+		message.Write(b.ReadOnlyData())
+	}
+	parsed, err := parseRequest(message.String())
 	if err == nil {
-		*r = *parsed
+		*r = parsed
 	}
 	return err
 }
