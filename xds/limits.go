@@ -251,7 +251,7 @@ type limited struct {
 // ServerHandshake implements credentials.TransportCredentials.
 func (l limited) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	defer l.handshakes.Begin(c)()
-	counted := &connection{Conn: c, all: l.open}
+	counted := &connection{Conn: newSocket(c), all: l.open}
 	secure, info, err := l.TransportCredentials.ServerHandshake(counted)
 	if err != nil {
 		return nil, nil, err
