@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"math"
@@ -67,6 +68,8 @@ type acks struct {
 	// makes the status writer recompute all statuses, because proxies that it waited for after a start have not
 	// reconnected
 	recheckAll func()
+	self       string // this replica's id in the group
+	received   func() // is called after a batch of this replica was recorded without a call
 
 	mu          sync.Mutex
 	lastRefresh time.Time                         // when refresh last ran
@@ -80,9 +83,8 @@ type acks struct {
 	full    map[string]uint64 // the newest term in which a session has sent a full report
 	// session -> proxies in the batches of its full report so far
 	reporting map[string]map[string]bool
-	own       map[string]xds.Report // this replica's streams, by fleet and proxy
-	unsent    map[string]bool
-	wake      chan struct{}
+	own       ownReports
+	wake      chan struct{} // holds a token when own has reports to send
 	rejected  chan struct{} // holds a token when a proxy has reported a rejection
 }
 
@@ -155,20 +157,13 @@ func newAcks(replica string, log *slog.Logger) *acks {
 		proxies:  map[string]map[string]proxyReport{}, full: map[string]uint64{},
 		reporting: map[string]map[string]bool{},
 		rejecting: map[string]bool{}, last: map[string]laggard{}, rejected: make(chan struct{}, 1),
-		own: map[string]xds.Report{}, unsent: map[string]bool{}, wake: make(chan struct{}, 1),
+		wake:       make(chan struct{}, 1),
 		started:    time.Now(),
 		recheckAll: func() {}}
 }
 
 // local records the report of one of this replica's own streams. It does not block.
-func (a *acks) local(r xds.Report) {
-	id := r.Fleet + "\x00" + r.Proxy
-	a.mu.Lock()
-	a.own[id] = r
-	a.unsent[id] = true
-	a.mu.Unlock()
-	notify(a.wake)
-}
+func (a *acks) local(r xds.Report) { a.own.put(r, a.wake) }
 
 // notify puts a token into a channel that holds one.
 func notify(c chan struct{}) {
@@ -193,7 +188,9 @@ func (a *acks) send(ctx context.Context, session string,
 		if to != "" {
 			batch := a.take(session, to != sentTo || term != sentInTerm)
 			batch.Term = term
-			if err := deliver(ctx, batch, call); err != nil {
+			if to == a.self {
+				a.receiveOwn(batch)
+			} else if err := deliver(ctx, batch, call); err != nil {
 				a.log.Debug("proxy reports were not delivered, resending all", "leader", to, "err", err)
 				to, pause = "", 200*time.Millisecond
 			}
@@ -230,23 +227,7 @@ func deliver(ctx context.Context, b reportBatch, call func(ctx context.Context, 
 }
 
 func (a *acks) take(session string, full bool) reportBatch {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	b := reportBatch{Session: session, Full: full}
-	ids := maps.Keys(a.unsent)
-	if a.unsent = map[string]bool{}; full {
-		ids = maps.Keys(a.own)
-	}
-	for id := range ids {
-		r := a.own[id]
-		b.Reports = append(b.Reports, r)
-		if !r.Connected && full {
-			a.unsent[id] = true // it is deleted after the leader has received it once more
-		} else if !r.Connected {
-			delete(a.own, id)
-		}
-	}
-	return b
+	return reportBatch{Session: session, Full: full, Reports: a.own.take(full)}
 }
 
 // receive records a batch on the leader.
@@ -396,17 +377,12 @@ func (a *acks) all() []xds.Report {
 func (a *acks) converged(fleet string, index uint64, part record.Key, counting []string) status.Convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	known := a.proxies[fleet]
-	counting = a.counting(known, counting)
-	out := status.Convergence{Counted: len(counting), Early: len(counting) == 0 && counting == nil &&
-		a.now().Sub(a.started) < presenceTimeout}
-	a.early = a.early || out.Early
+	var out status.Convergence
 	id := assemble.PartID(part)
-	for _, name := range counting {
-		r, heard := known[name]
-		if r.Acked >= index {
+	for _, r := range a.counted(a.proxies[fleet], counting) {
+		if out.Counted++; r.Acked >= index {
 			out.Acked++
-		} else if !heard {
+		} else if r.at.IsZero() {
 			out.Silent++
 		}
 		for _, rej := range r.Rejected {
@@ -415,21 +391,30 @@ func (a *acks) converged(fleet string, index uint64, part record.Key, counting [
 			}
 		}
 	}
+	out.Early = out.Counted == 0 && counting == nil && a.now().Sub(a.started) < presenceTimeout
+	a.early = a.early || out.Early
 	return out
 }
 
-// counting returns the proxies that count: those that the fleet lists or, if it lists none, those seen within
-// presenceTimeout. The caller holds mu.
-func (a *acks) counting(known map[string]proxyReport, listed []string) []string {
-	if listed != nil {
-		return listed
-	}
-	for name, r := range known {
-		if a.isPresent(r) {
-			listed = append(listed, name)
+// counted returns the proxies that count: those that the fleet lists or, if it lists none, those seen within
+// presenceTimeout. The report of a proxy that was never heard of is zero. The caller holds mu.
+func (a *acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[string, proxyReport] {
+	return func(yield func(string, proxyReport) bool) {
+		for _, name := range listed {
+			if !yield(name, known[name]) {
+				return
+			}
+		}
+		if listed != nil {
+			return
+		}
+		since := a.now().Add(-presenceTimeout)
+		for name, r := range known {
+			if r.at.After(since) && !yield(name, r) {
+				return
+			}
 		}
 	}
-	return listed
 }
 
 // reached returns the highest index that every counted proxy of a fleet has ACKed, and whether one of them rejects
@@ -442,16 +427,16 @@ func (a *acks) reached(fleet string, listed []string) (index uint64, rejects boo
 	if l, ok := a.last[fleet]; ok && !a.rejecting[fleet] && known[l.proxy].Acked == l.acked && len(listed) == l.listed {
 		return l.acked, false
 	}
-	counting := a.counting(known, listed)
-	if len(counting) == 0 {
-		return 0, false
-	}
 	last := laggard{acked: math.MaxUint64, listed: len(listed)}
-	for _, name := range counting {
-		if acked := known[name].Acked; acked < last.acked {
-			last.proxy, last.acked = name, acked
+	counted := false
+	for name, r := range a.counted(known, listed) {
+		if r.Acked < last.acked {
+			last.proxy, last.acked = name, r.Acked
 		}
-		rejects = rejects || len(known[name].Rejected) > 0
+		counted, rejects = true, rejects || len(r.Rejected) > 0
+	}
+	if !counted {
+		return 0, false
 	}
 	a.last[fleet] = last
 	return last.acked, rejects

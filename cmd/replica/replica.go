@@ -399,6 +399,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 			changed := g.LeaderChanges()
 			return r.leaderID(), g.Term(), changed
 		}
+		r.acks.self, r.acks.received = g.ID(), r.news.Fire
 		r.acks.send(ctx, r.session, leader,
 			func(ctx context.Context, b []byte) error { _, err := g.CallLeader(ctx, "reports", b); return err })
 		return nil
@@ -693,7 +694,7 @@ func nonMembers(listed []store.Replica, members []group.Member) (ids []string) {
 // heartbeat returns this session's heartbeat for the leader.
 func (r *replica) heartbeat() shard.Heartbeat {
 	b := r.manager.Heartbeat()
-	b.Proxies, b.Report, b.Level = len(r.xds.Proxies()), r.report(), format.Newest
+	b.Proxies, b.Report, b.Level = r.xds.Stats().Streams, r.report(), format.Newest
 	return b
 }
 
