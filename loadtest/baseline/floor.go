@@ -22,8 +22,7 @@ import (
 )
 
 // floor writes the same prebuilt frames to every connection. It has no flow control, does not order the types, and
-// ignores all requests except the first of each type. It is a lower bound for the cost of a server, not a server to
-// use.
+// ignores all requests except subscriptions. It is a lower bound for the cost of a server, not a server to use.
 type floor struct {
 	mu        sync.Mutex
 	resources []*fleet.Resource
@@ -166,8 +165,7 @@ func serverPreface() []byte {
 	return out.Bytes()
 }
 
-// answer parses requests. It sends all resources of each type that is requested for the first time, and returns the
-// incomplete rest of unparsed.
+// answer parses requests and answers the subscriptions among them. It returns the incomplete rest of unparsed.
 func (f *floor) answer(c *floorConn, unparsed []byte) []byte {
 	for len(unparsed) >= 5 && len(unparsed) >= 5+int(binary.BigEndian.Uint32(unparsed[1:])) {
 		size := 5 + int(binary.BigEndian.Uint32(unparsed[1:]))
@@ -176,12 +174,12 @@ func (f *floor) answer(c *floorConn, unparsed []byte) []byte {
 			return nil
 		}
 		unparsed = unparsed[size:]
-		if t, ok := resource.TypeOf(q.TypeUrl); ok && !c.subscribed[t] {
+		if t, ok := resource.TypeOf(q.TypeUrl); ok && (!c.subscribed[t] || len(q.ResourceNamesSubscribe) > 0) {
 			c.subscribed[t] = true
 			f.mu.Lock()
 			all := f.all[t]
 			f.mu.Unlock()
-			c.write(all)
+			c.write(all) // a proxy drops what it has not subscribed to yet, such as the routes of an Extension
 		}
 	}
 	return unparsed
