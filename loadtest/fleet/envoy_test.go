@@ -55,13 +55,18 @@ func behavesAsEnvoy(t *testing.T, scoped string) {
 	manifests := filepath.Join(t.TempDir(), "manifests")
 	save(t, manifests, "gateway.yaml", gateway(t, scoped))
 	save(t, manifests, "a.yaml", route("a", "127.0.0.1"))
+	port := freeport.Take(t)
+	save(t, manifests, "tenants.yaml", tenants(port, 0, 17))
 	g, err := local.Start(ctx, local.Config{Program: program, Manifests: []string{manifests}, State: t.TempDir()})
 	must(t, err)
 	defer func() { must(t, g.Stop()) }()
 	tap := startTap(ctx, t, g.Proxies, g.Replicas[0].XDS, identity)
 	dump := startEnvoy(t, g, tap.address)
 
-	tap.until("the first route is live", all(sent(resource.Route, "a.example"), sent(resource.Secret, ""), answered))
+	tap.until("the first route is live", all(sent(resource.Route, "a.example"), sent(resource.Secret, ""),
+		sent(resource.Route, "t16.example"), sent(resource.Route, resource.DirectoryName("")), answered))
+	save(t, manifests, "tenant.yaml", tenants(port, 17, 18))
+	tap.until("another tenant is live", all(sent(resource.Route, "tenant-17"), answered))
 	save(t, manifests, "b.yaml", route("b", "127.0.0.1"))
 	tap.until("a second route is live", all(sent(resource.Route, "b.example"), answered))
 	save(t, manifests, "b.yaml", route("b", "127.0.0.2"))
@@ -434,6 +439,7 @@ kind: Gateway
 metadata: {name: gw, namespace: default}
 spec:
   gatewayClassName: envoy
+  allowedListeners: {namespaces: {from: Same}}
   listeners:
   - {name: http, protocol: HTTP, port: %d}
   - {name: https, protocol: HTTPS, port: %d, tls: {certificateRefs: [{name: web}]}}
@@ -444,6 +450,21 @@ metadata: {name: edge, namespace: default}
 spec: {scopedRoutes: %q}
 `, base64.StdEncoding.EncodeToString(cert), base64.StdEncoding.EncodeToString(key), freeport.Take(t),
 		freeport.Take(t), scoped)
+}
+
+// tenants returns the manifests of ListenerSets that share an HTTPS port.
+func tenants(port, from, to int) (text string) {
+	for i := from; i < to; i++ {
+		text += fmt.Sprintf(`---
+apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: tenant-%[1]d, namespace: default}
+spec:
+  parentRef: {name: gw}
+  listeners: [{name: web, protocol: HTTPS, port: %[2]d, hostname: t%[1]d.example, tls: {certificateRefs: [{name: web}]}}]
+`, i, port)
+	}
+	return text
 }
 
 func route(name, address string) string {

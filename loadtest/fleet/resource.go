@@ -137,6 +137,10 @@ func (c *check) visit(m proto.Message) {
 		if m.GetType() == clusterv3.Cluster_EDS {
 			c.refer(resource.Endpoints, endpointsName(m))
 		}
+	case *listenerv3.Filter:
+		if m.GetConfigDiscovery() != nil {
+			c.refer(resource.Extension, m.Name)
+		}
 	case *hcmv3.Rds:
 		c.refer(resource.Route, m.RouteConfigName)
 	case *hcmv3.ScopedRds:
@@ -173,7 +177,7 @@ func (c *check) visit(m proto.Message) {
 func root(m proto.Message) bool {
 	switch m.(type) {
 	case *clusterv3.Cluster, *endpointv3.ClusterLoadAssignment, *listenerv3.Listener, *routev3.RouteConfiguration,
-		*routev3.ScopedRouteConfiguration,
+		*routev3.ScopedRouteConfiguration, *corev3.TypedExtensionConfig,
 		*tlsv3.Secret, *tlsv3.DownstreamTlsContext, *tlsv3.UpstreamTlsContext, *hcmv3.HttpConnectionManager,
 		*tcpproxyv3.TcpProxy:
 		return true

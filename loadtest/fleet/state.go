@@ -79,7 +79,7 @@ func wildcard(t resource.Type) bool {
 }
 
 // byName lists the types with subscriptions by name.
-var byName = []resource.Type{resource.Endpoints, resource.Route, resource.Secret}
+var byName = []resource.Type{resource.Endpoints, resource.Extension, resource.Route, resource.Secret}
 
 // handle returns the effect of a response and the state after it.
 func (s *state) handle(r response) (*transition, *state) {
@@ -253,15 +253,15 @@ func (s *state) subscribe() (out []request) {
 	return out
 }
 
-// references returns the names to which clusters, listeners and scopes refer, by type.
+// references returns the names to which clusters, listeners, extensions and scopes refer, by type.
 func (s *state) references() (names [resource.NumTypes]map[string]bool) {
 	for t := range names {
 		names[t] = map[string]bool{}
 	}
-	for _, t := range []resource.Type{resource.Cluster, resource.Listener, resource.Scope} {
-		for _, record := range s.types[t].records {
+	for _, t := range []resource.Type{resource.Cluster, resource.Listener, resource.Extension, resource.Scope} {
+		for name, record := range s.types[t].records {
 			for _, r := range []*Resource{record.active, record.warming} {
-				if r == nil {
+				if r == nil || t == resource.Extension && !names[t][name] { // it goes with its filter chain
 					continue
 				}
 				for to := range r.refers {
@@ -289,7 +289,7 @@ func without(a, b map[string]bool) (out []string) {
 // derive computes the derived fields.
 func (s *state) derive() {
 	clusters := s.types[resource.Cluster].records
-	for _, t := range []resource.Type{resource.Listener, resource.Route} {
+	for _, t := range []resource.Type{resource.Listener, resource.Extension, resource.Route} {
 		for _, record := range s.types[t].records {
 			if record.active == nil {
 				continue
@@ -304,7 +304,7 @@ func (s *state) derive() {
 	for _, name := range s.warming {
 		s.waiting = append(s.waiting, "cluster "+name+" waits for its endpoints or secrets")
 	}
-	for _, t := range []resource.Type{resource.Route, resource.Secret} {
+	for _, t := range []resource.Type{resource.Extension, resource.Route, resource.Secret} {
 		for name := range s.types[t].subscribed {
 			if s.types[t].records[name].active == nil {
 				s.waiting = append(s.waiting, resource.URLs[t]+" "+name+" has not arrived")
@@ -322,7 +322,7 @@ func (s *state) isWaiting() bool { return !s.started || len(s.waiting) > 0 }
 // initialRequests returns the first requests of a new stream: all subscriptions, with the versions that the proxy has.
 func (s *state) initialRequests() (out [][]byte) {
 	for _, t := range []resource.Type{resource.Cluster, resource.Endpoints, resource.Listener, resource.Scope,
-		resource.Route, resource.Secret} {
+		resource.Extension, resource.Route, resource.Secret} {
 		r := request{typ: t, subscribe: without(s.types[t].subscribed, nil), versions: map[string]string{}}
 		if t == resource.Listener && !s.started || t == resource.Scope && !s.scoped ||
 			!wildcard(t) && len(r.subscribe) == 0 {
