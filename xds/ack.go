@@ -20,7 +20,7 @@ func (s *stream) handleAck(r *response, now time.Time) {
 		}
 		sub.acked.add(it.id)
 		sub.expired.remove(it.id)
-		if r.trial == nil && s.rejecting {
+		if r.trial == nil {
 			delete(sub.rejected, it.id)
 		}
 		if refers(r.typ) {
@@ -146,7 +146,8 @@ func (s *stream) reject(r *response, message string, now time.Time) {
 	s.srv.stats.rejected.Add(1)
 	good := s.fleet.lastGood(s.served(r.typ), sub.held[it.id], it)
 	rej := &rejection{version: it.version, message: message, parts: suspects(good, it)}
-	sub.rejected[it.id], s.rejecting = rej, true
+	set(&sub.rejected, it.id, rej)
+	s.rejecting = true
 	if s.srv.cfg.Trial != nil && len(it.parts.All()) > 1 {
 		rej.bad, rej.floor = it, r.floor
 		rej.search = newSearch(rej.parts, s.fleet.hint(s.served(r.typ), rej.parts, it))

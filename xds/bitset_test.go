@@ -14,32 +14,32 @@ func TestBitset(t *testing.T) {
 	models := [2]map[uint32]bool{{}, {}}
 	for step := range 5000 {
 		n, id := random.IntN(2), random.Uint32N(8)*random.Uint32N(100)
-		set, model, other := &sets[n], models[n], models[1-n]
+		b, model, other := &sets[n], models[n], models[1-n]
 		switch op := random.IntN(100); {
 		case op < 60:
-			set.add(id)
+			b.add(id)
 			model[id] = true
 		case op < 97:
-			set.remove(id)
+			b.remove(id)
 			delete(model, id)
 		case op < 99:
-			set.each(func(x uint32) {
+			b.each(func(x uint32) {
 				if x >= id {
-					set.remove(x)
+					b.remove(x)
 				}
 			})
 			maps.DeleteFunc(model, func(x uint32, _ bool) bool { return x >= id })
 		default:
-			set.keep(sets[1-n])
+			b.keep(sets[1-n])
 			maps.DeleteFunc(model, func(x uint32, _ bool) bool { return !other[x] })
 		}
 		var all, only []uint32
-		copied := slices.Clone(*set) // each drops empty blocks, with which the other methods must cope too
+		copied := slices.Clone(*b) // each drops empty blocks, with which the other methods must cope too
 		copied.each(func(x uint32) { all = append(all, x) })
-		set.eachExcept(sets[1-n], func(x uint32) { only = append(only, x) })
+		b.eachExcept(sets[1-n], func(x uint32) { only = append(only, x) })
 		want := slices.Sorted(maps.Keys(model))
-		if !slices.Equal(all, want) || set.count() != len(want) || set.empty() != (len(want) == 0) ||
-			set.has(id) != model[id] || slices.ContainsFunc(copied, block.empty) {
+		if !slices.Equal(all, want) || b.count() != len(want) || b.empty() != (len(want) == 0) ||
+			b.has(id) != model[id] || slices.ContainsFunc(copied, block.empty) {
 			t.Fatalf("step %d: got %v, want %v", step, all, want)
 		}
 		if want = slices.DeleteFunc(want, func(x uint32) bool { return other[x] }); !slices.Equal(only, want) {

@@ -2,6 +2,7 @@ package xds
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -201,7 +202,6 @@ func (f *fleet) apply(u Update, prepared []*item) {
 		f.put(u.Resources[n].Type, it, u.Resources[n].Uses, floor)
 	}
 	f.index = max(f.index, u.Index)
-	f.wake()
 }
 
 // ahead stores endpoints that have not gone through the Raft log yet. They have no index, so a client need not ACK them
@@ -214,7 +214,6 @@ func (f *fleet) ahead(prepared []*item) {
 		it.fresh = f.seq
 		f.put(resource.Endpoints, it, nil, noFloor)
 	}
-	f.wake()
 }
 
 func (f *fleet) put(t resource.Type, it *item, uses []string, floor uint64) {
@@ -264,8 +263,12 @@ func (f *fleet) removeOthers(resources []resource.Resource, floor uint64) {
 	}
 }
 
+// wake wakes all streams. It does not hold mu meanwhile, or those that run first would block on it.
 func (f *fleet) wake() {
-	for _, s := range f.streams {
+	f.mu.RLock()
+	streams := slices.Clone(f.streams)
+	f.mu.RUnlock()
+	for _, s := range streams {
 		s.notify()
 	}
 }
@@ -311,6 +314,5 @@ func (f *fleet) renumbered() *fleet {
 	clusters := &out.tables[resource.Cluster]
 	clusters.named = len(clusters.items) - clusters.live
 	close(f.rebuilt)
-	f.wake()
 	return out
 }

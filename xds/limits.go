@@ -49,16 +49,11 @@ type nameSet struct {
 	bytes int
 }
 
-func newNameSet() nameSet { return nameSet{} }
-
 func (n *nameSet) has(name string) bool { _, ok := n.names[name]; return ok }
 
 func (n *nameSet) add(name string) {
-	if n.names == nil {
-		n.names = map[string]struct{}{}
-	}
 	if !n.has(name) {
-		n.names[name] = struct{}{}
+		set(&n.names, name, struct{}{})
 		n.bytes += len(name)
 	}
 }

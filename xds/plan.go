@@ -176,7 +176,7 @@ func (s *stream) isGated(t resource.Type, it *item, now time.Time) bool {
 	g := sub.gated[it.id]
 	if g == nil {
 		g = &gate{since: now}
-		sub.gated[it.id] = g
+		set(&sub.gated, it.id, g)
 		s.srv.stats.gated.Add(1)
 	}
 	if end := s.gateOpens(g, missing, now); now.Before(end) {
@@ -222,9 +222,8 @@ func (s *stream) missing(it *item) (out []uint32) {
 	if !clusters.started {
 		return nil
 	}
-	it.uses.each(func(id uint32) {
-		if !clusters.acked.has(id) && !clusters.expired.has(id) && clusters.wants(id) &&
-			s.fleet.tables[resource.Cluster].items[id].exists() {
+	it.uses.eachExcept(clusters.acked, func(id uint32) {
+		if !clusters.expired.has(id) && clusters.wants(id) && s.fleet.tables[resource.Cluster].items[id].exists() {
 			out = append(out, id)
 		}
 	})
@@ -243,7 +242,7 @@ func (s *stream) awaitsRoutes(t resource.Type, it *item, now time.Time) bool {
 	g := s.types[t].gated[it.id]
 	if g == nil {
 		g = &gate{since: now}
-		s.types[t].gated[it.id] = g
+		set(&s.types[t].gated, it.id, g)
 		s.srv.stats.gated.Add(1)
 	}
 	if g.routes.IsZero() {
@@ -289,8 +288,8 @@ func (s *stream) expire(t resource.Type, it *item, missing []uint32) {
 		s.types[resource.Cluster].expired.add(id)
 	}
 	name := s.fleet.tables[resource.Cluster].items[missing[0]].name
-	s.overdue[overdueKey{t, it.id}] = overdue{missing, Exception{Type: resource.URLs[t], Name: it.name, Index: it.index,
-		Why: "sent although the proxy has not acknowledged cluster " + name}}
+	set(&s.overdue, overdueKey{t, it.id}, overdue{missing, Exception{Type: resource.URLs[t], Name: it.name,
+		Index: it.index, Why: "sent although the proxy has not acknowledged cluster " + name}})
 	s.srv.stats.gateTimeouts.Add(1)
 	s.log.Warn("a cluster was not acknowledged in time: sending the resources that use it anyway", "cluster", name,
 		"resource",

@@ -173,7 +173,8 @@ func (s *Server) Apply(updates []Update) {
 	}
 }
 
-// write changes a fleet. Writes are serialized, because a write may replace the fleet with a renumbered copy.
+// write changes a fleet, and wakes its streams. Writes are serialized, because a write may replace the fleet with a
+// renumbered copy.
 func (s *Server) write(name string, change func(*fleet)) {
 	s.writing.Lock()
 	defer s.writing.Unlock()
@@ -184,6 +185,7 @@ func (s *Server) write(name string, change func(*fleet)) {
 		s.fleets[name] = f.renumbered()
 		s.mu.Unlock()
 	}
+	f.wake()
 }
 
 // Endpoints sets endpoints that are not in the replicated store yet. They are served at once, and have no effect on

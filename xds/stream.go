@@ -100,7 +100,7 @@ func newStream(srv *Server, f *fleet, id Identity, g grpc.ServerStream) *stream 
 	s := &stream{
 		srv: srv, fleet: f, id: id, grpc: g, log: srv.cfg.Logger.With("fleet", f.name, "proxy", id.Proxy),
 		cut: make(chan error, 1), wake: make(chan struct{}, 1), requests: make(chan *request, 16),
-		settled: now.Add(srv.cfg.GateTimeout), progress: now, overdue: map[overdueKey]overdue{},
+		settled: now.Add(srv.cfg.GateTimeout), progress: now,
 		reporter: reporter{start: now}, retired: map[uint32]retired{},
 	}
 	s.timer, s.blocked = stoppedTimer(s.notify), stoppedTimer(s.endBlocked)
@@ -108,6 +108,15 @@ func newStream(srv *Server, f *fleet, id Identity, g grpc.ServerStream) *stream 
 		s.incomplete = srv.cfg.Complete(f.name)
 	}
 	return s
+}
+
+// set stores a value in a map that is nil until it is needed. Most maps of a stream stay empty, and a nil map, unlike
+// an empty one, is read without a cache miss.
+func set[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = map[K]V{}
+	}
+	(*m)[key] = value
 }
 
 // notify wakes the stream, because the fleet changed or something else happened to it. It never blocks.

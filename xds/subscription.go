@@ -140,8 +140,7 @@ const maxInflight = 4
 func (sub *subscription) start(typ resource.Type, t *table, r *request, seq, acked uint64) (unknownVersions bool) {
 	sub.started, sub.sent, sub.floor = true, seq, noFloor
 	sub.began, sub.resumed = seq, len(r.initial) > 0
-	sub.held, sub.gated, sub.rejected = map[uint32]*item{}, map[uint32]*gate{}, map[uint32]*rejection{}
-	sub.unknown, sub.stray, sub.answers = newNameSet(), newNameSet(), newNameSet()
+	sub.held = map[uint32]*item{}
 	if len(r.subscribe) == 0 {
 		sub.openWildcard(t, acked)
 	}
