@@ -93,12 +93,15 @@ func behavesAsEnvoy(t *testing.T, scoped string) {
 	case <-ctx.Done():
 		t.Errorf("the simulated proxy does not answer: %s", f.describe())
 	}
+	if len(r.header[xds.DirectoryHeader]) == 0 {
+		t.Error("the simulated proxy does not ask for directories")
+	}
 	for i := range tap.streams {
 		if diff := cmp.Diff(said(tap.streams[i]), said(r.said[i])); diff != "" {
 			t.Errorf("stream %d: Envoy (-) and the simulated proxy (+) differ:\n%s", i+1, diff)
 		}
 	}
-	if diff := cmp.Diff(want, configuration(f.proxies[0].current())); diff != "" {
+	if diff := cmp.Diff(want, configuration(t, f.proxies[0].current())); diff != "" {
 		t.Errorf("the configurations of Envoy (-) and the simulated proxy (+) differ:\n%s", diff)
 	}
 	if t.Failed() {
@@ -107,12 +110,18 @@ func behavesAsEnvoy(t *testing.T, scoped string) {
 }
 
 // configuration returns the resource versions that a simulated proxy uses, in the form that dumped returns for Envoy.
-func configuration(s *state) map[string]string {
+func configuration(t *testing.T, s *state) map[string]string {
 	out := map[string]string{}
-	for _, t := range []resource.Type{resource.Cluster, resource.Listener, resource.Route, resource.Secret} {
-		for name, record := range s.types[t].records {
-			if record.active != nil {
-				out[short(resource.URLs[t])+" "+name] = record.active.Version
+	for _, r := range s.uses() {
+		switch r.Type {
+		case resource.Cluster, resource.Route, resource.Secret:
+			out[short(resource.URLs[r.Type])+" "+r.Name] = r.Version
+		case resource.Listener:
+			var l listenerv3.Listener
+			must(t, proto.Unmarshal(r.Bytes, &l))
+			out["Listener "+r.Name] = ""
+			for _, chain := range l.FilterChains {
+				out["Listener "+r.Name] += chain.Name + " "
 			}
 		}
 	}
@@ -127,6 +136,7 @@ func said(stream []exchange) map[string][]string {
 			out[short(r.TypeUrl)] = append(out[short(r.TypeUrl)], describe(r))
 		}
 	}
+	slices.Sort(out[short(resource.URLs[resource.Extension])]) // Envoy subscribes in the order of the filter chains
 	return out
 }
 
@@ -342,13 +352,17 @@ func startEnvoy(t *testing.T, g *local.Group, address string) func() map[string]
 	}
 }
 
-// dumped parses the versions of the resources that an Envoy uses from its config_dump.
+// dumped parses the versions of the resources that an Envoy uses from its config_dump. For a listener it
+// returns the filter chains, because Envoy keeps showing the old version if only these have changed.
 func dumped(t *testing.T, dump io.Reader) map[string]string {
 	type entry struct {
-		Version string `json:"version_info"`
-		Name    string
-		Cluster struct{ Name string }
-		Route   struct{ Name string } `json:"route_config"`
+		Version  string `json:"version_info"`
+		Name     string
+		Cluster  struct{ Name string }
+		Listener struct {
+			Chains []struct{ Name string } `json:"filter_chains"`
+		}
+		Route struct{ Name string } `json:"route_config"`
 	}
 	var all struct {
 		Configs []struct {
@@ -375,7 +389,10 @@ func dumped(t *testing.T, dump io.Reader) map[string]string {
 		}
 		for _, l := range c.Listeners {
 			if l.Active != nil {
-				out["Listener "+l.Name] = l.Active.Version
+				out["Listener "+l.Name] = ""
+				for _, chain := range l.Active.Listener.Chains {
+					out["Listener "+l.Name] += chain.Name + " "
+				}
 			}
 		}
 	}

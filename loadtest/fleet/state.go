@@ -243,7 +243,7 @@ func (s *state) subscribe() (out []request) {
 		if len(r.subscribe)+len(r.unsubscribe) == 0 {
 			continue
 		}
-		out = append(out, r)
+		out = append(out, r.asSent()...)
 		s.types[t].subscribed = wanted[t]
 		s.types[t].copy()
 		for _, name := range r.unsubscribe {

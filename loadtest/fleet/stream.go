@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 // stream is a gRPC stream that has an HTTP/2 connection to itself, as Envoy opens it. It uses one goroutine, whereas a
@@ -49,7 +51,7 @@ var headers = sync.OnceValue(func() []byte {
 	for _, h := range [][2]string{
 		{":method", "POST"}, {":scheme", "https"},
 		{":path", "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources"},
-		{":authority", "xds"}, {"te", "trailers"}, {"content-type", "application/grpc"},
+		{":authority", "xds"}, {"te", "trailers"}, {"content-type", "application/grpc"}, {xds.DirectoryHeader, "true"},
 	} {
 		_ = enc.WriteField(hpack.HeaderField{Name: h[0], Value: h[1]})
 	}

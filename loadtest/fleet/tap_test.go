@@ -19,6 +19,7 @@ import (
 	discovery "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/loadtest/local"
@@ -104,7 +105,8 @@ func must(t testing.TB, err error) {
 func (p *tap) DeltaAggregatedResources(down discovery.AggregatedDiscoveryService_DeltaAggregatedResourcesServer) error {
 	ctx, cancel := context.WithCancel(down.Context())
 	defer cancel()
-	up, err := discovery.NewAggregatedDiscoveryServiceClient(p.upstream).DeltaAggregatedResources(ctx)
+	up, err := discovery.NewAggregatedDiscoveryServiceClient(p.upstream).DeltaAggregatedResources(
+		metadata.NewOutgoingContext(ctx, directoryHeader(ctx)))
 	if err != nil {
 		return err
 	}
@@ -137,6 +139,11 @@ func (p *tap) DeltaAggregatedResources(down discovery.AggregatedDiscoveryService
 			return err
 		}
 	}
+}
+
+// directoryHeader returns the header by which the proxy of a stream asks for directories.
+func directoryHeader(ctx context.Context) metadata.MD {
+	return metadata.MD{xds.DirectoryHeader: metadata.ValueFromIncomingContext(ctx, xds.DirectoryHeader)}
 }
 
 // respond sends a response to the Envoy, either from the replica or from the test. It sends nothing once ctx has ended.
@@ -197,9 +204,10 @@ type replay struct {
 	discovery.UnimplementedAggregatedDiscoveryServiceServer
 	responses [][]exchange
 
-	mu   sync.Mutex
-	said [][]exchange
-	done chan struct{} // closed after the last stream
+	mu     sync.Mutex
+	said   [][]exchange
+	header metadata.MD   // see directoryHeader
+	done   chan struct{} // closed after the last stream
 }
 
 // DeltaAggregatedResources serves one stream. It sends an additional last response, whose ACK shows that the proxy has
@@ -208,7 +216,7 @@ func (r *replay) DeltaAggregatedResources(s discovery.AggregatedDiscoveryService
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	stream := len(r.said)
-	r.said = append(r.said, nil)
+	r.said, r.header = append(r.said, nil), directoryHeader(s.Context())
 	const end = "end"
 	last := exchange{response: &discovery.DeltaDiscoveryResponse{TypeUrl: resource.URLs[resource.Listener], Nonce: end}}
 	for _, e := range append(slices.Clone(r.responses[stream]), last) {

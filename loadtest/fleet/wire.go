@@ -93,6 +93,21 @@ type request struct {
 	versions               map[string]string
 }
 
+// asSent returns the requests in which Envoy sends a change of its subscriptions. It batches those of all types but
+// Extensions, which it asks for one by one.
+func (r request) asSent() (out []request) {
+	if r.typ != resource.Extension {
+		return []request{r}
+	}
+	for _, name := range r.subscribe {
+		out = append(out, request{typ: r.typ, subscribe: []string{name}})
+	}
+	for _, name := range r.unsubscribe {
+		out = append(out, request{typ: r.typ, unsubscribe: []string{name}})
+	}
+	return out
+}
+
 func (r request) marshal() []byte {
 	b := appendText(nil, requestType, resource.URLs[r.typ])
 	for _, name := range r.subscribe {
