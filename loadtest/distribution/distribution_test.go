@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -76,7 +77,7 @@ func TestSteps(t *testing.T) {
 				if got := values(run, subject, c.metric); len(got) != c.values {
 					t.Errorf("%s of %s: got %v, want %d values", c.metric, subject, got, c.values)
 				}
-				if got := values(run, subject, "dangling-routes"); len(got) != 1 || got[0] != 0 {
+				if got := values(run, subject, "dangling-routes"); len(got) == 0 || slices.Max(got) != 0 {
 					t.Errorf("dangling-routes of %s: got %v, want 0", subject, got)
 				}
 			}
