@@ -119,22 +119,45 @@ func watch(ctx context.Context, client kubernetes.Interface) (objects, <-chan st
 	factory := informers.NewSharedInformerFactory(client, 0)
 	services, slices := factory.Core().V1().Services(), factory.Discovery().V1().EndpointSlices()
 	changed := make(chan struct{}, 1)
-	poke := func() {
+	known := objects{services.Lister(), slices.Lister()}
+	poke := func(versions ...any) {
+		if !known.matters(versions) {
+			return
+		}
 		select {
 		case changed <- struct{}{}:
 		default:
 		}
 	}
 	for _, informer := range []cache.SharedIndexInformer{services.Informer(), slices.Informer()} {
-		_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(any) { poke() },
-			UpdateFunc: func(_, _ any) { poke() }, DeleteFunc: func(any) { poke() }})
+		_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(o any) { poke(o) },
+			UpdateFunc: func(before, o any) { poke(before, o) }, DeleteFunc: func(o any) { poke(o) }})
 		if err != nil {
 			return objects{}, nil, fmt.Errorf("watching Services: %w", err)
 		}
 	}
 	factory.Start(ctx.Done())
 	factory.WaitForCacheSync(ctx.Done())
-	return objects{services.Lister(), slices.Lister()}, changed, ctx.Err()
+	return known, changed, ctx.Err()
+}
+
+// matters reports whether the change of an object, given by its versions, can affect the rules. Each change that does
+// costs a pass over all Services, which would occupy a core while a study creates thousands of headless ones.
+func (o objects) matters(versions []any) bool {
+	for _, version := range versions {
+		service, _ := version.(*v1.Service)
+		if slice, is := version.(*discoveryv1.EndpointSlice); is {
+			var err error
+			service, err = o.services.Services(slice.Namespace).Get(slice.Labels[discoveryv1.LabelServiceName])
+			if err != nil {
+				continue // the arrival of the Service is a change too
+			}
+		}
+		if service == nil || service.Spec.ClusterIP != v1.ClusterIPNone || len(service.Spec.ExternalIPs) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 const retry = time.Second

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -122,9 +123,14 @@ func SendPacket(c *net.UnixConn, v any, files ...*os.File) error {
 	return err
 }
 
+// packets holds buffers for ReceivePacket. A probe dials hundreds of times a second, with two packets each.
+var packets = sync.Pool{New: func() any { return new([MaxPacket]byte) }}
+
 // ReceivePacket reads a packet that SendPacket wrote. The caller must close the files.
 func ReceivePacket(c *net.UnixConn, v any) ([]*os.File, error) {
-	data, oob := make([]byte, MaxPacket), make([]byte, unix.CmsgSpace(8*4))
+	buffer := packets.Get().(*[MaxPacket]byte)
+	defer packets.Put(buffer)
+	data, oob := buffer[:], make([]byte, unix.CmsgSpace(8*4))
 	n, oobn, flags, _, err := c.ReadMsgUnix(data, oob)
 	if errors.Is(err, io.EOF) {
 		// Linux looks for a packet first, and for the end of the connection second. A peer that sends and closes in
