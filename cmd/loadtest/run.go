@@ -36,6 +36,7 @@ type runFlags struct {
 	progress io.Writer
 
 	installed []subject.Options // peers that were installed on the local Kubernetes
+	fresh     *subject.Clusters // for studies that need new clusters
 }
 
 // defaultDirectory stands for the directory that loadtest/kube uses.
@@ -49,7 +50,7 @@ func newRunCommand() *cobra.Command {
 		Long: "Run studies: those of `loadtest list`, `all` of them, or your own files.\n\n" +
 			"With --local, you need no other flags: Fleetgate is measured on a Kubernetes that runs on this\n" +
 			"machine. If `make kube && bin/kube up --detach` has started one, that is used. Otherwise this\n" +
-			"command starts one.\n\n" +
+			"command starts one. Studies with thousands of tenants start a new one for each subject.\n\n" +
 			"To measure an existing installation, you need permission to write HTTPRoutes in one namespace, and\n" +
 			"to read their Gateway. Name that Gateway, and a Service that answers GET / with 200.\n\n" +
 			"All objects that a run creates have the label " + load.RunLabel + ". They are deleted at the end, even\n" +
@@ -104,13 +105,24 @@ func (r *runFlags) run(ctx context.Context, all []study.Study) (failed error) {
 	if r.out == "" {
 		r.out = filepath.Join("loadtest-results", time.Now().UTC().Format("20060102-150405"))
 	}
-	if r.local != "" && needs(all) > study.Nothing {
+	r.fresh = &subject.Clusters{Beside: r.directory(), Progress: r.progress}
+	// Studies with clusters of their own come first, so that the shared cluster does not run beside them.
+	shared := slices.DeleteFunc(slices.Clone(all), func(s study.Study) bool { return s.Needs == study.Fresh })
+	failed = r.each(ctx, slices.DeleteFunc(all, func(s study.Study) bool { return s.Needs != study.Fresh }))
+	if ctx.Err() != nil {
+		return failed
+	}
+	if r.local != "" && needs(shared) > study.Nothing {
 		stop, err := r.startLocal(ctx)
 		if err != nil {
-			return err
+			return errors.Join(failed, err)
 		}
 		defer func() { failed = errors.Join(failed, stop()) }()
 	}
+	return errors.Join(failed, r.each(ctx, shared))
+}
+
+func (r *runFlags) each(ctx context.Context, all []study.Study) (failed error) {
 	for _, s := range all {
 		if err := r.one(ctx, s); err != nil {
 			_, _ = fmt.Fprintf(r.progress, "%s: %v\n", s.Name, err)
@@ -131,12 +143,16 @@ func needs(all []study.Study) study.Need {
 	return most
 }
 
-func (r *runFlags) startLocal(ctx context.Context) (stop func() error, err error) {
-	dir := r.local
-	if dir == defaultDirectory {
-		dir = ""
+// directory returns the directory of the local Kubernetes, or "" for the default.
+func (r *runFlags) directory() string {
+	if r.local == defaultDirectory {
+		return ""
 	}
-	r.where.Local, stop, err = subject.StartLocal(ctx, dir, r.progress)
+	return r.local
+}
+
+func (r *runFlags) startLocal(ctx context.Context) (stop func() error, err error) {
+	r.where.Local, stop, err = subject.StartLocal(ctx, r.directory(), r.progress)
 	if err != nil || !r.peers {
 		return stop, err
 	}
@@ -162,17 +178,44 @@ func (r *runFlags) installations() []subject.Options {
 	return append(all, r.installed...)
 }
 
+// starters returns the subjects of a study that needs new clusters.
+func (r *runFlags) starters() []study.Starter {
+	if r.local == "" {
+		return nil
+	}
+	all := []study.Starter{r.fresh.Fleetgate()}
+	if r.peers {
+		all = append(all, r.fresh.Peer("envoy-gateway", peers.TunedEnvoyGateway))
+	}
+	return all
+}
+
+// estimate returns how long a study takes for all subjects.
+func (r *runFlags) estimate(s study.Study) time.Duration {
+	subjects := len(r.installations())
+	switch {
+	case s.Needs == study.Nothing || s.Alone:
+		subjects = 1
+	case s.Needs == study.Fresh:
+		subjects = len(r.starters())
+	}
+	return s.Estimate(r.quick) * time.Duration(subjects)
+}
+
+// building is how long it may take to build Kubernetes and a peer for the first time.
+const building = time.Hour
+
 // one runs a study and writes its measurements, even if it ends early.
 func (r *runFlags) one(ctx context.Context, s study.Study) error {
-	estimate := s.Estimate(r.quick)
-	if s.Needs > study.Nothing {
-		estimate *= time.Duration(len(r.installations()))
-	}
+	estimate := r.estimate(s)
 	limit := 3*estimate + 5*time.Minute
+	if s.Needs == study.Fresh {
+		limit += building
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	o := study.Options{Quick: r.quick, Seed: r.seed, Progress: progressPrinter(r.progress)}
-	if s.Needs > study.Nothing {
+	o := study.Options{Quick: r.quick, Seed: r.seed, Progress: progressPrinter(r.progress), Fresh: r.starters()}
+	if s.Needs == study.Gateway || s.Needs == study.Local {
 		var err error
 		if o.Subjects, err = r.subjects(ctx, time.Now().Add(limit)); err != nil {
 			return err
@@ -182,13 +225,18 @@ func (r *runFlags) one(ctx context.Context, s study.Study) error {
 		s.About,
 		rough(estimate))
 	machine := result.ThisMachine() // before the run adds to the machine's load
+	dir := filepath.Join(r.out, s.Name)
+	write := func(run *result.Run) error {
+		run.Command = strings.Join(append([]string{filepath.Base(os.Args[0])}, os.Args[1:]...), " ")
+		run.Machine = machine
+		return result.Write(dir, run)
+	}
+	o.Save = func(run *result.Run) { _ = write(run) } // the last write reports a lasting failure
 	run, failed := study.Run(ctx, s, o)
 	if run == nil {
 		return failed
 	}
-	run.Command, run.Machine = strings.Join(append([]string{filepath.Base(os.Args[0])}, os.Args[1:]...), " "), machine
-	dir := filepath.Join(r.out, s.Name)
-	if err := result.Write(dir, run); err != nil {
+	if err := write(run); err != nil {
 		return errors.Join(failed, err)
 	}
 	_, _ = fmt.Fprintf(r.progress, "\n%s: results are in %s\n", s.Name, dir)

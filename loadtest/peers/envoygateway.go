@@ -38,6 +38,24 @@ var envoyGatewayManifest string
 // matters to studies: Envoy Gateway sends at most 50 requests a second to the API server, which limits how fast it
 // writes status.
 func EnvoyGateway(ctx context.Context, r *rig.Rig, progress io.Writer) (subject.Options, error) {
+	return envoyGateway(ctx, r, progress)
+}
+
+// tuned contains the settings with which Envoy Gateway does best with thousands of tenants: status writes are not
+// throttled, it does not log each object that it reads, and the names of its Listeners do not depend on tenants.
+var tuned = []string{
+	"--set", "config.envoyGateway.provider.kubernetes.client.rateLimit.qps=1000",
+	"--set", "config.envoyGateway.provider.kubernetes.client.rateLimit.burst=2000",
+	"--set", "config.envoyGateway.logging.level.default=warn",
+	"--set", "config.envoyGateway.runtimeFlags.enabled={XDSNameSchemeV2}",
+}
+
+// TunedEnvoyGateway is like EnvoyGateway, with the settings that suit thousands of tenants.
+func TunedEnvoyGateway(ctx context.Context, r *rig.Rig, progress io.Writer) (subject.Options, error) {
+	return envoyGateway(ctx, r, progress, tuned...)
+}
+
+func envoyGateway(ctx context.Context, r *rig.Rig, progress io.Writer, settings ...string) (subject.Options, error) {
 	k := install.Kubectl{Rig: r, Cluster: r.Cluster(0), Progress: progress}
 	_, _ = fmt.Fprintln(k.Progress, "build: Envoy Gateway and Helm (the first time, a quarter of an hour on two cores)")
 	if _, err := build.Tool(ctx, envoyGatewayModule, "envoy-gateway", envoyGatewayPath+
@@ -48,7 +66,8 @@ func EnvoyGateway(ctx context.Context, r *rig.Rig, progress io.Writer) (subject.
 	if err != nil {
 		return subject.Options{}, err
 	}
-	if err := installChart(ctx, k, filepath.Join(source.Dir, "charts", "gateway-helm"), source.Version); err != nil {
+	chart := filepath.Join(source.Dir, "charts", "gateway-helm")
+	if err := installChart(ctx, k, chart, source.Version, settings); err != nil {
 		return subject.Options{}, err
 	}
 	if err := k.Apply(ctx, envoyGatewayManifest); err != nil {
@@ -66,7 +85,7 @@ func EnvoyGateway(ctx context.Context, r *rig.Rig, progress io.Writer) (subject.
 }
 
 // installChart installs the chart from the source of a release. The values file there is a template without the image.
-func installChart(ctx context.Context, k install.Kubectl, chart, version string) error {
+func installChart(ctx context.Context, k install.Kubectl, chart, version string, settings []string) error {
 	helm, err := build.Tool(ctx, envoyGatewayModule, "helm", "helm.sh/helm/v3/cmd/helm")
 	if err != nil {
 		return err
@@ -78,14 +97,14 @@ func installChart(ctx context.Context, k install.Kubectl, chart, version string)
 	}
 	_, _ = fmt.Fprintf(k.Progress, "%s: helm upgrade --install envoy-gateway (%s)\n", k.Cluster.Name, version)
 	code, err := k.Rig.Run(ctx, rig.Command{
-		Args: []string{
+		Args: append([]string{
 			helm, "upgrade", "--install", "envoy-gateway", chart, "--wait", "--timeout=3m", "--hide-notes",
 			"--namespace", envoyGatewayNamespace, "--create-namespace",
 			"--values", filepath.Join(chart, "values.tmpl.yaml"),
 			"--set", "crds.enabled=false",
 			"--set", "global.images.envoyGateway.image=docker.io/envoyproxy/gateway:" + version,
 			"--set", "global.images.envoyGateway.pullPolicy=IfNotPresent",
-		},
+		}, settings...),
 		Env:    append(os.Environ(), "KUBECONFIG="+k.Cluster.NodeKubeconfig),
 		Stdout: os.Stderr, Stderr: os.Stderr,
 	})

@@ -9,6 +9,7 @@ kind: Gateway
 metadata: {name: envoy-gateway, namespace: envoy-gateway-system}
 spec:
   gatewayClassName: envoy-gateway
+  allowedListeners: {namespaces: {from: All}}
   listeners:
   - name: http
     protocol: HTTP

@@ -59,6 +59,13 @@ func (t *tally) add(requests, wrong int, last string) {
 	}
 }
 
+// mistakes returns the number of wrong responses that are not recorded yet, and the last of them.
+func (t *tally) mistakes() (int, string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.wrong, t.last
+}
+
 // record records the counts since the last call, and returns the number of requests.
 func (t *tally) record(b *study.Bench, size map[string]int) (requests int) {
 	t.mu.Lock()
@@ -152,6 +159,8 @@ func startTraffic(ctx context.Context, b *study.Bench, backend load.Backend, eve
 	if o := probeUntilServed(opening, t.client, t.route, every); o.first.IsZero() {
 		return nil, fmt.Errorf("route %s did not respond within %v: the last response was %s", t.route.Host, limit, o.last)
 	}
+	// A connection keeps the form of the routes with which it began, so use only connections that are newer than these.
+	t.client.Close()
 	ctx, t.stop = context.WithCancel(ctx)
 	go func() {
 		defer close(t.ended)

@@ -35,6 +35,11 @@ func (s *changeRoute) Run(ctx context.Context, b *study.Bench) error {
 	default:
 		return err
 	}
+	if b.Subject.Local != nil { // a subject may still be busy with the routes of an earlier step
+		if err := untilQuiet(ctx, b, stepTimeout, func() int64 { return 0 }); err != nil {
+			b.Note("%s was still busy when the changes began: %v", b.Subject.Name, err)
+		}
+	}
 	size := sizeOf(b)
 	return underTraffic(ctx, b, backends[0], time.Millisecond, func(t *traffic) error {
 		defer t.tally.record(b, size)

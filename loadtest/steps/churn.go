@@ -21,8 +21,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/study"
 )
 
-// sampling is the interval between readings of the control plane's usage. It is long because the kernel counts CPU time
-// in steps of 10 ms.
+// sampling is the interval between readings of the control plane's usage. It is long because a metrics endpoint counts
+// CPU time in steps of 10 ms.
 const sampling = 10 * time.Second
 
 // rest makes no changes, and measures what the idle control plane costs.

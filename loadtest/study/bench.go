@@ -45,12 +45,16 @@ func (b *Bench) Note(format string, args ...any) { b.log.note(fmt.Sprintf(format
 // Progress reports how much of the step is done, from 0 to 1.
 func (b *Bench) Progress(part float64) { b.log.progress(part) }
 
+// Doing names the part of a long step that begins now, for the display of progress.
+func (b *Bench) Doing(format string, args ...any) { b.log.doing(fmt.Sprintf(format, args...)) }
+
 // recorder collects the measurements of a run.
 type recorder struct {
 	began time.Time
 
 	mu     sync.Mutex
 	part   float64 // completed part of the current step
+	phase  string  // of the current step; see Doing
 	series []result.Series
 	index  map[string]int // index in series, by subject, metric and size
 	events []result.Event
@@ -96,8 +100,23 @@ func (r *recorder) progress(part float64) {
 	r.part = part
 }
 
-func (r *recorder) done() float64 {
+func (r *recorder) doing(phase string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.part
+	r.phase = phase
+}
+
+func (r *recorder) done() (part float64, phase string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.part, r.phase
+}
+
+// into returns run with everything that was recorded so far. Values are only appended, so the copy can share them.
+func (r *recorder) into(run result.Run) *result.Run {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	run.Seconds = time.Since(run.Started).Seconds()
+	run.Series, run.Events, run.Notes = slices.Clone(r.series), slices.Clone(r.events), slices.Clone(r.notes)
+	return &run
 }

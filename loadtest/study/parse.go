@@ -17,6 +17,7 @@ import (
 // file is the structure of a study file.
 type file struct {
 	About string      `yaml:"about"`
+	Alone bool        `yaml:"alone"`
 	Steps []yaml.Node `yaml:"steps"`
 	Quick []yaml.Node `yaml:"quick"`
 }
@@ -42,7 +43,7 @@ func Parse(name string, text []byte, kinds Kinds) (Study, error) {
 	if err := p.decode(root.Content[0], &f, "a study"); err != nil {
 		return Study{}, err
 	}
-	s := Study{Name: strings.TrimSuffix(path.Base(name), path.Ext(name)), About: f.About}
+	s := Study{Name: strings.TrimSuffix(path.Base(name), path.Ext(name)), About: f.About, Alone: f.Alone}
 	if len(f.Steps) == 0 {
 		return Study{}, p.at(root.Content[0], "a study needs steps: a list of %s", list(maps.Keys(kinds)))
 	}

@@ -3,9 +3,11 @@
 package study
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/result"
@@ -16,8 +18,12 @@ type Options struct {
 	Quick    bool
 	Seed     uint64
 	Subjects []*Subject // measured one after another; unused by studies that need no subject
+	Fresh    []Starter  // instead of Subjects, for studies that need Fresh
 	// Progress is called every second. May be nil.
 	Progress func(Progress)
+	// Save is called every few seconds and after each step with the measurements so far, so that they survive if the
+	// process is killed. May be nil.
+	Save func(*result.Run)
 }
 
 // Progress describes the progress of a run.
@@ -33,29 +39,18 @@ func Run(ctx context.Context, s Study, o Options) (*result.Run, error) {
 	if len(s.plan(o.Quick)) == 0 {
 		return nil, fmt.Errorf("%s has no quick form: add `quick:` to the study, or run it in full", s.Name)
 	}
-	subjects := o.Subjects
-	if s.Needs == Nothing {
-		subjects = []*Subject{nil}
-	} else if len(subjects) == 0 {
-		return nil, fmt.Errorf("%s needs %s", s.Name, s.Needs)
+	starters, err := s.starters(o)
+	if err != nil {
+		return nil, err
 	}
-	for _, subject := range subjects {
-		if s.Needs == Local && subject.Local == nil {
-			return nil, fmt.Errorf("%s needs %s: pass --local", s.Name, s.Needs)
-		}
-	}
-	run := &result.Run{Study: s.Name, About: s.About, Quick: o.Quick, Started: time.Now().UTC(), Seed: o.Seed,
+	run := result.Run{Study: s.Name, About: s.About, Quick: o.Quick, Started: time.Now().UTC(), Seed: o.Seed,
 		Versions: map[string]string{}}
-	log := newRecorder(run.Started)
-	r := &runner{study: s, options: o, log: log, total: s.Estimate(o.Quick) * time.Duration(len(subjects))}
-	var err error
-	for _, subject := range subjects {
-		if subject != nil && subject.Version != "" {
-			run.Versions[subject.Name] = subject.Version
-		}
-		err = r.subject(ctx, subject)
-		if err != nil && subject != nil && subject.Peer && ctx.Err() == nil {
-			log.note(fmt.Sprintf("%s was measured only in part: %v", subject.Name, err))
+	r := &runner{study: s, options: o, run: run, log: newRecorder(run.Started),
+		total: s.Estimate(o.Quick) * time.Duration(len(starters))}
+	for _, starter := range starters {
+		err = r.measure(ctx, starter)
+		if err != nil && starter.Peer && ctx.Err() == nil {
+			r.log.note(fmt.Sprintf("%s was measured only in part: %v", starter.Name, err))
 			err = nil
 		}
 		if err != nil {
@@ -68,15 +63,49 @@ func Run(ctx context.Context, s Study, o Options) (*result.Run, error) {
 			run.Partial = "interrupted"
 		}
 	}
-	run.Seconds = time.Since(run.Started).Seconds()
-	run.Series, run.Events, run.Notes = log.series, log.events, log.notes
-	return run, err
+	return r.log.into(run), err
+}
+
+// starters returns what the study measures, in order.
+func (s Study) starters(o Options) ([]Starter, error) {
+	var all []Starter
+	switch s.Needs {
+	case Nothing:
+		return []Starter{running(nil)}, nil
+	case Fresh:
+		if all = slices.Clone(o.Fresh); len(all) == 0 {
+			return nil, fmt.Errorf("%s needs %s: pass --local", s.Name, s.Needs)
+		}
+	default:
+		for _, subject := range o.Subjects {
+			if s.Needs == Local && subject.Local == nil {
+				return nil, fmt.Errorf("%s needs %s: pass --local", s.Name, s.Needs)
+			}
+			all = append(all, running(subject))
+		}
+	}
+	if all = slices.DeleteFunc(all, func(of Starter) bool { return s.Alone && of.Peer }); len(all) == 0 {
+		return nil, fmt.Errorf("%s needs %s", s.Name, s.Needs)
+	}
+	return all, nil
+}
+
+// running returns the Starter of a subject that runs already, or of none.
+func running(subject *Subject) Starter {
+	s := Starter{Start: func(context.Context) (*Subject, func() error, error) {
+		return subject, func() error { return nil }, nil
+	}}
+	if subject != nil {
+		s.Name, s.Peer = subject.Name, subject.Peer
+	}
+	return s
 }
 
 // runner is the state of one run.
 type runner struct {
 	study   Study
 	options Options
+	run     result.Run // without the measurements, which are in log
 	log     *recorder
 	past    time.Duration // the sum of the estimates of the completed steps
 	total   time.Duration
@@ -85,17 +114,27 @@ type runner struct {
 // cleaning is how long the removal of a subject's objects may take.
 const cleaning = 5 * time.Minute
 
-func (r *runner) subject(ctx context.Context, subject *Subject) (err error) {
+func (r *runner) measure(ctx context.Context, starter Starter) (err error) {
+	subject, discard, err := starter.Start(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, discard()) }()
 	b := &Bench{Subject: subject, Seed: r.options.Seed, log: r.log}
 	if subject != nil {
 		b.name = subject.Name
+		if subject.Version != "" {
+			r.run.Versions[subject.Name] = subject.Version
+		}
 		defer func() { err = errors.Join(err, r.clean(ctx, subject)) }()
 	}
 	for _, p := range r.study.plan(r.options.Quick) {
 		r.log.progress(0)
+		r.log.doing("")
 		stop := r.report(b.name, p)
 		err := p.Step.Run(ctx, b)
 		stop()
+		r.save()
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return fmt.Errorf("%s: %w", p.Kind, err)
 		}
@@ -106,7 +145,7 @@ func (r *runner) subject(ctx context.Context, subject *Subject) (err error) {
 
 // clean deletes the objects that the steps created, even after an interrupt.
 func (r *runner) clean(ctx context.Context, subject *Subject) error {
-	if subject.Load == nil {
+	if subject.Load == nil || r.study.Needs == Fresh {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleaning)
@@ -117,17 +156,27 @@ func (r *runner) clean(ctx context.Context, subject *Subject) error {
 	return subject.Load.Clean(ctx)
 }
 
-// report calls Progress every second until stop is called.
-func (r *runner) report(subject string, p Planned) (stop func()) {
-	if r.options.Progress == nil {
-		return func() {}
+func (r *runner) save() {
+	if r.options.Save != nil {
+		run := r.log.into(r.run)
+		run.Partial = "unfinished"
+		r.options.Save(run)
 	}
+}
+
+// saveEvery is the number of seconds between calls of Save during a step.
+const saveEvery = 10
+
+// report calls Progress every second, and Save now and then, until stop is called.
+func (r *runner) report(subject string, p Planned) (stop func()) {
 	began, tick, end, ended := time.Now(), time.NewTicker(time.Second), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		for {
-			all := r.total - r.past - p.Step.Estimate() + left(p.Step.Estimate(), time.Since(began), r.log.done())
-			r.options.Progress(Progress{Subject: subject, Step: p.Kind, Left: all})
+		for seconds := 1; ; seconds++ {
+			r.tell(subject, p, time.Since(began))
+			if seconds%saveEvery == 0 {
+				r.save()
+			}
 			select {
 			case <-tick.C:
 			case <-end:
@@ -136,6 +185,15 @@ func (r *runner) report(subject string, p Planned) (stop func()) {
 		}
 	}()
 	return func() { tick.Stop(); close(end); <-ended }
+}
+
+func (r *runner) tell(subject string, p Planned, elapsed time.Duration) {
+	if r.options.Progress == nil {
+		return
+	}
+	part, phase := r.log.done()
+	all := r.total - r.past - p.Step.Estimate() + left(p.Step.Estimate(), elapsed, part)
+	r.options.Progress(Progress{Subject: subject, Step: cmp.Or(phase, p.Kind), Left: all})
 }
 
 // left estimates the remaining time of a step. At first, the step's own estimate determines the result; as the step

@@ -24,6 +24,7 @@ type Study struct {
 	Steps []Planned
 	Quick []Planned // a short form that takes a minute or two
 	Needs Need      // the highest need of its steps
+	Alone bool      // peers are not measured
 }
 
 // Planned is a step of a study, with the name of its kind.
@@ -60,10 +61,12 @@ const (
 	Nothing Need = iota // the step starts everything that it measures; it runs once, without a subject
 	Gateway             // a Gateway, and permission to create routes for it; the step runs for each subject
 	Local               // an installation on a local Kubernetes cluster into which the step may inject faults
+	Fresh               // a new local cluster for each subject, with nothing else in it; it is discarded afterwards
 )
 
 func (n Need) String() string {
-	return [...]string{"nothing", "a Gateway", "a local installation in which it may inject faults"}[n]
+	return [...]string{"nothing", "a Gateway", "a local installation in which it may inject faults",
+		"a new local cluster for each subject"}[n]
 }
 
 // plan returns the steps of the quick or the full form.

@@ -63,7 +63,7 @@ func TestParse(t *testing.T) {
 func TestParseNamesTheLineAndWhatIsAllowed(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
 		"unknown field of a study": {"about: x\nstep: []",
-			`numbers.yaml:2: a study has no field "step": it has about, quick, steps`},
+			`numbers.yaml:2: a study has no field "step": it has about, alone, quick, steps`},
 		"unknown kind": {"steps:\n- count\n- conut: {to: 1}",
 			`numbers.yaml:3: "conut" is not a kind of step: use one of count, knock`},
 		"unknown field of a step": {"steps:\n- count:\n    too: 1",

@@ -31,6 +31,15 @@ type Subject struct {
 	Local *Installation
 }
 
+// Starter starts a subject on a new local cluster. Subjects that never share a cluster cannot slow each other down, and
+// discarding a cluster is much faster than deleting thousands of namespaces.
+type Starter struct {
+	Name string
+	Peer bool // see Subject
+	// Start returns the subject, and a function that discards its cluster.
+	Start func(ctx context.Context) (subject *Subject, stop func() error, err error)
+}
+
 // Installation is an installation on a local Kubernetes cluster. Steps that inject faults need one.
 type Installation struct {
 	Rig     *rig.Rig
@@ -53,4 +62,7 @@ type Usage struct {
 	CPU      time.Duration // since they started
 	Memory   int64         // sum of the resident memory now, in bytes
 	Replicas int
+	// Largest is the resident memory of the largest process now, and Peak the most that any of the processes has had.
+	// Among proxies, only Envoy itself counts. Both are 0 unless the installation is local.
+	Largest, Peak int64
 }

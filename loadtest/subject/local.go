@@ -9,19 +9,22 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
-// localManifest contains what studies need in a local Kubernetes cluster: a Gateway for routes of all namespaces, and a
-// backend.
-//
-//go:embed local.yaml
-var localManifest string
+// What studies need in a local Kubernetes cluster: a backend, and a Gateway for routes of all namespaces.
+var (
+	//go:embed backend.yaml
+	backendManifest string
+	//go:embed local.yaml
+	gatewayManifest string
+)
 
-// LocalNamespace and LocalGateway are the names in the manifest.
+// LocalNamespace and LocalGateway are the names in the manifests.
 const (
 	LocalNamespace = "loadtest"
 	LocalGateway   = "fleetgate"
@@ -30,10 +33,8 @@ const (
 // StartLocal returns the local Kubernetes cluster of a directory ("" = the default of loadtest/kube) with Fleetgate
 // installed. If none is running, it starts one, which runs until stop is called or this process ends.
 func StartLocal(ctx context.Context, dir string, progress io.Writer) (r *rig.Rig, stop func() error, err error) {
-	if dir == "" {
-		if dir, err = build.Directory(ctx); err != nil {
-			return nil, nil, fmt.Errorf("a local Kubernetes is built from source: %w (run this in the repository)", err)
-		}
+	if dir, err = directory(ctx, dir); err != nil {
+		return nil, nil, err
 	}
 	stop = func() error { return nil }
 	r, err = rig.Attach(dir)
@@ -45,10 +46,21 @@ func StartLocal(ctx context.Context, dir string, progress io.Writer) (r *rig.Rig
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := prepare(ctx, r, progress); err != nil {
+	if err := prepare(ctx, r, progress, backendManifest, gatewayManifest); err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
 	return r, stop, nil
+}
+
+func directory(ctx context.Context, dir string) (string, error) {
+	if dir != "" {
+		return dir, nil
+	}
+	dir, err := build.Directory(ctx)
+	if err != nil {
+		return "", fmt.Errorf("a local Kubernetes is built from source: %w (run this in the repository)", err)
+	}
+	return dir, nil
 }
 
 func start(ctx context.Context, dir string, progress io.Writer) (*rig.Rig, error) {
@@ -62,7 +74,7 @@ func start(ctx context.Context, dir string, progress io.Writer) (*rig.Rig, error
 }
 
 // prepare installs Fleetgate if it is missing, and returns when the Gateway is programmed.
-func prepare(ctx context.Context, r *rig.Rig, progress io.Writer) error {
+func prepare(ctx context.Context, r *rig.Rig, progress io.Writer, manifests ...string) error {
 	k := install.Kubectl{Rig: r, Cluster: r.Cluster(0), Progress: io.Discard}
 	installed, err := k.Ask(ctx, "get", "statefulsets", "-n", install.Namespace, "-o", "name")
 	if err != nil {
@@ -78,7 +90,7 @@ func prepare(ctx context.Context, r *rig.Rig, progress io.Writer) error {
 			return err
 		}
 	}
-	if err := k.Apply(ctx, localManifest); err != nil {
+	if err := k.Apply(ctx, strings.Join(manifests, "---\n")); err != nil {
 		return err
 	}
 	for _, wait := range [][]string{

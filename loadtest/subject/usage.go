@@ -42,7 +42,7 @@ func (p pods) usage(context.Context) (map[study.Role]study.Usage, error) {
 					continue // the pod was deleted
 				}
 				before := sum.Memory
-				if err := tree(p.proc, strings.TrimSpace(string(pid)), &sum); err != nil {
+				if err := tree(p.proc, strings.TrimSpace(string(pid)), programs[role], &sum); err != nil {
 					return nil, err
 				}
 				if sum.Memory > before { // otherwise, its process has ended
@@ -57,8 +57,13 @@ func (p pods) usage(context.Context) (map[study.Role]study.Usage, error) {
 	return all, nil
 }
 
-// tree adds the usage of a process and all its descendants.
-func tree(proc, pid string, sum *study.Usage) error {
+// programs names the one program of a role that counts as its largest process. The helper beside a small Envoy can be
+// larger than it.
+var programs = map[study.Role]string{study.Proxy: "envoy"}
+
+// tree adds the usage of a process and all its descendants. Unless program is "", only processes of that name count for
+// the largest and the peak.
+func tree(proc, pid, program string, sum *study.Usage) error {
 	dir := filepath.Join(proc, pid)
 	stat, err := os.ReadFile(filepath.Join(dir, "stat"))
 	if errors.Is(err, fs.ErrNotExist) || pid == "" {
@@ -70,7 +75,11 @@ func tree(proc, pid string, sum *study.Usage) error {
 	if err != nil {
 		return fmt.Errorf("%s/stat: %w", dir, err)
 	}
-	sum.CPU, sum.Memory = sum.CPU+one.CPU, sum.Memory+one.Memory
+	// The threads' times are exact, but lack those of threads that have ended.
+	sum.CPU, sum.Memory = sum.CPU+max(one.CPU, threadTime(dir)), sum.Memory+one.Memory
+	if program == "" || strings.Contains(string(stat), "("+program+")") {
+		sum.Largest, sum.Peak = max(sum.Largest, one.Memory), max(sum.Peak, one.Memory, peakMemory(dir))
+	}
 	threads, err := filepath.Glob(filepath.Join(dir, "task", "*", "children"))
 	if err != nil {
 		return err
@@ -78,12 +87,35 @@ func tree(proc, pid string, sum *study.Usage) error {
 	for _, t := range threads {
 		children, _ := os.ReadFile(t) // fails if the thread has ended, which then has no children
 		for _, child := range strings.Fields(string(children)) {
-			if err := tree(proc, child, sum); err != nil {
+			if err := tree(proc, child, program, sum); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// threadTime returns the CPU time of the running threads of a process, which the scheduler counts in nanoseconds.
+func threadTime(dir string) time.Duration {
+	var sum time.Duration
+	files, _ := filepath.Glob(filepath.Join(dir, "task", "*", "schedstat")) // fails only for a bad pattern
+	for _, f := range files {
+		text, _ := os.ReadFile(f) // fails if the thread has ended
+		first, _, _ := strings.Cut(string(text), " ")
+		if n, err := strconv.ParseInt(first, 10, 64); err == nil {
+			sum += time.Duration(n)
+		}
+	}
+	return sum
+}
+
+// peakMemory returns the most resident memory that a process has had, or 0 if it has ended.
+func peakMemory(dir string) int64 {
+	status, _ := os.ReadFile(filepath.Join(dir, "status"))
+	_, rest, _ := strings.Cut(string(status), "\nVmHWM:")
+	number, _, _ := strings.Cut(rest, "kB")
+	kib, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
+	return kib << 10
 }
 
 // parseStat parses /proc/PID/stat. The second field, the command in parentheses, may contain spaces.

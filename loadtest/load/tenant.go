@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package load
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// HTTPSPort is the port of all tenants' listeners.
+const HTTPSPort = 443
+
+// tenantObject is the name of a tenant's ListenerSet, Secret and route.
+const tenantObject = "web"
+
+// CreateTenant creates a namespace with a Service, a ListenerSet with an HTTPS listener for host, and a route with the
+// given version. It returns the route. The listener's certificate is missing until CreateCertificate is called.
+func (a *Client) CreateTenant(ctx context.Context, host, version string, e Endpoints) (Route, error) {
+	r := Route{Name: tenantObject, ListenerSet: tenantObject, Host: host, Version: version}
+	var err error
+	if r.Namespace, err = a.CreateNamespace(ctx); err != nil {
+		return r, fmt.Errorf("creating a namespace: %w", err)
+	}
+	if r.Backend, err = a.CreateBackend(ctx, r.Namespace, e); err != nil {
+		return r, fmt.Errorf("creating a Service: %w", err)
+	}
+	set := a.listenerSet(tenantObject, gatewayv1.ListenerEntry{
+		Name: "https", Protocol: gatewayv1.HTTPSProtocolType, Port: HTTPSPort, Hostname: new(gatewayv1.Hostname(host)),
+		TLS: &gatewayv1.ListenerTLSConfig{CertificateRefs: []gatewayv1.SecretObjectReference{{Name: tenantObject}}},
+	})
+	if _, err := a.API.GatewayV1().ListenerSets(r.Namespace).Create(ctx, set, metav1.CreateOptions{}); err != nil {
+		return r, fmt.Errorf("creating a ListenerSet: %w", err)
+	}
+	return r, a.Create(ctx, r)
+}
+
+// CreateCertificate creates the Secret of the tenant in a namespace.
+func (a *Client) CreateCertificate(ctx context.Context, namespace string, c Certificate) error {
+	if _, err := a.Core.CoreV1().Secrets(namespace).Create(ctx, a.secret(c), metav1.CreateOptions{}); err != nil {
+		return fmt.Errorf("creating a Secret: %w", err)
+	}
+	return nil
+}
+
+// RenewCertificate replaces the contents of the Secret of the tenant in a namespace.
+func (a *Client) RenewCertificate(ctx context.Context, namespace string, c Certificate) error {
+	if _, err := a.Core.CoreV1().Secrets(namespace).Update(ctx, a.secret(c), metav1.UpdateOptions{}); err != nil {
+		return fmt.Errorf("changing a Secret: %w", err)
+	}
+	return nil
+}
+
+func (a *Client) secret(c Certificate) *corev1.Secret {
+	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: tenantObject}, Type: corev1.SecretTypeTLS,
+		Data: map[string][]byte{corev1.TLSCertKey: c.PEM, corev1.TLSPrivateKeyKey: c.Key}}
+	a.mark(s)
+	return s
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package steps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fleetgate/fleetgate/loadtest/load"
+	"github.com/fleetgate/fleetgate/loadtest/probe"
+)
+
+// burst creates tenants at once until there are total, and measures the time until each has answered.
+func (p *platform) burst(ctx context.Context, total int) error {
+	updates, err := p.listenerUpdates(ctx)
+	if err != nil {
+		return err
+	}
+	added := make([]tenant, total-len(p.tenants))
+	for i := range added {
+		if added[i], err = p.newTenant(len(p.tenants) + i); err != nil {
+			return err
+		}
+	}
+	began := time.Now()
+	if err := p.createAll(ctx, added); err != nil {
+		return err
+	}
+	p.record("burst-writes", time.Since(began).Seconds())
+	p.tenants = append(p.tenants, added...)
+	p.doing("waiting for all to answer")
+	if err := p.untilAllServed(ctx, added); err != nil {
+		return err
+	}
+	p.record("burst", time.Since(began).Seconds())
+	if err := errors.Join(p.includeBystanders(ctx), p.checkRedirect(ctx, added[0])); err != nil {
+		return err
+	}
+	p.doing("waiting for statuses")
+	if err := p.excuse(ctx, p.settle(ctx, added...)); err != nil {
+		return err
+	}
+	after, err := p.listenerUpdates(ctx)
+	if err == nil && !p.bench.Subject.Peer {
+		p.record("listener-updates", float64(after-updates))
+	}
+	return err
+}
+
+// tenantWriters is the number of tenants that are created concurrently. It is high because the API server delays the
+// first write to a namespace that its cache does not have yet.
+const tenantWriters = 24
+
+func (p *platform) createAll(ctx context.Context, all []tenant) error {
+	work, ctx := errgroup.WithContext(ctx)
+	work.SetLimit(tenantWriters)
+	for i := 0; i < len(all) && ctx.Err() == nil; i++ {
+		if i%500 == 0 {
+			p.doing(fmt.Sprintf("created %d of %d", i, len(all)))
+		}
+		work.Go(func() error {
+			if err := p.create(ctx, &all[i]); err != nil {
+				return err
+			}
+			return p.bench.Subject.Load.CreateCertificate(ctx, all[i].route.Namespace, all[i].certificate)
+		})
+	}
+	return errors.Join(ctx.Err(), work.Wait())
+}
+
+// untilAllServed waits for new tenants, beginning with the newest, because the others are then likely to be served at
+// the first attempt.
+func (p *platform) untilAllServed(ctx context.Context, added []tenant) error {
+	deadline := time.Now().Add(p.plan.Patience)
+	if p.bystanders == nil {
+		address, err := p.address(ctx, p.proxy, load.HTTPSPort)
+		if err != nil {
+			return err
+		}
+		p.https = probe.TLS{Address: address, Dial: p.bench.Subject.Dial, Roots: p.issuer.Roots}
+	}
+	newest := slices.Clone(added)
+	slices.Reverse(newest)
+	var late atomic.Int64
+	err := askEach(newest, func(t tenant) error {
+		err := p.untilServed(ctx, t, outcome{}, anew(p.https, t), time.Until(deadline))
+		if errors.Is(err, errLate) {
+			late.Add(1)
+		}
+		return err
+	})
+	if late.Load() > 0 {
+		return fmt.Errorf("%d of %d new tenants were not served: %w", late.Load(), len(added), err)
+	}
+	return err
+}
+
+// askEach calls ask for every tenant, a few at a time, and returns the first error.
+func askEach(all []tenant, ask func(tenant) error) error {
+	var work errgroup.Group
+	work.SetLimit(4)
+	for _, t := range all {
+		work.Go(func() error { return ask(t) })
+	}
+	return work.Wait()
+}
+
+// checkRedirect counts a wrong response unless plain HTTP is redirected to the tenant's HTTPS address.
+func (p *platform) checkRedirect(ctx context.Context, t tenant) error {
+	address, err := p.address(ctx, p.proxy, p.bench.Subject.Load.Target.Port)
+	if err != nil {
+		return err
+	}
+	client := probe.New(address, p.bench.Subject.Dial)
+	defer client.Close()
+	client.Probe(ctx, 20*time.Millisecond, func() string { return t.route.Host }, func(a probe.Answer) bool {
+		to := a.Headers.Get("Location")
+		if a.Code == http.StatusMovedPermanently && to == "https://"+t.route.Host+"/" {
+			p.answers.add(1, 0, "")
+		} else {
+			p.answers.add(1, 1, fmt.Sprintf("http://%s: %d %s to %q instead of a redirect", t.route.Host, a.Code, a.Error, to))
+		}
+		return false
+	})
+	return nil
+}
