@@ -21,6 +21,9 @@ import (
 //go:embed fresh.yaml
 var freshManifest string
 
+// lessGarbageCollection lets Kubernetes use more memory and less CPU, which it shares with the subject.
+var lessGarbageCollection = []string{"GOGC=400", "GOMEMLIMIT=5GiB"}
+
 // Clusters starts subjects on new local clusters, one at a time.
 type Clusters struct {
 	// Beside is the directory of the shared local Kubernetes ("" = the default). New clusters get one next to it.
@@ -71,8 +74,8 @@ func (c *Clusters) up(ctx context.Context) (*rig.Rig, error) {
 		if err != nil {
 			return nil, err
 		}
-		o, err := build.Options(ctx, rig.Options{Dir: dir + "-fresh", Clusters: 1, Channel: "standard"}, c.Progress)
-		if err != nil {
+		o := rig.Options{Dir: dir + "-fresh", Clusters: 1, Channel: "standard", Env: lessGarbageCollection}
+		if o, err = build.Options(ctx, o, c.Progress); err != nil {
 			return nil, err
 		}
 		c.built = &o

@@ -51,6 +51,8 @@ type Options struct {
 	CRDs              []string
 	// Images maps the images of pods to programs on this machine. Package build makes those of this repository.
 	Images kubelet.Images
+	// Env is added to the environment of Kubernetes' components and of the rig's own processes, but not of containers.
+	Env []string
 	// Detach lets the rig outlive this process. Otherwise the rig ends with the process, however that ends.
 	Detach bool
 	// ManyEnvoys lets Up raise the machine's limit of inotify instances if it is low; see checkLimit.
@@ -237,7 +239,7 @@ func (r *Rig) launch(o Options, listeners []*os.File) (*os.File, error) {
 	}
 	defer func() { _ = eventsWrite.Close() }()
 	cmd := exec.Command(o.Program, InitCommand, r.state.Dir, strconv.FormatBool(o.Detach))
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout, cmd.Stderr, cmd.Env = log, log, append(os.Environ(), o.Env...)
 	cmd.ExtraFiles = append([]*os.File{control, lifeRead, eventsWrite}, listeners...)
 	cmd.SysProcAttr = namespaces()
 	if err := cmd.Start(); err != nil {
