@@ -5,4 +5,4 @@ steps:
 - churn: {rate: 10, for: 30m}
 quick:
 - routes: {count: 200}
-- churn: {rate: 10, for: 30s}
+- churn: {rate: 10, for: 20s}

@@ -8,4 +8,4 @@ steps:
 - rest: {for: 3m}
 quick:
 - routes: {count: 500}
-- rest: {for: 40s}
+- rest: {for: 20s}

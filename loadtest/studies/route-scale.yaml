@@ -7,5 +7,5 @@ steps:
 - new-routes: {count: 100}
 quick:
 - routes: {count: 500, namespaces: 5}
-- churn: {rate: 1.5, for: 20s}
+- churn: {rate: 1.5, for: 10s}
 - new-routes: {count: 50}
