@@ -65,6 +65,9 @@ deploy/docs/metrics.md:
 deploy/docs/performance.md:
   "## Measure it yourself": "not run: studies take minutes to hours; the tests of cmd/loadtest run short ones"
 
+loadtest/README.md:
+  "## The studies of tenants": "not run: they take minutes; make bench runs their quick forms"
+
 deploy/docs/troubleshooting.md:
   "## Find the problem": TestPagesFromInstallToUninstall
 
