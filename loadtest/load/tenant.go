@@ -18,8 +18,8 @@ const HTTPSPort = 443
 const tenantObject = "web"
 
 // CreateTenant creates a namespace with a Service, a ListenerSet with an HTTPS listener for host, and a route with the
-// given version. It returns the route. The listener's certificate is missing until CreateCertificate is called.
-func (a *Client) CreateTenant(ctx context.Context, host, version string, e Endpoints) (Route, error) {
+// given version. It returns the route. If c is nil, the listener has no certificate until CreateCertificate is called.
+func (a *Client) CreateTenant(ctx context.Context, host, version string, e Endpoints, c *Certificate) (Route, error) {
 	r := Route{Name: tenantObject, ListenerSet: tenantObject, Host: host, Version: version}
 	var err error
 	if r.Namespace, err = a.CreateNamespace(ctx); err != nil {
@@ -27,6 +27,11 @@ func (a *Client) CreateTenant(ctx context.Context, host, version string, e Endpo
 	}
 	if r.Backend, err = a.CreateBackend(ctx, r.Namespace, e); err != nil {
 		return r, fmt.Errorf("creating a Service: %w", err)
+	}
+	if c != nil {
+		if err := a.CreateCertificate(ctx, r.Namespace, *c); err != nil {
+			return r, err
+		}
 	}
 	set := a.listenerSet(tenantObject, gatewayv1.ListenerEntry{
 		Name: "https", Protocol: gatewayv1.HTTPSProtocolType, Port: HTTPSPort, Hostname: new(gatewayv1.Hostname(host)),

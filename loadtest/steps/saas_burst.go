@@ -17,7 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/probe"
 )
 
-// burst creates tenants at once until there are total, and measures the time until each has answered.
+// burst creates tenants at once until there are total, and measures the time until each has answered. They bring their
+// certificates along, as in a migration.
 func (p *platform) burst(ctx context.Context, total int) error {
 	updates, err := p.listenerUpdates(ctx)
 	if err != nil {
@@ -65,12 +66,7 @@ func (p *platform) createAll(ctx context.Context, all []tenant) error {
 		if i%500 == 0 {
 			p.doing(fmt.Sprintf("created %d of %d", i, len(all)))
 		}
-		work.Go(func() error {
-			if err := p.create(ctx, &all[i]); err != nil {
-				return err
-			}
-			return p.bench.Subject.Load.CreateCertificate(ctx, all[i].route.Namespace, all[i].certificate)
-		})
+		work.Go(func() error { return p.create(ctx, &all[i], &all[i].certificate) })
 	}
 	return errors.Join(ctx.Err(), work.Wait())
 }

@@ -28,7 +28,7 @@ func (p *platform) add(ctx context.Context) (tenant, time.Duration, error) {
 	if err != nil {
 		return t, 0, err
 	}
-	if err := p.create(ctx, &t); err != nil {
+	if err := p.create(ctx, &t, nil); err != nil {
 		return t, 0, err
 	}
 	p.tenants = append(p.tenants, t)

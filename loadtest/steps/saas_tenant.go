@@ -35,9 +35,9 @@ func (p *platform) newTenant(number int) (t tenant, err error) {
 	return t, err
 }
 
-// create creates all objects of a tenant but its Secret.
-func (p *platform) create(ctx context.Context, t *tenant) (err error) {
-	t.route, err = p.bench.Subject.Load.CreateTenant(ctx, t.route.Host, t.version(), p.endpoints(*t))
+// create creates the objects of a tenant, without its Secret if c is nil.
+func (p *platform) create(ctx context.Context, t *tenant, c *load.Certificate) (err error) {
+	t.route, err = p.bench.Subject.Load.CreateTenant(ctx, t.route.Host, t.version(), p.endpoints(*t), c)
 	return err
 }
 

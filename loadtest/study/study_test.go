@@ -39,6 +39,7 @@ func (c *count) Run(ctx context.Context, b *Bench) error {
 var counting = Kinds{
 	"count": {Needs: Nothing, New: func() Step { return &count{To: 3, Every: time.Second} }},
 	"knock": {Needs: Gateway, New: func() Step { return &count{To: 2, Every: time.Second} }},
+	"anew":  {Needs: Fresh, New: func() Step { return &count{To: 2, Every: time.Second} }},
 }
 
 func parse(t *testing.T, text string) Study {
@@ -65,11 +66,11 @@ func TestParseNamesTheLineAndWhatIsAllowed(t *testing.T) {
 		"unknown field of a study": {"about: x\nstep: []",
 			`numbers.yaml:2: a study has no field "step": it has about, alone, quick, steps`},
 		"unknown kind": {"steps:\n- count\n- conut: {to: 1}",
-			`numbers.yaml:3: "conut" is not a kind of step: use one of count, knock`},
+			`numbers.yaml:3: "conut" is not a kind of step: use one of anew, count, knock`},
 		"unknown field of a step": {"steps:\n- count:\n    too: 1",
 			`numbers.yaml:3: count has no field "too": it has every, fails, to`},
 		"wrong type":              {"steps:\n- count: {to: many}", "line 2: cannot unmarshal"},
-		"no steps":                {"about: x", "numbers.yaml:1: a study needs steps: a list of count, knock"},
+		"no steps":                {"about: x", "numbers.yaml:1: a study needs steps: a list of anew, count, knock"},
 		"a value where fields go": {"steps:\n- count: 7", "numbers.yaml:2: count takes fields: every, fails, to"},
 		"empty":                   {"", "numbers.yaml is empty"},
 	} {
