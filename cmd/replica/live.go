@@ -13,7 +13,7 @@ import (
 // routes that are not, and each time only the routes that were touched since the last request are examined.
 type routeViews struct {
 	reading sync.Mutex               // guards the fields below; never held while mu is acquired by touch
-	from    uint64                   // the rebuild of the pipeline from which they were read
+	from    string                   // the basis on which they were read
 	parents map[record.Key]int       // number of parents of each live route
 	live    int                      // sum of parents
 	others  map[record.Key]api.Route // routes that are not live
@@ -40,9 +40,9 @@ func (v *routeViews) forget() {
 	v.touched = nil
 }
 
-// read returns the number of parents of all live routes, and the routes that are not live, sorted. rebuild identifies
-// the state that all and view read: if it has changed, the cache is dropped.
-func (v *routeViews) read(rebuild uint64, all func() []record.Key, view func(record.Key) (api.Route, bool)) (live int,
+// read returns the number of parents of all live routes, and the routes that are not live, sorted. basis identifies
+// the sources that all and view read: if it has changed, the cache is dropped.
+func (v *routeViews) read(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) (live int,
 	others []api.Route) {
 	v.reading.Lock()
 	defer v.reading.Unlock()
@@ -51,8 +51,8 @@ func (v *routeViews) read(rebuild uint64, all func() []record.Key, view func(rec
 	v.touched = map[record.Key]bool{} // routes that are touched from now on are examined next time
 	v.mu.Unlock()
 	keys := maps.Keys(touched)
-	if touched == nil || v.from != rebuild {
-		v.from, v.live, v.parents, v.others = rebuild, 0, map[record.Key]int{}, map[record.Key]api.Route{}
+	if touched == nil || v.from != basis {
+		v.from, v.live, v.parents, v.others = basis, 0, map[record.Key]int{}, map[record.Key]api.Route{}
 		keys = slices.Values(all())
 	}
 	for k := range keys {

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/status"
@@ -13,19 +12,6 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
-
-// routeStatus returns the status of a route as its cluster has it. Around a rollback it returns the one that is due:
-// the route may be deleted, or its cluster paused or down, so that no status can be written.
-func (r *replica) routeStatus(k record.Key, s assemble.RouteStatus) (st gatewayv1.RouteStatus) {
-	if !s.RolledBack {
-		r.readStatus(k.Cluster, s.Object, &st)
-	}
-	if !s.RolledBack && !slices.ContainsFunc(st.Parents, saysRolledBack) {
-		return st
-	}
-	return status.Route(s, func(fleet string) status.Convergence { return r.Converged(fleet, s.Index, k) },
-		metav1.Time{}, gatewayv1.RouteStatus{}, func(gatewayv1.GatewayController) bool { return true })
-}
 
 func saysRolledBack(p gatewayv1.RouteParentStatus) bool {
 	c := meta.FindStatusCondition(p.Conditions, status.ConditionRouteProgrammed)

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -42,7 +41,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 		v.Clusters[i].Incomplete = !r.pipe.complete.has(v.Clusters[i].Name)
 	}
 	v.Knowledge = r.knowledge(v.Replicas, reported, now)
-	r.addObjects(&v, q)
+	r.statusesOf(&v).addObjects(&v, q)
 	if q.Name != "" { // after the objects: a fleet that lacks the deletion of one is then among these
 		v.Unconverged = r.unconverged(q.Cluster)
 	}
@@ -69,7 +68,7 @@ func (r *replica) revision(v api.View, reported map[string]shard.Report) string 
 }
 
 // addObjects adds the objects that a query selects.
-func (r *replica) addObjects(v *api.View, q api.Query) {
+func (r statusView) addObjects(v *api.View, q api.Query) {
 	for _, k := range r.pipe.gateways() {
 		if !selects(q, api.Gateways, k) {
 			continue
@@ -85,9 +84,9 @@ func (r *replica) addObjects(v *api.View, q api.Query) {
 }
 
 // addRoutes adds the routes that a query selects.
-func (r *replica) addRoutes(v *api.View, q api.Query) {
+func (r statusView) addRoutes(v *api.View, q api.Query) {
 	if q == (api.Query{OmitLive: true}) && r.leading.Load() {
-		v.LiveRoutes, v.Routes = r.routeViews.read(r.pipe.lastRebuild(), r.pipe.routes, r.viewRoute)
+		v.LiveRoutes, v.Routes = r.routeViews.read(fmt.Sprint(r.pipe.lastRebuild(), r.detached), r.pipe.routes, r.viewRoute)
 	} else if q.Only == api.AllObjects || q.Only == api.Routes {
 		for _, k := range r.pipe.routes() {
 			if !selects(q, api.Routes, k) {
@@ -131,7 +130,7 @@ func selects(q api.Query, kind api.Objects, k record.Key) bool {
 }
 
 // addAttached adds the ListenerSets and policies that a query selects.
-func (r *replica) addAttached(v *api.View, q api.Query) {
+func (r statusView) addAttached(v *api.View, q api.Query) {
 	for _, k := range r.pipe.attached() {
 		if selects(q, api.ListenerSets, k) {
 			if l, ok := r.viewListenerSet(k); ok {
@@ -313,21 +312,6 @@ func (r *replica) newest(cluster, kind, namespace, name string, specs bool) api.
 	return out
 }
 
-// readStatus reads an object's status from the member cluster, as kubectl would print it.
-func (r *replica) readStatus(cluster string, o record.Object, into any) {
-	src := r.Source(cluster)
-	if src == nil {
-		return
-	}
-	b, _, err := src.ReadStatus(context.Background(), o.Kind, o.Namespace, o.Name)
-	if err == nil {
-		err = json.Unmarshal(b, into)
-	}
-	if err != nil {
-		r.log.Debug("cannot show a status", "object", o, "err", err)
-	}
-}
-
 // where returns the location of an object (file:line) in a directory, "" in other clusters.
 func (r *replica) where(cluster string, o record.Object) string {
 	if src, ok := r.Source(cluster).(interface {
@@ -353,14 +337,13 @@ func (r *replica) created(cluster, kind, namespace, name string) int64 {
 	return id.Created
 }
 
-func (r *replica) viewGateway(k record.Key) (api.Gateway, bool) {
+func (r statusView) viewGateway(k record.Key) (api.Gateway, bool) {
 	s, ok := r.pipe.Gateway(k)
 	if !ok {
 		return api.Gateway{}, false
 	}
-	var st gatewayv1.GatewayStatus
-	r.readStatus(k.Cluster, s.Object, &st)
 	c := r.Converged(record.FleetName(k.Cluster, k.Namespace, k.Name), s.Index, k)
+	st := r.gatewayStatus(k, s, c)
 	g := api.Gateway{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name, Class: s.Class, Addresses: []string{},
 		Programmed: "Unknown", Created: r.created(k.Cluster, "Gateway", k.Namespace, k.Name),
 		Where:      r.where(k.Cluster, s.Object),
@@ -378,13 +361,12 @@ func (r *replica) viewGateway(k record.Key) (api.Gateway, bool) {
 	return g, true
 }
 
-func (r *replica) viewListenerSet(k record.Key) (api.ListenerSet, bool) {
+func (r statusView) viewListenerSet(k record.Key) (api.ListenerSet, bool) {
 	s, ok := r.pipe.ListenerSet(k)
 	if !ok {
 		return api.ListenerSet{}, false
 	}
-	var st gatewayv1.ListenerSetStatus
-	r.readStatus(k.Cluster, s.Object, &st)
+	st := r.listenerSetStatus(k, s)
 	return api.ListenerSet{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
 			Gateway: s.Gateway.Namespace + "/" + s.Gateway.Name, Created: r.created(k.Cluster, s.Object.Kind,
 				k.Namespace,
@@ -396,13 +378,12 @@ func (r *replica) viewListenerSet(k record.Key) (api.ListenerSet, bool) {
 		true
 }
 
-func (r *replica) viewPolicy(k record.Key) (api.Policy, bool) {
+func (r statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 	s, ok := r.pipe.Policy(k)
 	if !ok {
 		return api.Policy{}, false
 	}
-	var st gatewayv1.PolicyStatus
-	r.readStatus(k.Cluster, s.Object, &st)
+	st := r.policyStatus(k, s)
 	out := api.Policy{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
 		Created:    r.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
 		Generation: s.Object.Generation, Ancestors: []api.Parent{}, Where: r.where(k.Cluster, s.Object)}
@@ -413,7 +394,7 @@ func (r *replica) viewPolicy(k record.Key) (api.Policy, bool) {
 	return out, true
 }
 
-func (r *replica) viewRoute(k record.Key) (api.Route, bool) {
+func (r statusView) viewRoute(k record.Key) (api.Route, bool) {
 	s, ok := r.pipe.Route(k)
 	if !ok {
 		return api.Route{}, false

@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	cmdclient "github.com/fleetgate/fleetgate/cmd/client"
 )
 
 // ask runs fleetgate against one replica.
@@ -69,6 +72,10 @@ func TestHeldDeletionsAreToldByEveryReplica(t *testing.T) {
 	if n := routes(); n != 41 {
 		t.Errorf("%d routes are served while deletions are held", n)
 	}
+	r.until("status counts the routes that are held as live", soon, func() bool {
+		v, err := (&cmdclient.Client{Servers: r.adminAddresses()}).View(t.Context(), api.Query{OmitLive: true})
+		return err == nil && api.Summarize(v).Routes == api.Count{Good: 41, Total: 41}
+	})
 	if out, code := r.ask(r.adminAddresses()[0], "cluster", "resume", "dev", "--yes"); code != 0 ||
 		!strings.Contains(out, "confirmed the deletion of 40 objects") {
 		t.Fatalf("release: exit code %d\n%s", code, out)

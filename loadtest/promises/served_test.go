@@ -88,4 +88,10 @@ func TestCommandsSayWhichClustersAreNotRead(t *testing.T) {
 	east.Down()
 	unread("member cluster east is not being read")
 	says("is not being read")
+	s.stop()
+	s.begin()
+	s.up()
+	s.seen("the Gateway has a status, although none can be read", func(v *api.View) bool {
+		return len(v.Gateways) == 1 && api.FindCondition(v.Gateways[0].Conditions, "Accepted").Status == "True"
+	}, api.Query{})
 }

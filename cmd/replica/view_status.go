@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// statusView provides the statuses of one view. It shows what kubectl would print, unless that cannot follow what is
+// served: the object is gone, or its cluster is paused, is not being read, or has deletions held back. The status is
+// then composed as the status writer would write it.
+type statusView struct {
+	*replica
+	detached []string // clusters whose objects may not be the ones that are served
+}
+
+// statusesOf returns the statuses for a view that already has its member clusters.
+func (r *replica) statusesOf(v *api.View) statusView {
+	out := statusView{replica: r}
+	for _, c := range v.Clusters {
+		if v.Unread(c) != "" || c.Held > 0 {
+			out.detached = append(out.detached, c.Name)
+		}
+	}
+	return out
+}
+
+// read reads the status of an object from its cluster, and reports whether it must be composed anew. Only the leader
+// can do that, since only it has the ACKs of all proxies.
+func (r statusView) read(cluster string, o record.Object, into any) (compose bool) {
+	found := false
+	if src := r.Source(cluster); src != nil {
+		b, _, err := src.ReadStatus(context.Background(), o.Kind, o.Namespace, o.Name)
+		if found = err == nil; found {
+			err = json.Unmarshal(b, into)
+		}
+		if err != nil {
+			r.log.Debug("cannot read a status", "object", o, "err", err)
+		}
+	}
+	return (!found || slices.Contains(r.detached, cluster)) && r.leading.Load() && r.pipe.complete.has(cluster)
+}
+
+func (r statusView) isOurs(c gatewayv1.GatewayController) bool {
+	return slices.Contains(r.cfg.ControllerNames, string(c))
+}
+
+func (r statusView) gatewayStatus(k record.Key, s assemble.GatewayStatus,
+	c status.Convergence) (st gatewayv1.GatewayStatus) {
+	if r.read(k.Cluster, s.Object, &st) {
+		return status.Gateway(s, r.Addresses(k), c, metav1.Time{}, st)
+	}
+	return st
+}
+
+func (r statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus) (st gatewayv1.ListenerSetStatus) {
+	if r.read(k.Cluster, s.Object, &st) {
+		return status.ListenerSet(s, r.Converged(s.Fleet, s.Index, s.Gateway), metav1.Time{}, st)
+	}
+	return st
+}
+
+func (r statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
+	if r.read(k.Cluster, s.Object, &st) {
+		return status.Policy(s, metav1.Time{}, st, r.isOurs)
+	}
+	return st
+}
+
+// routeStatus also composes the status during and right after a rollback, which does not change the object.
+func (r statusView) routeStatus(k record.Key, s assemble.RouteStatus) (st gatewayv1.RouteStatus) {
+	if !s.RolledBack && !r.read(k.Cluster, s.Object, &st) && !slices.ContainsFunc(st.Parents, saysRolledBack) {
+		return st
+	}
+	return status.Route(s, func(fleet string) status.Convergence {
+		c := r.Converged(fleet, s.Index, k)
+		if !c.Live() { // no write of the status may follow the missing ACKs
+			r.routeViews.touch([]record.Key{k})
+		}
+		return c
+	}, metav1.Time{}, st, r.isOurs)
+}
