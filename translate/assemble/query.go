@@ -176,6 +176,18 @@ func (s *State) ListenerSets() []record.Key {
 	return out
 }
 
+// ListenerSetsOf returns the records of the ListenerSets that name a managed Gateway, in order of precedence.
+func (s *State) ListenerSetsOf(gateway record.Key) (out []record.Key) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if f := s.fleets[gateway]; f != nil {
+		for _, set := range f.gateway.sets {
+			out = append(out, set.key)
+		}
+	}
+	return out
+}
+
 // ClassStatus returns the status of a managed GatewayClass.
 func (s *State) ClassStatus(k record.Key) (ClassStatus, bool) {
 	s.mu.RLock()
