@@ -83,6 +83,7 @@ type replica struct {
 	observed   atomic.Uint64
 	news       group.Signal // fires when a view may have changed
 	routeViews routeViews
+	fileSpecs  fileSpecs
 }
 
 // Run runs a replica until ctx is done, then hands over leadership, drains the streams and stops.

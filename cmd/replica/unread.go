@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -57,26 +58,39 @@ func (r *replica) unread(ctx context.Context, cluster string, ref member.Ref, se
 		}
 	case *directory.Source:
 		o, err := known.Object()
-		if err != nil || specInFile(source.Where(ref.Kind, ref.Namespace, ref.Name), ref) != api.SpecHash(o) {
+		if err != nil || r.fileSpecs.of(source.Where(ref.Kind, ref.Namespace, ref.Name), ref) != api.SpecHash(o) {
 			return "its file has changed, and the change has not been read yet"
 		}
 	}
 	return ""
 }
 
-// specInFile returns the api.SpecHash of an object in the file of a position (file:line), "" if it is not there.
-func specInFile(position string, ref member.Ref) string {
+// fileSpecs keeps the api.SpecHash of the objects in the file that was read last, which may have thousands.
+type fileSpecs struct {
+	mu     sync.Mutex
+	sum    [sha256.Size]byte                // of the file's content
+	byKind map[string]map[member.Ref]string // has the kinds that were asked for
+}
+
+// of returns the hash of an object in the file of a position (file:line), "" if it is not there.
+func (f *fileSpecs) of(position string, ref member.Ref) string {
 	file := position[:max(0, strings.LastIndex(position, ":"))]
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return ""
 	}
-	objects, _ := directory.Decode(map[string][]byte{file: content}, ref.Kind)
-	for _, o := range objects {
-		if o.GetObjectKind().GroupVersionKind().Kind == ref.Kind && o.GetNamespace() == ref.Namespace &&
-			o.GetName() == ref.Name {
-			return api.SpecHash(o)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if sum := sha256.Sum256(content); sum != f.sum {
+		f.sum, f.byKind = sum, map[string]map[member.Ref]string{}
+	}
+	if f.byKind[ref.Kind] == nil {
+		objects, _ := directory.Decode(map[string][]byte{file: content}, ref.Kind)
+		f.byKind[ref.Kind] = make(map[member.Ref]string, len(objects))
+		for _, o := range objects {
+			kind := o.GetObjectKind().GroupVersionKind().Kind
+			f.byKind[ref.Kind][member.Ref{Kind: kind, Namespace: o.GetNamespace(), Name: o.GetName()}] = api.SpecHash(o)
 		}
 	}
-	return ""
+	return f.byKind[ref.Kind][ref]
 }
