@@ -88,7 +88,7 @@ func (r statusView) addRoutes(v *api.View, q api.Query) {
 	if q == (api.Query{OmitLive: true}) && r.leading.Load() {
 		v.LiveRoutes, v.Routes = r.routeViews.read(fmt.Sprint(r.pipe.lastRebuild(), r.detached), r.pipe.routes, r.viewRoute)
 	} else if q.Only == api.AllObjects || q.Only == api.Routes {
-		for _, k := range r.pipe.routes() {
+		for _, k := range r.routeKeys(q) {
 			if !selects(q, api.Routes, k) {
 				continue
 			}
@@ -131,7 +131,7 @@ func selects(q api.Query, kind api.Objects, k record.Key) bool {
 
 // addAttached adds the ListenerSets and policies that a query selects.
 func (r statusView) addAttached(v *api.View, q api.Query) {
-	for _, k := range r.pipe.attached() {
+	for _, k := range r.attachedKeys(q) {
 		if selects(q, api.ListenerSets, k) {
 			if l, ok := r.viewListenerSet(k); ok {
 				l.MemberState = r.newest(k.Cluster, "ListenerSet", l.Namespace, l.Name, q.Specs)

@@ -1,0 +1,36 @@
+package replica
+
+import (
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// `fleetgate wait -f` asks for each of its objects by name. The functions below answer that without listing all others.
+
+// routeKeys returns the records of the routes that a query may select, sorted. They need not exist.
+func (r *replica) routeKeys(q api.Query) (out []record.Key) {
+	if q.Namespace == "" || q.Name == "" {
+		return r.pipe.routes()
+	}
+	for _, cluster := range r.pipe.clusters() {
+		for _, kind := range []string{"GRPCRoute", "HTTPRoute", "TCPRoute", "TLSRoute", "UDPRoute"} {
+			out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindRoute,
+				Name: record.Join(kind, q.Name)})
+		}
+	}
+	return out
+}
+
+// attachedKeys is like routeKeys, for ListenerSets and policies.
+func (r *replica) attachedKeys(q api.Query) (out []record.Key) {
+	switch {
+	case q.Only != api.AllObjects && q.Only != api.ListenerSets && q.Only != api.Policies:
+		return nil
+	case q.Namespace == "" || q.Name == "":
+		return r.pipe.attached()
+	}
+	for _, cluster := range r.pipe.clusters() {
+		out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindListenerSet, Name: q.Name})
+	}
+	return append(out, r.pipe.assembled().Policies()...)
+}
