@@ -68,7 +68,8 @@ func renderResources(t testing.TB, s *assemble.State, only ...resource.Type) str
 }
 
 func typeName(t resource.Type) string {
-	return [...]string{"secret", "cluster", "endpoints", "scope", "listener", "routes"}[t]
+	return [resource.NumTypes]string{"secret", "cluster", "endpoints", "scope", "listener", "routes", "scoped listener",
+		"extension", "grown listener"}[t]
 }
 
 func open(t testing.TB, r resource.Resource) proto.Message {
@@ -183,9 +184,9 @@ func TestRealEnvoyAcceptsAssembledCases(t *testing.T) {
 		}
 		ls, cs := static(t, assembled(all...), filepath.Base(f)+"/")
 		for _, l := range ls {
-			// Validation does not bind the port.
-			l.Address.GetSocketAddress().PortSpecifier = &corev3.SocketAddress_PortValue{
-				PortValue: uint32(20000 + len(listeners))}
+			if at := l.Address.GetSocketAddress(); at != nil { // validation does not bind the port
+				at.PortSpecifier = &corev3.SocketAddress_PortValue{PortValue: uint32(20000 + len(listeners))}
+			}
 			listeners = append(listeners, protojson.Format(l))
 		}
 		clusters = append(clusters, cs...)
@@ -252,6 +253,7 @@ func static(t *testing.T, s *assemble.State, prefix string) (listeners []*listen
 				l := open(t, r).(*listenerv3.Listener)
 				l.Name = prefix + l.Name
 				for _, chain := range append(slices.Clone(l.FilterChains), l.DefaultFilterChain) {
+					inlineExtensions(t, s, fleet, chain)
 					inline(t, chain, configs)
 				}
 				listeners = append(listeners, l)
@@ -259,6 +261,21 @@ func static(t *testing.T, s *assemble.State, prefix string) (listeners []*listen
 		}
 	}
 	return listeners, clusters
+}
+
+// inlineExtensions replaces the references of a filter chain to Extensions with their content.
+func inlineExtensions(t *testing.T, s *assemble.State, fleet string, chain *listenerv3.FilterChain) {
+	t.Helper()
+	for _, f := range chain.GetFilters() {
+		if f.GetConfigDiscovery() == nil {
+			continue
+		}
+		r, ok := s.Resource(fleet, resource.Extension, f.Name)
+		if !ok {
+			t.Fatalf("chain %s refers to %q, which does not exist", chain.Name, f.Name)
+		}
+		f.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: open(t, r).(*corev3.TypedExtensionConfig).TypedConfig}
+	}
 }
 
 // inline replaces the references of a filter chain to RouteConfigurations with their content.

@@ -60,7 +60,7 @@ func (r *rig) run(manifests string, more ...string) *rig {
 	all := r.serve(manifests)
 	startProxy(t, serveSnapshots(t, r.snapshots), more...)
 	for _, m := range all[resource.URLs[resource.Listener]] {
-		if at := m.(*listenerv3.Listener).Address.GetSocketAddress(); at.Protocol == corev3.SocketAddress_TCP {
+		if at := m.(*listenerv3.Listener).Address.GetSocketAddress(); at != nil && at.Protocol == corev3.SocketAddress_TCP {
 			awaitListener(t, fmt.Sprintf("127.0.0.1:%d", at.GetPortValue()))
 		}
 	}
@@ -73,6 +73,9 @@ func (r *rig) serve(manifests string) map[string][]types.Resource {
 	r.assemble(manifests)
 	all := map[string][]types.Resource{}
 	for _, one := range r.state.Resources("c1/shop/gw") {
+		if one.Type == resource.GrownListener { // not for an Envoy that starts
+			continue
+		}
 		m := open(r.t, one)
 		if l, ok := m.(*listenerv3.Listener); ok && r.alter != nil {
 			r.alter(l)
@@ -157,10 +160,13 @@ func serveSnapshots(t *testing.T, snapshots cache.Cache) (address string) {
 	return lis.Addr().String()
 }
 
-// bootstrapHead is the beginning of a bootstrap. The limit for regular expressions is the same as in our proxies
-// (xds.RE2Program).
+// bootstrapHead is the beginning of a bootstrap. As in our proxies, it raises the limit for regular expressions
+// (xds.RE2Program), and allows directories.
 const bootstrapHead = `"node": {"id": "n", "cluster": "c"},
-	"layered_runtime": {"layers": [{"name": "re2", "static_layer": {"re2.max_program_size.error_level": 32768}}]},`
+	"bootstrap_extensions": [{"name": "envoy.bootstrap.internal_listener", "typed_config": {
+	  "@type": "type.googleapis.com/envoy.extensions.bootstrap.internal_listener.v3.InternalListener"}}],
+	"layered_runtime": {"layers": [{"name": "fleetgate", "static_layer": {"re2.max_program_size.error_level": 32768,
+	  "` + resource.DirectoryKey + `": 100}}]},`
 
 func startProxy(t *testing.T, xds string, more ...string) {
 	t.Helper()

@@ -113,6 +113,9 @@ func accept(t *testing.T, fleets []fleet) (culprit fleet, err error) {
 		StaticResources: &bootstrapv3.Bootstrap_StaticResources{},
 		LayeredRuntime: &bootstrapv3.LayeredRuntime{Layers: []*bootstrapv3.RuntimeLayer{{Name: "fleetgate",
 			LayerSpecifier: &bootstrapv3.RuntimeLayer_StaticLayer{StaticLayer: limit}}}}}
+	b.BootstrapExtensions = []*corev3.TypedExtensionConfig{{Name: "envoy.bootstrap.internal_listener",
+		TypedConfig: &anypb.Any{
+			TypeUrl: "type.googleapis.com/envoy.extensions.bootstrap.internal_listener.v3.InternalListener"}}}
 	// Fleets that send their access log to a collector have this cluster in their bootstrap.
 	b.StaticResources.Clusters = []*clusterv3.Cluster{{Name: envoy.CollectorCluster,
 		ClusterDiscoveryType: &clusterv3.Cluster_Type{Type: clusterv3.Cluster_STATIC}}}
@@ -149,7 +152,7 @@ func run(t *testing.T, b *bootstrapv3.Bootstrap) error {
 // fetch over xDS.
 func (f fleet) addTo(to *bootstrapv3.Bootstrap_StaticResources, prefix string) error {
 	in := inliner{prefix: prefix, configs: map[string]*routev3.RouteConfiguration{},
-		endpoints: map[string]*endpointv3.ClusterLoadAssignment{}}
+		endpoints: map[string]*endpointv3.ClusterLoadAssignment{}, extensions: map[string]*anypb.Any{}}
 	var messages []proto.Message
 	for _, r := range f.resources {
 		m, err := open(r)
@@ -165,6 +168,8 @@ func (f fleet) addTo(to *bootstrapv3.Bootstrap_StaticResources, prefix string) e
 			in.configs[r.Name] = m
 		case *endpointv3.ClusterLoadAssignment:
 			in.endpoints[r.Name] = m
+		case *corev3.TypedExtensionConfig:
+			in.extensions[r.Name] = m.TypedConfig
 		case *tlsv3.Secret:
 			m.Name = prefix + m.Name
 			to.Secrets = append(to.Secrets, m)
@@ -181,9 +186,9 @@ func (f fleet) addTo(to *bootstrapv3.Bootstrap_StaticResources, prefix string) e
 			to.Clusters = append(to.Clusters, in.cluster(m))
 		case *listenerv3.Listener:
 			m.Name = prefix + m.Name
-			// The port is never bound.
-			m.Address.GetSocketAddress().PortSpecifier = &corev3.SocketAddress_PortValue{
-				PortValue: uint32(10000 + len(to.Listeners))}
+			if at := m.Address.GetSocketAddress(); at != nil { // the port is never bound
+				at.PortSpecifier = &corev3.SocketAddress_PortValue{PortValue: uint32(10000 + len(to.Listeners))}
+			}
 			to.Listeners = append(to.Listeners, m)
 		}
 	}
@@ -205,9 +210,10 @@ func issue(r resource.Resource) (proto.Message, error) {
 
 // inliner replaces references in a message by the resources to which they refer.
 type inliner struct {
-	prefix    string
-	configs   map[string]*routev3.RouteConfiguration
-	endpoints map[string]*endpointv3.ClusterLoadAssignment
+	prefix     string
+	configs    map[string]*routev3.RouteConfiguration
+	endpoints  map[string]*endpointv3.ClusterLoadAssignment
+	extensions map[string]*anypb.Any
 }
 
 func (in *inliner) cluster(c *clusterv3.Cluster) *clusterv3.Cluster {
@@ -232,6 +238,13 @@ func (in *inliner) rewrite(m protoreflect.Message) error {
 		return in.repack(x)
 	case *tlsv3.SdsSecretConfig:
 		x.Name, x.SdsConfig = in.prefix+x.Name, nil // refers to a static secret
+	case *listenerv3.Filter:
+		if x.GetConfigDiscovery() != nil {
+			if in.extensions[x.Name] == nil {
+				return fmt.Errorf("a listener names Extension %q, which is not there", x.Name)
+			}
+			x.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: proto.CloneOf(in.extensions[x.Name])}
+		}
 	case *hcmv3.HttpConnectionManager:
 		if rds := x.GetRds(); rds != nil {
 			rc := in.configs[rds.RouteConfigName]
