@@ -254,6 +254,9 @@ func (t *Translation) resources(state *assemble.State) error {
 	for _, name := range state.Fleets() {
 		f := Fleet{Name: name, Resources: []Resource{}}
 		for _, r := range state.Resources(name) {
+			if r.Type == resource.GrownListener { // only for Envoys that ran with fewer hosts
+				continue
+			}
 			one := Resource{TypeURL: resource.URLs[r.Type], Name: r.Name, Version: r.Version}
 			if r.Type != resource.Secret {
 				var err error
