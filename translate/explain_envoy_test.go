@@ -27,7 +27,10 @@ spec:
   gatewayClassName: envoy
   infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: edge}}
   tls: {frontend: {default: {}, perPort: [{port: {port mutual}, tls: {validation: {caCertificateRefs: [{group: "", kind: ConfigMap, name: ca}]}}}]}}
+  allowedListeners: {namespaces: {from: Same}}
   listeners:
+  - {name: among, port: {port tenants}, protocol: HTTPS, hostname: shop.example, tls: {certificateRefs: [{name: cert}]}}
+  - {name: checked, port: {port tenants}, protocol: HTTPS, hostname: guarded.example, tls: {certificateRefs: [{name: cert}]}, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: empty, port: 80}}}]}}
   - {name: http, port: {port http}, protocol: HTTP}
   - {name: guarded, port: {port http}, protocol: HTTP, hostname: guarded.example, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: empty, port: 80}}}]}}
   - {name: closed, port: {port http}, protocol: HTTP, hostname: closed.example, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: gone, port: 80}}}]}}
@@ -159,12 +162,56 @@ var probes = []struct{ request, says string }{
 	{"GET tcp://127.0.0.1:{port tcp}", "TCPRoute shop/tcp: 50%: forwards to Service shop/a:80 (1 endpoint); 25%: no conn"},
 	{"GET http://127.0.0.1:{port idle}", "no connection: no route matches"},
 	{"GET udp://127.0.0.1:{port udp}", "UDPRoute shop/udp: forwards to Service shop/packets:80"},
+	{"GET https://few.example:{port tls}/a", "HTTPRoute shop/few, rule 0, match 0: forwards"},
+	{"GET https://few.example:{port tls}/a|Host: shop.example", "answers 421"},
+	{"GET https://few.example:{port tls}/a|Host: nobody.example", "answers 404"},
+	{"GET https://t1.example:{port tenants}/a", "HTTPRoute shop/t1, rule 0, match 0: forwards"},
+	{"GET https://t1.example:{port tenants}/none", "answers 404: no route matches"},
+	{"GET https://t1.example:{port tenants}/a|Host: t2.example", "answers 421: the host belongs to another listener"},
+	{"GET https://t1.example:{port tenants}/a|Host: T2.example.:443", "answers 421"},
+	{"GET https://t1.example:{port tenants}/a|Host: x.all.example", "answers 421"},
+	{"GET https://t1.example:{port tenants}/a|Host: shop.example", "answers 421"},
+	{"GET https://t1.example:{port tenants}/a|Host: late.example", ""},
+	{"GET https://t1.example:{port tenants}/a|Host: nobody.example", "answers 404: no route matches"},
+	{"GET https://shop.example:{port tenants}/a|Host: t1.example", "answers 421"},
+	{"GET https://shop.example:{port tenants}/a|Host: nobody.example", "answers 404"},
+	{"GET https://guarded.example:{port tenants}/a|Host: t1.example", ""},
+	{"GET https://guarded.example:{port tenants}/a|Host: nobody.example", ""},
+	{"GET https://x.all.example:{port tenants}/a|Host: y.all.example", "HTTPRoute shop/all, rule 0, match 0: forwards"},
+	{"GET https://x.all.example:{port tenants}/a|Host: one.all.example", "answers 421"},
+	{"GET https://one.all.example:{port tenants}/a|Host: x.all.example", "answers 421"},
+	{"GET https://late.example:{port tenants}/a", "no connection: listener web of ListenerSet shop/late: Secret shop/lost"},
+	{"GET https://nobody.example:{port tenants}/a", "no connection: no listener of the port has a hostname that matches"},
+}
+
+// explainedTenants returns ListenerSets with a route each: one on a port with few listeners, and so many on another
+// port that it has a directory.
+func explainedTenants() (manifests string) {
+	add := func(name, port, hostname, secret string) {
+		manifests += fmt.Sprintf(`kind: ListenerSet
+metadata: {namespace: shop, name: %[1]s}
+spec: {parentRef: {name: gw}, listeners: [{name: web, port: {port %[2]s}, protocol: HTTPS, hostname: %[3]q, tls: {certificateRefs: [{name: %[4]s}]}}]}
+---
+kind: HTTPRoute
+metadata: {namespace: shop, name: %[1]s}
+spec: {parentRefs: [{kind: ListenerSet, name: %[1]s}], rules: [{matches: [{path: {value: /a}}], backendRefs: [{name: b, port: 80}]}]}
+---
+`, name, port, hostname, secret)
+	}
+	add("few", "tls", "few.example", "cert")
+	add("all", "tenants", "*.all.example", "cert")
+	add("one", "tenants", "one.all.example", "cert")
+	add("late", "tenants", "late.example", "lost")
+	for i := range 17 {
+		add(fmt.Sprint("t", i), "tenants", fmt.Sprintf("t%d.example", i), "cert")
+	}
+	return manifests
 }
 
 // TestExplanationsAreWhatEnvoyDoes: for each kind of listener, rule and fleet, a real Envoy does all that explain says,
 // and nothing else.
 func TestExplanationsAreWhatEnvoyDoes(t *testing.T) {
-	manifests := explained + explainedBackends(t)
+	manifests := explained + explainedTenants() + explainedBackends(t)
 	for i := range 80 { // enough for a tree
 		manifests += fmt.Sprintf("---\nkind: HTTPRoute\nmetadata: {namespace: shop, name: many%[1]d}\nspec: {parentRefs: "+
 			"[{name: gw}], hostnames: [many.example], rules: [{matches: [{path: {value: /p%[1]d}}], backendRefs: "+

@@ -2,6 +2,7 @@ package explain
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -31,6 +32,9 @@ type trace struct {
 	answer  Answer
 	err     error // of the first resource that could not be decoded
 }
+
+// errChanged means that a resource is gone, to which the listener referred a moment ago.
+var errChanged = errors.New("the configuration is changing: try again")
 
 // Gateway returns what the Envoys of a Gateway do with a probe, once they have all that they are served.
 func Gateway(state *assemble.State, gateway record.Key, p Probe) (Answer, error) {
@@ -146,7 +150,7 @@ func (t *trace) connect() {
 
 // selectChain returns the chain with the most specific server name, and of those the one for the client's address.
 func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv3.FilterChain) {
-	best := -1
+	best, server := -1, t.serverName()
 	for _, c := range chains {
 		names, ranges := c.GetFilterChainMatch().GetServerNames(), c.GetFilterChainMatch().GetDirectSourcePrefixRanges()
 		if len(ranges) > 0 && !slices.ContainsFunc(ranges, t.comesFrom) {
@@ -157,7 +161,7 @@ func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv
 			names = []string{"*"}
 		}
 		for _, name := range names {
-			if score := 2*rank(name) + min(len(ranges), 1); MatchesDomain(name, t.serverName()) && score > best {
+			if score := 2*rank(name) + min(len(ranges), 1); MatchesDomain(name, server) && score > best {
 				chosen, best, t.answer.Hostname = c, score, name
 			}
 		}
@@ -180,7 +184,7 @@ func (p Probe) comesFrom(r *corev3.CidrRange) bool {
 // enter follows the probe through a filter chain.
 func (t *trace) enter(chain *listenerv3.FilterChain) {
 	tls := unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
-	last := chain.Filters[len(chain.Filters)-1].GetTypedConfig()
+	last := t.configOf(chain.Filters[len(chain.Filters)-1])
 	manager := unpack[hcmv3.HttpConnectionManager](last)
 	switch {
 	case tls != nil && !t.secure():
@@ -203,30 +207,21 @@ func (t *trace) enter(chain *listenerv3.FilterChain) {
 	t.request(manager)
 }
 
+// configOf returns the configuration of a network filter, which may be a resource of its own.
+func (t *trace) configOf(f *listenerv3.Filter) *anypb.Any {
+	if f.GetConfigDiscovery() == nil {
+		return f.GetTypedConfig()
+	}
+	var e corev3.TypedExtensionConfig
+	if _, ok := t.load(resource.Extension, f.Name, &e); !ok {
+		t.err = cmp.Or(t.err, errChanged)
+	}
+	return e.TypedConfig
+}
+
 func (t *trace) isEastWest() bool {
 	status, _ := t.state.GatewayStatus(t.gateway)
 	return t.URL.Scheme != "udp" && slices.ContainsFunc(status.Facts, func(f assemble.ListenerFacts) bool {
 		return f.Protocol == "fleetgate.io/EastWest" && fmt.Sprint(f.Port) == t.port()
 	})
-}
-
-// listenerProblem returns what is wrong with the listener of the port that is meant for a host, "" = nothing.
-func (t *trace) listenerProblem(host string) string {
-	status, _ := t.state.GatewayStatus(t.gateway)
-	best, why := -1, ""
-	for i, l := range status.Listeners {
-		facts := status.Facts[i]
-		domain := cmp.Or(facts.Hostname, "*")
-		if fmt.Sprint(facts.Port) != t.port() || (facts.Protocol == "UDP") != (t.URL.Scheme == "udp") ||
-			host != "" && !MatchesDomain(domain, host) || rank(domain) <= best {
-			continue
-		}
-		best, why = rank(domain), ""
-		for _, c := range l.Conditions {
-			if c.Status == "False" && (c.Type == "Accepted" || c.Type == "ResolvedRefs") {
-				why = fmt.Sprintf("listener %s: %s", l.Name, c.Message)
-			}
-		}
-	}
-	return why
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // origin is the part of an object that an Envoy route was compiled from.
@@ -58,13 +59,14 @@ func (t *trace) route(config *routev3.RouteConfiguration, q Request) {
 	if slices.Contains(t.answer.Requires, Authorization) {
 		t.answer.Notes = append(t.answer.Notes, "headers that the listener's filters set may lead to another route")
 	}
-	// Envoy draws one number for each request, and takes the first route whose fraction is above it.
+	// Envoy draws one number for each request, and takes the first route whose fraction is above it. The bootstrap
+	// of a proxy sets the fraction of the directory to all requests.
 	const million = 1_000_000
 	taken := uint32(0)
 	for _, r := range s.Routes {
 		t.list(r)
 		limit := uint32(million)
-		if f := r.Match.RuntimeFraction; f != nil {
+		if f := r.Match.RuntimeFraction; f != nil && f.RuntimeKey != resource.DirectoryKey {
 			limit = f.DefaultValue.GetNumerator()
 		}
 		if limit > taken {
@@ -123,7 +125,11 @@ func (t *trace) act(percent float64, r *routev3.Route, q Request, plain bool) {
 		}
 		t.conclude(percent, Outcome{Action: Redirect, Status: redirectStatus[action.Redirect.ResponseCode], Location: to})
 	case *routev3.Route_Route:
-		t.forward(percent, r, q)
+		if cluster := action.Route.GetCluster(); resource.IsDirectory(cluster) {
+			t.askDirectory(percent, cluster, q)
+		} else {
+			t.forward(percent, r, q)
+		}
 	default:
 		status := int(r.GetDirectResponse().GetStatus())
 		t.conclude(percent, Outcome{Action: Respond, Status: status, Reason: t.whyDirect(r, status, q)})
