@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -126,8 +127,18 @@ func newestChange(db *store.Store, key record.Key, now routeVersions) (index uin
 // isEdit reports whether two contents come from different versions of a route, and not from a change of another object,
 // such as a Service.
 func isEdit(before, after *store.Content) bool {
+	if spec := specOf(before); len(spec) > 0 && bytes.Equal(spec, specOf(after)) {
+		return false
+	}
 	return objectVersion(before) != objectVersion(after) &&
 		len(differences(record.KindRoute, payloadOf(before), payloadOf(after))) > 0
+}
+
+// specOf returns the spec that a route was compiled from, nil = it was not kept.
+func specOf(c *store.Content) []byte {
+	var route struct{ Spec []byte }
+	_ = record.Unmarshal(payloadOf(c), &route)
+	return route.Spec
 }
 
 // workingForm returns, of the forms that one version of a route has had, the newest with the fewest problems. That

@@ -69,6 +69,18 @@ func TestEarlierVersion(t *testing.T) {
 	expect("as of its deletion", gone, "there was no such route as of")
 	put(version("2", 1, "four"))
 	expect("deleted, and created with another spec", 0, "[three]")
+	withSpec := func(uid string, problems ...record.Problem) *store.Content {
+		payload, err := record.Marshal(record.Route{Object: record.Object{UID: uid, Generation: 2},
+			Hostnames: []string{"five"}, Problems: problems, Spec: []byte(`{"hostnames":["five"]}`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return &store.Content{Payload: payload}
+	}
+	put(withSpec("2"))
+	put(nil)
+	put(withSpec("3", record.Problem{Message: "its grant was withdrawn in the meantime"}))
+	expect("deleted, and created with the same spec", 0, "[four]")
 }
 
 // TestRollbackRevivesNoGrant: while a cluster is not being read, an earlier version must not restore access that a
