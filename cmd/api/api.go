@@ -180,6 +180,8 @@ func (r Route) IsLive() bool {
 type Parent struct {
 	Parent     string      `json:"parent"`
 	Conditions []Condition `json:"conditions"`
+	// Controller is set for the parent of a route if another controller wrote this status.
+	Controller string `json:"controller,omitempty"`
 }
 
 // Condition is a Kubernetes condition without its time.

@@ -408,8 +408,11 @@ func (r statusView) viewRoute(k record.Key) (api.Route, bool) {
 		out.Hostnames = []string{}
 	}
 	for _, p := range st.Parents {
-		out.Parents = append(out.Parents, api.Parent{Parent: refName(p.ParentRef, s.Object.Namespace),
-			Conditions: api.Conditions(p.Conditions)})
+		parent := api.Parent{Parent: refName(p.ParentRef, s.Object.Namespace), Conditions: api.Conditions(p.Conditions)}
+		if !r.isOurs(p.ControllerName) {
+			parent.Controller = string(p.ControllerName)
+		}
+		out.Parents = append(out.Parents, parent)
 	}
 	for _, p := range s.MissingParents {
 		out.Parents = append(out.Parents, api.Parent{Parent: p,

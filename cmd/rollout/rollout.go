@@ -102,7 +102,7 @@ type served struct {
 	gone                           bool  // deleted from its member cluster
 	newest                         int64 // generation in the member cluster
 	spec                           string
-	parts                          [][]api.Condition // one for each parent of a route
+	parts                          [][]api.Condition // one for each of Fleetgate's parents of a route
 	programmed                     string            // type of the condition that says whether proxies have ACKed it
 	unread                         string            // see api.MemberState
 	restored                       string            // describes the rollback that serves it although it is deleted
@@ -129,7 +129,9 @@ func servedObjects(v api.View) []served {
 			o.restored = r.RolledBack
 		}
 		for _, p := range r.Parents {
-			o.parts = append(o.parts, p.Conditions)
+			if p.Controller == "" {
+				o.parts = append(o.parts, p.Conditions)
+			}
 		}
 		out = append(out, o)
 	}

@@ -62,6 +62,10 @@ func TestJudgeBelievesThePresentOnly(t *testing.T) {
 			v.Routes = append(v.Routes, route(2, 2, "True", "Programmed").Routes...)
 			v.Routes[1].Cluster = "prod"
 		}), want: Reached, says: "cluster dev: message; cluster prod: message"},
+		"also at a Gateway of another controller": {v: with(route(2, 2, "True", "Programmed"), func(v *api.View) {
+			v.Routes[0].Parents = append(v.Routes[0].Parents, api.Parent{Parent: "shop/old", Controller: "example.com/other",
+				Conditions: []api.Condition{{Type: "Accepted", Status: "True", ObservedGeneration: 2}}})
+		}), want: Reached},
 		"never accepted": {v: with(route(2, 2, "True", "Programmed"), func(v *api.View) { v.Routes = nil }),
 			want: Pending,
 			says: "no such object"},

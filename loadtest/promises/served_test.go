@@ -79,6 +79,7 @@ func TestCommandsSayWhichClustersAreNotRead(t *testing.T) {
 		s.says("member cluster east "+text, "status")
 	}
 	unread("")
+	s.namesOtherControllers(east)
 	s.does("is paused", "cluster", "pause", "east")
 	says("is paused")
 	east.Apply(path, strings.Replace(gatewayNamed("web"), "8080", "8081", 1))
@@ -94,4 +95,20 @@ func TestCommandsSayWhichClustersAreNotRead(t *testing.T) {
 	s.seen("the Gateway has a status, although none can be read", func(v *api.View) bool {
 		return len(v.Gateways) == 1 && api.FindCondition(v.Gateways[0].Conditions, "Accepted").Status == "True"
 	}, api.Query{})
+}
+
+// namesOtherControllers checks that a view tells Fleetgate's entries in the status of a route from those of others,
+// for which wait does not wait.
+func (s *serving) namesOtherControllers(cluster *apiserver.Server) {
+	s.t.Helper()
+	path := apiserver.GatewayPath("default", "httproutes", "both")
+	head := "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {name: both, namespace: default}\n"
+	cluster.Apply(path, head+"spec: {parentRefs: [{name: web}]}")
+	cluster.Apply(path+"/status", head+"status: {parents: [{parentRef: {name: old}, controllerName: example.com/other, "+
+		"conditions: [{type: Accepted, status: 'True', reason: Accepted, message: '', "+
+		"lastTransitionTime: '2026-01-01T00:00:00Z'}]}]}")
+	s.seen("the route has a parent of each controller", func(v *api.View) bool {
+		return len(v.Routes) == 1 && len(v.Routes[0].Parents) == 2 && v.Routes[0].Parents[0].Controller == "" &&
+			v.Routes[0].Parents[1].Controller == "example.com/other"
+	}, api.Query{Namespace: "default", Name: "both"})
 }
