@@ -2,11 +2,8 @@ package replica
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -63,34 +60,4 @@ func (r *replica) unread(ctx context.Context, cluster string, ref member.Ref, se
 		}
 	}
 	return ""
-}
-
-// fileSpecs keeps the api.SpecHash of the objects in the file that was read last, which may have thousands.
-type fileSpecs struct {
-	mu     sync.Mutex
-	sum    [sha256.Size]byte                // of the file's content
-	byKind map[string]map[member.Ref]string // has the kinds that were asked for
-}
-
-// of returns the hash of an object in the file of a position (file:line), "" if it is not there.
-func (f *fileSpecs) of(position string, ref member.Ref) string {
-	file := position[:max(0, strings.LastIndex(position, ":"))]
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return ""
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if sum := sha256.Sum256(content); sum != f.sum {
-		f.sum, f.byKind = sum, map[string]map[member.Ref]string{}
-	}
-	if f.byKind[ref.Kind] == nil {
-		objects, _ := directory.Decode(map[string][]byte{file: content}, ref.Kind)
-		f.byKind[ref.Kind] = make(map[member.Ref]string, len(objects))
-		for _, o := range objects {
-			kind := o.GetObjectKind().GroupVersionKind().Kind
-			f.byKind[ref.Kind][member.Ref{Kind: kind, Namespace: o.GetNamespace(), Name: o.GetName()}] = api.SpecHash(o)
-		}
-	}
-	return f.byKind[ref.Kind][ref]
 }
