@@ -4,6 +4,7 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -69,7 +70,7 @@ func (t Target) Judge(v api.View) (Outcome, string) {
 			return worst, said[worst][0]
 		}
 	}
-	return Reached, strings.Join(said[Reached], "; ")
+	return Reached, strings.Join(slices.Compact(said[Reached]), "; ") // many namespaces may have the name
 }
 
 // judgeDeleted returns whether the objects are no longer served.

@@ -478,7 +478,8 @@ kind: ListenerSet
 metadata: {name: tenant-%[1]d, namespace: default}
 spec:
   parentRef: {name: gw}
-  listeners: [{name: web, protocol: HTTPS, port: %[2]d, hostname: t%[1]d.example, tls: {certificateRefs: [{name: web}]}}]
+  listeners:
+  - {name: web, protocol: HTTPS, port: %[2]d, hostname: t%[1]d.example, tls: {certificateRefs: [{name: web}]}}
 `, i, port)
 	}
 	return text
