@@ -25,7 +25,9 @@ const (
 // ordered by compareKeys. ok is false if a list is better.
 func treeOf(byKey []*item, last ...[]byte) (leaves []envoy.Leaf, otherwise [][]byte, ok bool) {
 	var above [][]*item // groups whose keys are prefixes of the current key
+	var leaf []*item    // reused for all keys
 	routes := make([][]byte, 0, 2*len(byKey))
+	leaves = make([]envoy.Leaf, 0, len(byKey))
 	for rest := byKey; len(rest) > 0; {
 		key, end := rest[0].key, 1
 		for end < len(rest) && rest[end].key == key {
@@ -35,7 +37,8 @@ func treeOf(byKey []*item, last ...[]byte) (leaves []envoy.Leaf, otherwise [][]b
 			above = above[:len(above)-1]
 		}
 		from := len(routes)
-		for _, it := range leafOf(rest[:end], above, key) {
+		leaf = leafOf(leaf, rest[:end], above, key)
+		for _, it := range leaf {
 			routes = append(routes, it.bytes)
 		}
 		routes = append(routes, last...)
@@ -55,9 +58,10 @@ func treeOf(byKey []*item, last ...[]byte) (leaves []envoy.Leaf, otherwise [][]b
 	return leaves, otherwise, true
 }
 
-// leafOf returns, in order, the routes of a key, and those of its prefixes that can match paths below it.
-func leafOf(own []*item, above [][]*item, key string) []*item {
-	out := own[:len(own):len(own)]
+// leafOf returns, in order, the routes of a key, and those of its prefixes that can match paths below it. It overwrites
+// buffer.
+func leafOf(buffer, own []*item, above [][]*item, key string) []*item {
+	out := append(buffer[:0], own...)
 	for _, group := range above {
 		for _, it := range group {
 			if it.reaches(key) {
@@ -94,7 +98,7 @@ func (i *item) reaches(key string) bool {
 	case pathExact:
 		return false
 	case pathPrefix:
-		return i.key == "/" || strings.HasPrefix(key, i.key+"/")
+		return i.key == "/" || key[len(i.key)] == '/'
 	}
 	return true
 }
