@@ -55,9 +55,9 @@ func exportConditions(e *record.Export, all clusterset) []metav1.Condition {
 	}
 	conflict := build(mcsv1beta1.ServiceExportConditionConflict, false, mcsv1beta1.ServiceExportReasonNoConflicts,
 		"the Services of all exporting clusters agree")
-	if reasons, message := all.conflicts(); len(reasons) > 0 {
+	if all.conflict != "" {
 		conflict = build(mcsv1beta1.ServiceExportConditionConflict, true,
-			mcsv1beta1.ServiceExportConditionReason(strings.Join(reasons, ",")), message)
+			mcsv1beta1.ServiceExportConditionReason(all.reasons), all.conflict)
 	}
 	return []metav1.Condition{
 		build(mcsv1beta1.ServiceExportConditionValid, true, mcsv1beta1.ServiceExportReasonValid,
@@ -93,6 +93,13 @@ var exportedProperties = []struct {
 		}},
 }
 
+func propertiesOf(e *record.Export) (out []string) {
+	for _, p := range exportedProperties {
+		out = append(out, p.of(e))
+	}
+	return out
+}
+
 // portsOf describes the ports of an export, sorted.
 func portsOf(e *record.Export) string {
 	var out []string
@@ -104,13 +111,13 @@ func portsOf(e *record.Export) string {
 	return strings.Join(out, ", ")
 }
 
-// conflicts returns the reasons why exports conflict, and a message that says which values apply.
-func (c clusterset) conflicts() (reasons []string, message string) {
-	var differing []string
-	for _, p := range exportedProperties {
+// conflicts returns the reasons why exports conflict, separated by commas, and a message that says which values apply.
+func (c clusterset) conflicts() (_, message string) {
+	var reasons, differing []string
+	for at, p := range exportedProperties {
 		winner, others := "", 0
 		for i, e := range c.exports {
-			switch value := p.of(e.Export); {
+			switch value := e.properties[at]; {
 			case i == 0:
 				winner = value
 			case value != winner && value != "" && winner != "":
@@ -124,9 +131,10 @@ func (c clusterset) conflicts() (reasons []string, message string) {
 		}
 	}
 	if len(reasons) == 0 {
-		return nil, ""
+		return "", ""
 	}
-	return reasons, fmt.Sprintf("the Services of the exporting clusters differ in %s. Those values are from cluster %s, "+
+	message = fmt.Sprintf("the Services of the exporting clusters differ in %s. Those values are from cluster %s, "+
 		"which has the oldest ServiceExport, and apply everywhere; ports of other clusters are added unless they "+
 		"clash. Make the Services equal", strings.Join(differing, ", "), c.exports[0].key.Cluster)
+	return strings.Join(reasons, ","), message
 }

@@ -52,20 +52,16 @@ func (s *State) importsOf(k record.Key) smallset.Set[record.Key] {
 	return s.imports[service]
 }
 
-// markImports marks what a changed record of an exported Service affects in other records: the backends that import the
-// Service, and for an export also the statuses of the other exports, which may conflict with it.
+// markImports marks the backends that import the Service of a changed record. It merges a changed export first.
 func (s *State) markImports(k record.Key, w *work) {
+	if k.Kind == record.KindExport {
+		s.mergeExport(k, w)
+	}
 	for b := range s.importsOf(k).All() {
 		if k.Kind == record.KindEndpoints {
 			w.backends[b] = struct{}{}
 		} else {
 			s.markBackend(b, w)
-		}
-	}
-	if k.Kind == record.KindExport {
-		w.status[k] = struct{}{}
-		for e := range s.exports[globalService{k.Namespace, k.Name}].All() {
-			w.status[e] = struct{}{}
 		}
 	}
 }
@@ -130,29 +126,54 @@ func unresolvedImport(reason gatewayv1.RouteConditionReason, message string) *re
 type clusterset struct {
 	exports []exported // those that can be served, the oldest first
 	ports   []record.ExportedPort
+	// reasons and conflict describe how the exports differ; see conflicts.
+	reasons, conflict string
 }
 
 type exported struct {
 	key record.Key
 	*record.Export
+	properties []string // in the order of exportedProperties
 }
 
-// clusterset merges the exports of the Service that an export or an import refers to.
+// clusterset returns the merged exports of the Service that an export or an import refers to.
 func (s *State) clusterset(k record.Key) clusterset {
 	service := globalService{k.Namespace, k.Name}
 	if k.Kind != record.KindExport {
 		service, _ = importedBy(k)
 	}
-	var out clusterset
-	for e := range s.exports[service].All() {
-		if v := liveAs[record.Export](s.entries[e]); v != nil && v.Problem == nil {
-			out.exports = append(out.exports, exported{e, v})
+	return s.clustersets[service]
+}
+
+// mergeExport updates the clusterset of an export that changed. It marks the status of the export, and those of the
+// others if their conflict changed.
+func (s *State) mergeExport(k record.Key, w *work) {
+	service := globalService{k.Namespace, k.Name}
+	old := s.clustersets[service]
+	exports := slices.DeleteFunc(old.exports, func(e exported) bool { return e.key == k })
+	if v := liveAs[record.Export](s.entries[k]); v != nil && v.Problem == nil {
+		e := exported{k, v, propertiesOf(v)}
+		at, _ := slices.BinarySearchFunc(exports, e, func(a, b exported) int {
+			return cmp.Or(a.Created.Compare(b.Created), strings.Compare(a.key.Cluster, b.key.Cluster))
+		})
+		exports = slices.Insert(exports, at, e)
+	}
+	next := newClusterset(exports)
+	if s.clustersets[service] = next; len(exports) == 0 {
+		delete(s.clustersets, service)
+	}
+	w.status[k] = struct{}{}
+	if next.conflict != old.conflict {
+		for _, e := range exports {
+			w.status[e.key] = struct{}{}
 		}
 	}
-	slices.SortFunc(out.exports, func(a, b exported) int {
-		return cmp.Or(a.Created.Compare(b.Created), strings.Compare(a.key.Cluster, b.key.Cluster))
-	})
-	for _, e := range out.exports {
+}
+
+func newClusterset(exports []exported) clusterset {
+	out := clusterset{exports: exports}
+	out.reasons, out.conflict = out.conflicts()
+	for _, e := range exports {
 		for _, p := range e.Ports {
 			if !slices.ContainsFunc(out.ports, func(q record.ExportedPort) bool { return clash(p, q) }) {
 				out.ports = append(out.ports, p)
@@ -277,14 +298,15 @@ func (s *State) importMembers(k record.Key, i *record.Import, fleet string, of e
 // withImported returns backends with the members of imports in place of the imports.
 func (s *State) withImported(backends []record.Key) []exporter {
 	out := make([]exporter, 0, len(backends))
+	seen := map[exporter]bool{}
 	for _, k := range backends {
 		all := []exporter{{Key: k}}
 		if b := liveAs[record.Backend](s.entries[k]); b != nil && b.Import != nil {
 			all = s.members(k, b.Import)
 		}
 		for _, m := range all {
-			if !slices.ContainsFunc(out, func(o exporter) bool { return o.Key == m.Key && o.prepared == m.prepared }) {
-				out = append(out, m)
+			if id := (exporter{Key: m.Key, prepared: m.prepared}); !seen[id] {
+				out, seen[id] = append(out, m), true
 			}
 		}
 	}

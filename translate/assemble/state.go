@@ -53,6 +53,8 @@ type tables struct {
 	attached  index                // by Gateway: routes whose status mentions it, or whose traffic it serves
 	held      set                  // Gateways without usable content
 	aside     map[record.Key]error // records whose newest content cannot be used
+
+	clustersets map[globalService]clusterset // the merged exports of each Service
 }
 
 type (
@@ -119,6 +121,8 @@ func newTables() tables {
 		attached:  index{},
 		held:      set{},
 		aside:     map[record.Key]error{},
+
+		clustersets: map[globalService]clusterset{},
 	}
 }
 
