@@ -23,11 +23,11 @@ import (
 func identityName(fleet string) string { return fleet + "/identity" }
 func trustName(fleet string) string    { return fleet + "/authority" }
 
-// identity returns the secrets with which the Gateway's proxies authenticate to those of other clusters, if they need
+// identity returns the secrets with which the fleet's proxies authenticate to those of other clusters, if they need
 // any.
-func (g *gateway) identity() []resource.Resource {
-	if !g.entrance && !importsAny(g.backends) && !importsAny(g.streamBackends) &&
-		(g.collector == nil || !importsAny(map[record.Key]bool{*g.collector: true})) {
+func (f *fleet) identity() []resource.Resource {
+	g := f.gateway
+	if !g.entrance && !f.usesImport() {
 		return nil
 	}
 	issued := func(name string, what resource.Issue) resource.Resource {
@@ -37,8 +37,18 @@ func (g *gateway) identity() []resource.Resource {
 		issued(trustName(g.fleet), resource.Authority)}
 }
 
+// usesImport reports whether some resource of the fleet depends on an import.
+func (f *fleet) usesImport() bool {
+	for k := range f.imports {
+		if f.gateway.uses(k) {
+			return true
+		}
+	}
+	return false
+}
+
 // importsAny reports whether some of the backends are imports.
-func importsAny[V any](backends map[record.Key]V) bool {
+func importsAny(backends map[record.Key]bool) bool {
 	for k := range backends {
 		if _, ok := importedBy(k); ok {
 			return true
@@ -50,7 +60,7 @@ func importsAny[V any](backends map[record.Key]V) bool {
 // refreshIdentity updates the secrets of identity.
 func (f *fleet) refreshIdentity() []resource.Resource {
 	var out []resource.Resource
-	want := f.gateway.identity()
+	want := f.identity()
 	for _, r := range want {
 		out = append(out, f.put(r)...)
 	}

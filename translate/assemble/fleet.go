@@ -18,9 +18,16 @@ type fleet struct {
 	name      string
 	gateway   *gateway // nil = no longer managed
 	resources map[resourceKey]resource.Resource
-	secrets   map[string]bool              // client certificates in resources that belong to single backends
+	backends  map[record.Key]*record.Key   // that the Gateway refers to, each with its client certificate or nil
+	imports   set                          // those of backends that are imports
+	secrets   map[record.Key]int           // number of backends that have each client certificate
 	exported  map[record.Key][]resourceKey // by backend: what serves it to other clusters
 	announced bool                         // it has been part of a Delta
+}
+
+func newFleet(g *gateway) *fleet {
+	return &fleet{key: g.key, name: g.fleet, gateway: g, resources: map[resourceKey]resource.Resource{},
+		backends: map[record.Key]*record.Key{}, imports: set{}, secrets: map[record.Key]int{}}
 }
 
 type resourceKey struct {
@@ -48,8 +55,8 @@ func (f *fleet) refresh(d *changeSet, s *State) (out []resource.Resource) {
 	}
 	g.flushStreams(s)
 	g.flushPorts()
-	if d.all {
-		out = append(f.replace(f.desired(s)), f.refreshSecrets(s)...)
+	if f.noteBackends(d, s); d.all {
+		out = f.replace(f.desired(s))
 	} else {
 		out = f.refreshChanged(d, s)
 	}
@@ -68,15 +75,11 @@ func (f *fleet) refreshChanged(d *changeSet, s *State) (out []resource.Resource)
 			out = append(out, f.remove(k)...)
 		}
 	}
-	if f.backendSecretsMayChange(d, s) {
-		out = append(out, f.refreshSecrets(s)...)
-	}
 	for k := range g.dirtySecrets {
-		name := record.Join(k.Cluster, k.Namespace, k.Name)
-		if r, ok := s.secret(k, f.name); ok && g.secrets[k] > 0 {
+		if r, ok := s.secret(k, f.name); ok && g.secrets[k]+f.secrets[k] > 0 {
 			out = append(out, f.put(r)...)
-		} else if !f.secrets[name] {
-			out = append(out, f.remove(resourceKey{resource.Secret, name})...)
+		} else {
+			out = append(out, f.remove(resourceKey{resource.Secret, record.Join(k.Cluster, k.Namespace, k.Name)})...)
 		}
 	}
 	for k := range d.backends {
@@ -127,41 +130,11 @@ func (g *gateway) flushConfigs(s *State) {
 	}
 }
 
-// backendSecretsMayChange reports whether a client certificate that belongs to a single backend may have changed. For
-// most changes it returns false, which saves calling refreshSecrets, which looks at all backends.
-func (f *fleet) backendSecretsMayChange(d *changeSet, s *State) bool {
-	for k := range d.backends {
-		if len(f.secrets) > 0 || liveAs[record.Backend](s.entries[k].forFleet(f.name)).ClientKey() != nil {
-			return true
-		}
-	}
-	return false
-}
-
-// refreshSecrets updates the client certificates that belong to single backends.
-func (f *fleet) refreshSecrets(s *State) []resource.Resource {
-	want := map[string]bool{}
-	var out []resource.Resource
-	for _, k := range f.gateway.backendSecrets(s) {
-		if r, ok := s.secret(k, f.name); ok {
-			want[r.Name] = true
-			out = append(out, f.put(r)...)
-		}
-	}
-	for name := range f.secrets {
-		if !want[name] && !f.gateway.ownsSecret(name) {
-			out = append(out, f.remove(resourceKey{resource.Secret, name})...)
-		}
-	}
-	f.secrets = want
-	return out
-}
-
 // desired returns all resources that the fleet should run.
 func (f *fleet) desired(s *State) map[resourceKey]resource.Resource {
 	out := maps.Clone(f.gateway.made)
 	put := func(r resource.Resource) { out[resourceKey{r.Type, r.Name}] = r }
-	for _, k := range slices.AppendSeq(f.gateway.backendSecrets(s), maps.Keys(f.gateway.secrets)) {
+	for _, k := range slices.AppendSeq(slices.Collect(maps.Keys(f.secrets)), maps.Keys(f.gateway.secrets)) {
 		if r, ok := s.secret(k, f.name); ok {
 			put(r)
 		}
@@ -171,7 +144,7 @@ func (f *fleet) desired(s *State) map[resourceKey]resource.Resource {
 			put(r)
 		}
 	}
-	for _, r := range f.gateway.identity() {
+	for _, r := range f.identity() {
 		put(r)
 	}
 	for _, r := range f.allExported(s) {
@@ -316,7 +289,7 @@ func (s *State) UncommittedEndpoints(k record.Key,
 			Bytes: [][]byte{v.Bytes}, Parts: []map[string]string{{PartID(k): hash}}}}
 	}
 	for k := range s.importsOf(k).All() {
-		for _, f := range s.mayUse(k) {
+		for f := range s.usersOf(k) {
 			if _, served := s.cluster(f.name)(k); served && f.gateway.routesTo(k) {
 				b := liveAs[record.Backend](s.entries[k].forFleet(f.name))
 				if !s.detourNamed(k, b.Import) { // else the endpoints are part of the cluster, and wait for the log
@@ -334,7 +307,7 @@ func (s *State) UncommittedEndpoints(k record.Key,
 			out[f.name] = append(out[f.name], made...)
 		}
 	}
-	for _, f := range s.mayUse(backend) {
+	for f := range s.usersOf(backend) {
 		if own != nil && !s.entries[k].rejectedBy(f.name) && f.gateway.routesTo(backend) {
 			out[f.name] = append(out[f.name], own...)
 		}

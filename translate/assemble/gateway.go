@@ -44,6 +44,7 @@ type gateway struct {
 	backends       map[record.Key][]*config // those that use each
 	streams        map[string]*stream       // by name
 	streamBackends map[record.Key][]*stream // those that depend on each, as of the last flush
+	named          map[record.Key]int       // by backend: number of listener filters and routes of streams that name it
 
 	// made holds the resources that are not those of a single record.
 	made map[resourceKey]resource.Resource
@@ -72,7 +73,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 
 		secrets: map[record.Key]int{}, configs: map[string]*config{}, backends: map[record.Key][]*config{},
 		streams: map[string]*stream{}, streamBackends: map[record.Key][]*stream{},
-		made: map[resourceKey]resource.Resource{},
+		named: map[record.Key]int{}, made: map[resourceKey]resource.Resource{},
 
 		dirtyMade: map[resourceKey]struct{}{}, dirtySecrets: set{}, dirtyConfigs: map[*config]struct{}{},
 		dirtyStreams: map[*stream]struct{}{},
@@ -86,7 +87,8 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 // adopt takes over what has changed in a new Gateway without listeners. It reports false, and changes nothing, if that
 // concerns more than the Gateway's own listeners.
 func (g *gateway) adopt(s *State, h *gateway) bool {
-	if !g.live.same(h.live) || g.client != h.client || (g.collector == nil) != (h.collector == nil) {
+	if !g.live.same(h.live) || g.client != h.client || (g.collector == nil) != (h.collector == nil) ||
+		g.class.ControllerName != h.class.ControllerName {
 		return false
 	}
 	validation := map[*port]*clients{}
@@ -260,23 +262,6 @@ func (g *gateway) place(k record.Key, s *served, old, bindings []binding) (touch
 		touched = append(touched, c.set(k, use, own)...)
 	}
 	return touched, passed
-}
-
-// backendSecrets returns the client certificates that belong to single backends of the Gateway.
-func (g *gateway) backendSecrets(s *State) []record.Key {
-	var out []record.Key
-	for _, k := range g.usedBackends() {
-		if key := liveAs[record.Backend](s.entries[k].forFleet(g.fleet)).ClientKey(); key != nil {
-			out = append(out, *key)
-		}
-	}
-	return out
-}
-
-// ownsSecret reports whether a certificate belongs to the Gateway itself.
-func (g *gateway) ownsSecret(secret string) bool {
-	cluster, namespace, name := record.SplitName(secret)
-	return g.secrets[record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindSecret, Name: name}] > 0
 }
 
 // uses reports whether any resource of the Gateway depends on a backend.

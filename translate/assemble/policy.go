@@ -1,9 +1,7 @@
 package assemble
 
 import (
-	"maps"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -39,15 +37,41 @@ func (s *State) PolicyStatus(k record.Key) (PolicyStatus, bool) {
 	}
 	p = s.withCollector(s.withSecret(p))
 	out := PolicyStatus{Object: p.Object, Conditions: policyConditions(p)}
-	for _, f := range s.fleets {
-		if f.key.Cluster == k.Cluster && (f.gateway.usesServices(k.Namespace, p.Services) ||
-			f.key.Namespace == k.Namespace && slices.Contains(p.Gateways, f.key.Name)) {
-			out.Ancestors = append(out.Ancestors, PolicyAncestor{f.key, f.gateway.class.ControllerName,
-				overruledConditions(p, f.key)})
+	for _, g := range s.ancestors(s.entries[k]) {
+		out.Ancestors = append(out.Ancestors, PolicyAncestor{g, s.fleets[g].gateway.class.ControllerName,
+			overruledConditions(p, g)})
+	}
+	return out, true
+}
+
+// ancestors returns the managed Gateways that a policy names, or that refer to one of its targets, sorted.
+func (s *State) ancestors(policy *entry) (out []record.Key) {
+	for _, target := range policy.targets() {
+		if s.fleets[target] != nil {
+			out = append(out, target)
+		}
+		for backend := range s.used[target].All() {
+			out = slices.AppendSeq(out, s.users[backend].All())
 		}
 	}
-	slices.SortFunc(out.Ancestors, func(a, b PolicyAncestor) int { return a.Gateway.Compare(b.Gateway) })
-	return out, true
+	slices.SortFunc(out, record.Key.Compare)
+	return slices.Compact(out)
+}
+
+// targets returns the Gateways that a policy names, and its Services and XBackends as targetOf returns them.
+func (e *entry) targets() (out []record.Key) {
+	p := liveAs[record.Policy](e)
+	if p == nil {
+		return nil
+	}
+	add := func(kind record.Kind, names []string) {
+		for _, name := range names {
+			out = append(out, record.Key{Cluster: e.key.Cluster, Namespace: e.key.Namespace, Kind: kind, Name: name})
+		}
+	}
+	add(record.KindGateway, p.Gateways)
+	add(record.KindBackend, p.Services)
+	return out
 }
 
 // overruledConditions returns the conditions of a policy for a Gateway where another policy takes precedence, or nil if
@@ -106,41 +130,6 @@ func (s *State) Policies() []record.Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return sortedRecords(s.policies)
-}
-
-// usesServices reports whether the Gateway refers to a backend of one of the given Services.
-func (g *gateway) usesServices(namespace string, services []string) bool {
-	hit := func(b record.Key) bool {
-		service, _, _ := strings.Cut(b.Name, "/")
-		return b.Namespace == namespace && slices.Contains(services, service)
-	}
-	return slices.ContainsFunc(g.usedBackends(), hit)
-}
-
-// usedBackends returns the backends that the routes, the listener filters and the tracer of a Gateway refer to.
-func (g *gateway) usedBackends() []record.Key {
-	var out []record.Key
-	if t := g.record.Tracing; t != nil {
-		out = append(out, t.Collector)
-	}
-	// filters count even if no configuration uses their backends: the backends' policies say why not
-	out = append(out, filterBackends(slices.Collect(g.all()))...)
-	out = slices.AppendSeq(out, maps.Keys(g.backends))
-	for _, st := range g.streams {
-		for _, r := range st.routes {
-			out = append(out, r.backends()...)
-		}
-	}
-	return out
-}
-
-// markPolicies marks the policies in the namespaces of some backends, because their ancestors may have changed.
-func (s *State) markPolicies(backends []record.Key, w *work) {
-	for _, b := range backends {
-		for p := range s.policies[space{b.Cluster, b.Namespace}].All() {
-			w.status[p] = struct{}{}
-		}
-	}
 }
 
 // withTLS returns the cluster of a backend as a Gateway uses it: with TLS if the backend's policy requires it, and then

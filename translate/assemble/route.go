@@ -195,7 +195,6 @@ func (s *State) reattach(k record.Key, g *gateway, old, next *routeState, w *wor
 	for _, r := range passed {
 		w.status[r] = struct{}{}
 	}
-	s.markPolicies(touched, w)
 	for _, b := range touched {
 		w.backend(g.key, b)
 	}

@@ -55,6 +55,9 @@ type tables struct {
 	aside     map[record.Key]error // records whose newest content cannot be used
 
 	clustersets map[globalService]clusterset // the merged exports of each Service
+	users       index                        // by backend: the Gateways that refer to it
+	used        index                        // by targetOf: the backends that have users
+	targeting   index                        // by Gateway or targetOf: the policies that target it
 }
 
 type (
@@ -123,6 +126,9 @@ func newTables() tables {
 		aside:     map[record.Key]error{},
 
 		clustersets: map[globalService]clusterset{},
+		users:       index{},
+		used:        index{},
+		targeting:   index{},
 	}
 }
 
@@ -158,42 +164,14 @@ func (s *State) apply(changes []Change, w *work) Delta {
 	}
 	s.evaluateAll(w)
 	for k := range w.backends {
-		for _, f := range s.mayUse(k) {
-			if f.gateway.uses(k) {
-				w.backend(f.key, k)
-			}
+		for g := range s.users[k].All() {
+			w.backend(g, k)
 		}
 		for g := range s.entrances[k.Cluster] {
 			w.backend(g, k)
 		}
 	}
 	return s.delta(w)
-}
-
-// mayUse returns the fleets that may depend on a backend, by Gateway. These are the fleets of the routes that refer to
-// it. If that costs less, or if something other than a route refers to the backend, such as a tracing policy, mayUse
-// returns all fleets.
-func (s *State) mayUse(backend record.Key) map[record.Key]*fleet {
-	referrers := s.referrers[backend]
-	if referrers.Len() >= len(s.fleets) {
-		return s.fleets
-	}
-	out := map[record.Key]*fleet{}
-	for k := range referrers.All() {
-		if k.Kind != record.KindRoute {
-			return s.fleets
-		}
-		r := s.routes[k]
-		if r == nil {
-			continue
-		}
-		for _, g := range r.attachments.gateways() {
-			if f := s.fleets[g]; f != nil {
-				out[g] = f
-			}
-		}
-	}
-	return out
 }
 
 // fleet returns the fleet with a name, or nil if there is none.
@@ -387,6 +365,9 @@ func (s *State) index(e *entry) {
 		for _, k := range e.policyRefs() {
 			s.referrers.Add(k, e.key)
 		}
+		for _, k := range e.targets() {
+			s.targeting.Add(k, e.key)
+		}
 	case record.KindExport:
 		s.exports.Add(globalService{e.key.Namespace, e.key.Name}, e.key)
 	case record.KindBackend:
@@ -419,6 +400,9 @@ func (s *State) unindex(e *entry) {
 		s.policies.Remove(space{e.key.Cluster, e.key.Namespace}, e.key)
 		for _, k := range e.policyRefs() {
 			s.referrers.Remove(k, e.key)
+		}
+		for _, k := range e.targets() {
+			s.targeting.Remove(k, e.key)
 		}
 	case record.KindExport:
 		s.exports.Remove(globalService{e.key.Namespace, e.key.Name}, e.key)
@@ -536,20 +520,15 @@ func (s *State) rebuild(k record.Key, w *work) {
 	var before *gateway
 	if f != nil {
 		before = f.gateway
-		s.markPolicies(before.usedBackends(), w)
+		s.unindexUsers(f, w)
 	}
 	for _, g := range []*gateway{before, next} {
 		if g != nil { // the class may have become used or unused
 			w.status[record.Key{Cluster: k.Cluster, Kind: record.KindClass, Name: g.record.Class}] = struct{}{}
 		}
 	}
-	if next != nil {
-		s.markPolicies(next.usedBackends(), w)
-	}
 	s.setEntrance(k, next)
-	if (next == nil) != (f == nil) {
-		s.markDependents(k, w)
-	}
+	s.markDependents(k, w)
 	name := record.FleetName(k.Cluster, k.Namespace, k.Name)
 	_, held := s.held[k]
 	delete(s.held, k)
@@ -566,7 +545,7 @@ func (s *State) rebuild(k record.Key, w *work) {
 		delete(w.fleets, k)
 		w.gone[k] = name
 	case f == nil:
-		s.fleets[k] = &fleet{key: k, name: next.fleet, gateway: next, resources: map[resourceKey]resource.Resource{}}
+		s.fleets[k] = newFleet(next)
 	default:
 		f.gateway = next
 	}
@@ -584,7 +563,7 @@ func (s *State) rebuild(k record.Key, w *work) {
 // markDependents marks the objects whose status depends on whether a Gateway exists: policies, which gain or lose an
 // ancestor, and its ListenerSets, including those of which only the previous version names it.
 func (s *State) markDependents(gateway record.Key, w *work) {
-	for p := range s.policies[space{gateway.Cluster, gateway.Namespace}].All() {
+	for p := range s.targeting[gateway].All() {
 		w.status[p] = struct{}{}
 	}
 	for set := range s.sets[gateway].All() {
@@ -631,6 +610,7 @@ func (s *State) delta(w *work) Delta {
 	parallel.For(len(keys), func(i int) { refreshed[i] = s.fleets[keys[i]].refresh(w.fleets[keys[i]], s) })
 	for i, k := range keys {
 		f := s.fleets[k]
+		s.indexUsers(f, w.fleets[k], w)
 		if changed := refreshed[i]; len(changed) > 0 || !f.announced {
 			out.Fleets = append(out.Fleets, FleetDelta{Fleet: f.name, Gateway: k, Whole: !f.announced,
 				Resources: changed})

@@ -23,6 +23,7 @@ type stream struct {
 	listener *listener
 	domain   string // server name, "*" = any
 	routes   map[record.Key]contender
+	best     contender    // the first of routes; see winner
 	sends    []record.Key // its backends, as of the last flush
 }
 
@@ -81,6 +82,9 @@ func (g *gateway) dropStream(st *stream) {
 	delete(g.streams, st.name)
 	delete(g.dirtyStreams, st)
 	delete(st.listener.flows, st.domain)
+	for _, r := range st.routes {
+		g.countNamed(r.backends(), -1)
+	}
 	g.setSends(st, nil)
 	g.withdraw(resource.Cluster, st.name)
 	g.withdraw(resource.Endpoints, st.name)
@@ -118,7 +122,7 @@ func (g *gateway) placeStreams(k record.Key, s *served, old, bindings []binding)
 		}
 		before[st], g.dirtyStreams[st] = st.serves(), struct{}{}
 		touched = append(touched, st.routes[k].backends()...)
-		delete(st.routes, k)
+		g.removeContender(st, k)
 	}
 	for _, b := range bindings {
 		if s != nil && len(b.configs) == 0 {
@@ -126,7 +130,7 @@ func (g *gateway) placeStreams(k record.Key, s *served, old, bindings []binding)
 			if _, known := before[st]; !known {
 				before[st] = st.serves()
 			}
-			st.routes[k] = contender{s, b.original}
+			g.addContender(st, contender{s, b.original})
 			touched = append(touched, s.backends()...)
 		}
 	}
@@ -155,24 +159,46 @@ func (g *gateway) refreshStream(b binding, k record.Key, index uint64) {
 		again := *st.routes[k].served
 		again.index = index
 		st.routes[k], g.dirtyStreams[st] = contender{&again, st.routes[k].original}, struct{}{}
+		if st.best.key == k {
+			st.best = st.routes[k]
+		}
+	}
+}
+
+// addContender adds a route to a stream, or replaces it.
+func (g *gateway) addContender(st *stream, c contender) {
+	g.removeContender(st, c.key)
+	st.routes[c.key] = c
+	st.consider(c)
+	g.countNamed(c.backends(), 1)
+}
+
+func (g *gateway) removeContender(st *stream, k record.Key) {
+	c, there := st.routes[k]
+	if !there {
+		return
+	}
+	delete(st.routes, k)
+	g.countNamed(c.backends(), -1)
+	if st.best.key == k {
+		st.best = contender{}
+		for _, c := range st.routes {
+			st.consider(c)
+		}
+	}
+}
+
+// consider makes a route the winner if it precedes the current one.
+func (st *stream) consider(c contender) {
+	if st.best.served == nil ||
+		cmp.Or(compareSpecificity(c.original, st.best.original), compareRoute(c.served, st.best.served)) < 0 {
+		st.best = c
 	}
 }
 
 // winner returns the one route that is served: that with the most specific hostname, then the oldest, then the first by
 // name. It returns nil if there is none.
-func (st *stream) winner() *served {
-	var best *contender
-	for _, c := range st.routes {
-		if best == nil || cmp.Or(compareSpecificity(c.original, best.original),
-			compareRoute(c.served, best.served)) < 0 {
-			best = &c
-		}
-	}
-	if best == nil {
-		return nil
-	}
-	return best.served
-}
+func (st *stream) winner() *served { return st.best.served }
 
 // flushStreams rebuilds the cluster, the endpoints and the filter chain of each stream that changed.
 func (g *gateway) flushStreams(s *State) {

@@ -123,6 +123,7 @@ func (u *update) takeOut(owner *listenerSet) {
 		u.g.countSecrets(l, -1)
 		u.g.budget.release(l.certified)
 	}
+	u.g.countNamed(filterBackends(u.g.of(owner)), -1)
 	delete(u.g.crowded, owner)
 	if owner != nil && owner.accepted {
 		owner.accepted = false
@@ -170,6 +171,7 @@ func (u *update) judge(owner *listenerSet) (changed []*listener) {
 		l.port.enter(l)
 		g.countSecrets(l, 1)
 	}
+	g.countNamed(filterBackends(listeners), 1)
 	if owner != nil {
 		if owner.accepted = setAccepted(g, owner).Status == metav1.ConditionTrue; owner.accepted {
 			g.acceptedSets++
@@ -250,7 +252,6 @@ func (u *update) dropConfigs(configs []*config) {
 
 // touch marks backends whose use by the Gateway may have changed.
 func (u *update) touch(backends []record.Key) {
-	u.s.markPolicies(backends, u.w)
 	for _, b := range backends {
 		u.w.backend(u.g.key, b)
 	}
