@@ -266,18 +266,16 @@ func (f *fleet) allExported(s *State) (out []resource.Resource) {
 	if !f.gateway.entrance {
 		return nil
 	}
-	for _, all := range s.exports {
-		for k := range all.All() {
-			x := liveAs[record.Export](s.entries[k])
-			if k.Cluster != f.key.Cluster || x == nil {
-				continue
-			}
-			for _, p := range x.Ports {
-				if p.Backend != nil {
-					made := s.exported(*p.Backend, f.gateway)
-					f.exported[*p.Backend] = keysOf(made)
-					out = append(out, made...)
-				}
+	for k := range s.exports[f.key.Cluster].All() {
+		x := liveAs[record.Export](s.entries[k])
+		if x == nil {
+			continue
+		}
+		for _, p := range x.Ports {
+			if p.Backend != nil {
+				made := s.exported(*p.Backend, f.gateway)
+				f.exported[*p.Backend] = keysOf(made)
+				out = append(out, made...)
 			}
 		}
 	}

@@ -197,9 +197,7 @@ func (s *State) ClassStatus(k record.Key) (ClassStatus, bool) {
 		return ClassStatus{}, false
 	}
 	out := classStatus(c)
-	for _, f := range s.fleets {
-		out.Used = out.Used || f.key.Cluster == k.Cluster && f.gateway.record.Class == k.Name
-	}
+	out.Used = s.classUses[k] > 0
 	return out, true
 }
 

@@ -43,11 +43,11 @@ type tables struct {
 	sets      index              // by Gateway: ListenerSets that name it
 	policies  spaceIndex         // by namespace: its policies on backends
 	spaces    spaceIndex         // by namespace: its routes and ListenerSets
-	exports   serviceIndex       // ServiceExports
+	exports   clusterIndex       // ServiceExports
 	imports   serviceIndex       // backends that refer to a ServiceImport
 	entrances map[string]set     // by cluster: east-west Gateways, which serve other clusters
 	scopes    map[string]*scoped // by cluster: default Gateways, and the routes that ask for them
-	gateways  set                // records of Gateways
+	gateways  clusterIndex       // records of Gateways
 	fleets    map[record.Key]*fleet
 	routes    map[record.Key]*routeState
 	attached  index                // by Gateway: routes whose status mentions it, or whose traffic it serves
@@ -58,12 +58,15 @@ type tables struct {
 	users       index                        // by backend: the Gateways that refer to it
 	used        index                        // by targetOf: the backends that have users
 	targeting   index                        // by Gateway or targetOf: the policies that target it
+	classUses   map[record.Key]int           // by class: the number of its fleets
 }
 
 type (
 	set        map[record.Key]struct{}
 	index      = smallset.Index[record.Key, record.Key]
 	spaceIndex = smallset.Index[space, record.Key]
+	// clusterIndex has the records of each member cluster.
+	clusterIndex = smallset.Index[string, record.Key]
 	// serviceIndex has Services of all member clusters.
 	serviceIndex = smallset.Index[globalService, record.Key]
 )
@@ -114,11 +117,11 @@ func newTables() tables {
 		sets:      index{},
 		policies:  spaceIndex{},
 		spaces:    spaceIndex{},
-		exports:   serviceIndex{},
+		exports:   clusterIndex{},
 		imports:   serviceIndex{},
 		entrances: map[string]set{},
 		scopes:    map[string]*scoped{},
-		gateways:  set{},
+		gateways:  clusterIndex{},
 		fleets:    map[record.Key]*fleet{},
 		routes:    map[record.Key]*routeState{},
 		attached:  index{},
@@ -129,6 +132,7 @@ func newTables() tables {
 		users:       index{},
 		used:        index{},
 		targeting:   index{},
+		classUses:   map[record.Key]int{},
 	}
 }
 
@@ -278,11 +282,7 @@ func (s *State) mark(k record.Key, next *entry, w *work) {
 		s.markReferrers(s.spaces[space{k.Cluster, k.Namespace}], w)
 	case record.KindClass:
 		w.status[k] = struct{}{}
-		for g := range s.gateways {
-			if g.Cluster == k.Cluster {
-				w.gateways[g] = struct{}{}
-			}
-		}
+		s.markReferrers(s.gateways[k.Cluster], w)
 	}
 }
 
@@ -358,7 +358,7 @@ func (s *State) index(e *entry) {
 	}
 	switch e.key.Kind {
 	case record.KindGateway:
-		s.gateways[e.key] = struct{}{}
+		s.gateways.Add(e.key.Cluster, e.key)
 		s.indexScope(e)
 	case record.KindPolicy:
 		s.policies.Add(space{e.key.Cluster, e.key.Namespace}, e.key)
@@ -369,7 +369,7 @@ func (s *State) index(e *entry) {
 			s.targeting.Add(k, e.key)
 		}
 	case record.KindExport:
-		s.exports.Add(globalService{e.key.Namespace, e.key.Name}, e.key)
+		s.exports.Add(e.key.Cluster, e.key)
 	case record.KindBackend:
 		if service, ok := importedBy(e.key); ok {
 			s.imports.Add(service, e.key)
@@ -394,7 +394,7 @@ func (s *State) unindex(e *entry) {
 	}
 	switch e.key.Kind {
 	case record.KindGateway:
-		delete(s.gateways, e.key)
+		s.gateways.Remove(e.key.Cluster, e.key)
 		s.unindexScope(e)
 	case record.KindPolicy:
 		s.policies.Remove(space{e.key.Cluster, e.key.Namespace}, e.key)
@@ -405,7 +405,7 @@ func (s *State) unindex(e *entry) {
 			s.targeting.Remove(k, e.key)
 		}
 	case record.KindExport:
-		s.exports.Remove(globalService{e.key.Namespace, e.key.Name}, e.key)
+		s.exports.Remove(e.key.Cluster, e.key)
 	case record.KindBackend:
 		if service, ok := importedBy(e.key); ok {
 			s.imports.Remove(service, e.key)
@@ -522,11 +522,8 @@ func (s *State) rebuild(k record.Key, w *work) {
 		before = f.gateway
 		s.unindexUsers(f, w)
 	}
-	for _, g := range []*gateway{before, next} {
-		if g != nil { // the class may have become used or unused
-			w.status[record.Key{Cluster: k.Cluster, Kind: record.KindClass, Name: g.record.Class}] = struct{}{}
-		}
-	}
+	s.countClass(before, -1, w)
+	s.countClass(next, 1, w)
 	s.setEntrance(k, next)
 	s.markDependents(k, w)
 	name := record.FleetName(k.Cluster, k.Namespace, k.Name)
@@ -557,6 +554,15 @@ func (s *State) rebuild(k record.Key, w *work) {
 	}
 	for _, g := range []*gateway{before, next} {
 		s.touchOwners(g, w)
+	}
+}
+
+// countClass adds to the number of fleets of a Gateway's class, which may become used or unused.
+func (s *State) countClass(g *gateway, more int, w *work) {
+	if g != nil {
+		class := record.Key{Cluster: g.key.Cluster, Kind: record.KindClass, Name: g.record.Class}
+		tally(s.classUses, class, more)
+		w.status[class] = struct{}{}
 	}
 }
 
