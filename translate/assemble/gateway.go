@@ -34,7 +34,8 @@ type gateway struct {
 	sets         []*listenerSet // ListenerSets that name it, in order of precedence
 	setsByKey    map[record.Key]*listenerSet
 	acceptedSets int32
-	ports        map[string]*port // by name
+	ports        map[string]*port   // by name
+	plaintext    map[*port]struct{} // the ports that serve HTTP
 	budget       certificateBudget
 	crowded      map[*listenerSet]struct{} // owners with a certificate that the budget had no room for
 	managers     map[managerKey]managerSettings
@@ -54,6 +55,7 @@ type gateway struct {
 	dirtySecrets set
 	dirtyConfigs map[*config]struct{}
 	dirtyStreams map[*stream]struct{}
+	dirtyPorts   map[*port]struct{}
 	streamsMoved bool         // streamBackends
 	overruling   []record.Key // routes whose overruling route changed
 }
@@ -69,14 +71,14 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 
 		setsByKey: map[record.Key]*listenerSet{}, ports: map[string]*port{}, crowded: map[*listenerSet]struct{}{},
 		budget:   certificateBudget{max: s.config.MaxCertificates, taken: map[record.Key]int{}},
-		managers: map[managerKey]managerSettings{},
+		managers: map[managerKey]managerSettings{}, plaintext: map[*port]struct{}{},
 
 		secrets: map[record.Key]int{}, configs: map[string]*config{}, backends: map[record.Key][]*config{},
 		streams: map[string]*stream{}, streamBackends: map[record.Key][]*stream{},
 		named: map[record.Key]int{}, made: map[resourceKey]resource.Resource{},
 
 		dirtyMade: map[resourceKey]struct{}{}, dirtySecrets: set{}, dirtyConfigs: map[*config]struct{}{},
-		dirtyStreams: map[*stream]struct{}{},
+		dirtyStreams: map[*stream]struct{}{}, dirtyPorts: map[*port]struct{}{},
 	}
 	g.forms = g.formsBefore(s.fleets[k])
 	g.setTracer(s)
@@ -101,7 +103,7 @@ func (g *gateway) adopt(s *State, h *gateway) bool {
 	}
 	g.live, g.withheld, g.problems, g.class = h.live, h.withheld, h.problems, h.class
 	for p, c := range validation {
-		p.clients, p.chains.own = c, nil
+		p.clients, p.chains.own, g.dirtyPorts[p] = c, nil, struct{}{}
 	}
 	if k := g.record.ClientKey; k != nil {
 		g.dirtySecrets[*k] = struct{}{}

@@ -1,8 +1,6 @@
 package assemble
 
 import (
-	"slices"
-
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -37,14 +35,16 @@ func (s *State) Infrastructure(k record.Key) (Infrastructure, bool) {
 	if i := g.record.Infrastructure; i != nil {
 		out.Asked = *i
 	}
+	seen := map[*port]bool{}
 	for l := range g.all() {
 		if len(out.Ports) == len(g.ports) {
 			break
 		}
-		p := Port{Number: l.Port, UDP: l.port.udp}
-		if slices.Contains(out.Ports, p) {
+		if seen[l.port] {
 			continue
 		}
+		seen[l.port] = true
+		p := Port{Number: l.Port, UDP: l.port.udp}
 		if out.Ports = append(out.Ports, p); !l.port.served() {
 			out.Closed = append(out.Closed, p)
 		}

@@ -76,7 +76,7 @@ func (g *gateway) formsFor(scopedFrom int) forms {
 			exact, copied = max(exact, len(c.hosts)-len(c.wildcards)), max(copied, c.copied())
 		}
 	}
-	for _, p := range g.ports {
+	for p := range g.plaintext {
 		measure(p.shared)
 	}
 	for _, l := range g.listeners {
@@ -118,7 +118,7 @@ func (g *gateway) changeForms(next forms, s *State) {
 	before := g.forms
 	g.forms = next
 	for _, p := range g.ports {
-		p.chains.own = nil
+		p.chains.own, g.dirtyPorts[p] = nil, struct{}{}
 	}
 	if before.scoped() == next.scoped() {
 		return

@@ -88,7 +88,7 @@ func (b *bucket) flush() {
 
 // flushPorts updates the resources of the ports that changed, and drops the ports that have no listeners left.
 func (g *gateway) flushPorts() {
-	for name, p := range g.ports {
+	for p := range g.dirtyPorts {
 		all := p.chains.own == nil
 		g.flushDirectory(p, all)
 		if all {
@@ -99,8 +99,11 @@ func (g *gateway) flushPorts() {
 			g.flushSocket(p)
 		}
 		if len(p.byHost) == 0 {
-			delete(g.ports, name)
+			delete(g.ports, p.name)
 		}
+	}
+	if len(g.dirtyPorts) > 0 {
+		g.dirtyPorts = map[*port]struct{}{}
 	}
 }
 

@@ -58,7 +58,7 @@ func gatewayStatus(g *gateway) GatewayStatus {
 	}
 	any := false
 	for _, p := range g.ports {
-		if !slices.Contains(out.Ports, p.number) && p.served() {
+		if p.served() {
 			out.Ports = append(out.Ports, p.number)
 		}
 		any = any || p.forwarding > 0
@@ -68,6 +68,7 @@ func gatewayStatus(g *gateway) GatewayStatus {
 		out.Facts = append(out.Facts, l.facts())
 	}
 	slices.Sort(out.Ports)
+	out.Ports = slices.Compact(out.Ports)
 	accepted := gatewayAccepted(g)
 	out.Conditions = append([]metav1.Condition{accepted}, others(g.problems, g.record.Object.Generation,
 		accepted.Type)...)

@@ -89,6 +89,7 @@ func (g *gateway) dropStream(st *stream) {
 	g.withdraw(resource.Cluster, st.name)
 	g.withdraw(resource.Endpoints, st.name)
 	st.listener.port.chains.remove(st.name)
+	g.dirtyPorts[st.listener.port] = struct{}{}
 }
 
 // setSends records the backends that a stream depends on.
@@ -213,6 +214,7 @@ func (g *gateway) flushStreams(s *State) {
 		}
 		if b, err := g.streamBlock(st); err == nil { // check has built the listener's first one
 			st.listener.port.chains.put(st.name, b)
+			g.dirtyPorts[st.listener.port] = struct{}{}
 		}
 	}
 	if len(g.dirtyStreams) > 0 {

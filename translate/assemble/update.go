@@ -285,7 +285,9 @@ func (u *update) updateNeighbours() {
 		if !slices.Equal(before.protocols, slices.Sorted(maps.Keys(p.serving))) {
 			p.chains.own = nil
 		}
+		u.g.dirtyPorts[p], u.g.plaintext[p] = struct{}{}, struct{}{}
 		if p.serving[protocolHTTP] == 0 {
+			delete(u.g.plaintext, p)
 			u.dropConfigs(p.shared)
 			p.shared = nil
 		}
