@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/translate"
 )
@@ -162,9 +163,9 @@ func (m many) round(t testing.TB, n, version int) [][]object {
 }
 
 // BenchmarkGrowthOfSteps times the steps of TestGrowth at 10 n and 100 n, to find loops that allocate nothing. An
-// addition is timed together with its removal. Select one row, and profile it:
+// operation is a step and its reversal. Select one row, and profile it:
 //
-//	go test ./translate/assemble -run - -bench 'GrowthOfSteps/^Gateways$' -cpuprofile cpu.out
+//	go test ./translate/assemble -run - -bench 'GrowthOfSteps/^Gateways$' -benchtime 50ms -cpuprofile cpu.out
 func BenchmarkGrowthOfSteps(b *testing.B) {
 	for _, m := range everything {
 		b.Run(m.name, func(b *testing.B) {
@@ -186,10 +187,14 @@ func (m many) benchmark(b *testing.B, n int) {
 	alternate := func(name string, first, second []object) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
+			fastest := time.Hour // other processes disturb it less than the mean
 			for b.Loop() {
+				began := time.Now()
 				s.apply(first)
 				s.apply(second)
+				fastest = min(fastest, time.Since(began))
 			}
+			b.ReportMetric(float64(fastest), "fastest-ns/op")
 		})
 	}
 	alternate("add", one[0], one[1])
