@@ -47,14 +47,8 @@ func committedRun(t *testing.T, name string) committed {
 	return committed{run, t, name}
 }
 
-// values returns the values of all series of a subject and a metric whose size includes at.
-func (c committed) values(subject, metric string, at size) (values []float64) {
-	for _, s := range c.Series {
-		if s.Subject == subject && s.Metric == metric && size(s.Size).has(at) {
-			values = append(values, s.Values...)
-		}
-	}
-	return values
+func (c committed) values(subject, metric string, at size) []float64 {
+	return values(c.Run, is(subject), metric, at)
 }
 
 // cell returns a statistic of the values as text.
@@ -91,7 +85,6 @@ type comparison struct {
 	title, run, metric string
 	at                 size
 	statistic          func([]float64) float64
-	target             string // its name in targets.yaml; "" = it has none
 	headline           bool
 }
 
@@ -100,26 +93,21 @@ const thousand = "full/thousand-routes"
 var at1000 = size{"routes": 1000}
 
 var comparisons = []comparison{
-	{"new route to first 200, mean of routes 1 to 100", thousand, "route-ready", size{"routes": 100}, mean, "", false},
-	{"new route to first 200, mean of routes 901 to 1,000", thousand, "route-ready", at1000, mean,
-		"New route to first 200, mean", true},
-	{"new route to first 200, mean of all 1,000", thousand, "route-ready", nil, mean, "", false},
-	{"wrong answers, such as 503, while 1,000 routes were created", thousand, "wrong-answers", nil, sum, "", true},
-	{"CPU of the control plane for one new route among 1,000", thousand, "cpu-per-change", at1000, ofNewRoutes,
-		"CPU of all replicas for one changed route", true},
-	{"CPU of an Envoy for it", thousand, "proxy-cpu-per-change", at1000, ofNewRoutes,
-		"CPU of one Envoy for one changed route", false},
-	{"1,000 routes at once: until `attachedRoutes` is right", thousand, "attached", at1000, median,
-		"Routes made at once, until every status is right", true},
-	{"writes to the Gateway for them", thousand, "status-writes", at1000, median, "", false},
-	{"CPU at rest with 1,000 routes, mean", thousand, "cpu", at1000, atRest, "All replicas at rest", true},
-	{"CPU at 1.5 changes a second, mean", thousand, "cpu", at1000, inChurn, "Churn of 1.5 events a second", false},
-	{"memory with 1,000 routes", thousand, "memory", at1000, median, "Memory of three replicas", true},
-	{"CPU of an Envoy for each request", "full/requests", "proxy-cpu-per-request", nil, median, "", false},
-	{"the API server is back after an outage: until a change is live", "quick/cluster-outage", "recovery", nil, median,
-		"", false},
+	{"new route to first 200, mean of routes 1 to 100", thousand, "route-ready", size{"routes": 100}, mean, false},
+	{"new route to first 200, mean of routes 901 to 1,000", thousand, "route-ready", at1000, mean, true},
+	{"new route to first 200, mean of all 1,000", thousand, "route-ready", nil, mean, false},
+	{"wrong answers, such as 503, while 1,000 routes were created", thousand, "wrong-answers", nil, sum, true},
+	{"CPU of the control plane for one new route among 1,000", thousand, "cpu-per-change", at1000, ofNewRoutes, true},
+	{"CPU of an Envoy for it", thousand, "proxy-cpu-per-change", at1000, ofNewRoutes, false},
+	{"1,000 routes at once: until `attachedRoutes` is right", thousand, "attached", at1000, median, true},
+	{"writes to the Gateway for them", thousand, "status-writes", at1000, median, false},
+	{"CPU at rest with 1,000 routes, mean", thousand, "cpu", at1000, atRest, true},
+	{"CPU at 1.5 changes a second, mean", thousand, "cpu", at1000, inChurn, false},
+	{"memory with 1,000 routes", thousand, "memory", at1000, median, true},
+	{"CPU of an Envoy for each request", "full/requests", "proxy-cpu-per-request", nil, median, false},
+	{"the API server is back after an outage: until a change is live", "quick/cluster-outage", "recovery", nil, median, false},
 	{"all processes restart while the API server is down: until requests are answered", "quick/cold-restart",
-		"recovery", nil, median, "Every API down: start to first complete xDS response", false},
+		"recovery", nil, median, false},
 }
 
 // cells returns the title and the figures of both. The peer has none if the run stopped waiting for it.
@@ -135,23 +123,6 @@ func (c comparison) cells(t *testing.T) []string {
 	return []string{c.title, run.cell(result.Fleetgate, c.metric, c.at, c.statistic), theirs}
 }
 
-// goals returns the values of a target for each of its sizes, the smallest first.
-func goals(t *testing.T, name string) (values []string) {
-	all, err := readTargets()
-	i := slices.IndexFunc(all, func(target target) bool { return target.Name == name })
-	if i < 0 {
-		t.Fatalf("there is no target %q: %v", name, err)
-	}
-	for _, w := range all[i].Wanted {
-		if all[i].Against != "" {
-			values = append(values, times(w.Value))
-		} else {
-			values = append(values, format(w.Value, result.Find(all[i].Metric).Unit))
-		}
-	}
-	return values
-}
-
 func headline(t *testing.T) string {
 	run := committedRun(t, thousand)
 	rows := [][]string{{"", "Fleetgate, three replicas", "Envoy Gateway " + run.Versions[peer] + ", one replica"}}
@@ -165,13 +136,9 @@ func headline(t *testing.T) string {
 }
 
 func peerTable(t *testing.T) string {
-	rows := [][]string{{"", "Fleetgate", "Envoy Gateway " + committedRun(t, thousand).Versions[peer], "our goal", "run"}}
+	rows := [][]string{{"", "Fleetgate", "Envoy Gateway " + committedRun(t, thousand).Versions[peer], "run"}}
 	for _, c := range comparisons {
-		goal := ""
-		if c.target != "" {
-			goal = goals(t, c.target)[0]
-		}
-		rows = append(rows, append(c.cells(t), goal, "`"+c.run+"`"))
+		rows = append(rows, append(c.cells(t), "`"+c.run+"`"))
 	}
 	return readme.Table(rows)
 }
@@ -228,9 +195,8 @@ func dividedTable(t *testing.T) string {
 
 func killsTable(t *testing.T) string {
 	rows := [][]string{{"routes", "until the next change is live", "from its start until it has configured an Envoy",
-		"our goal for that", "run"}}
-	start := goals(t, "Every API down: start to first complete xDS response")
-	for i, c := range []column{{run: "full/large-10k", at: at1000}, {run: "full/large-10k", at: size{"routes": 10000}},
+		"run"}}
+	for _, c := range []column{{run: "full/large-10k", at: at1000}, {run: "full/large-10k", at: size{"routes": 10000}},
 		{run: "full/large", at: size{"routes": 100000}}} {
 		run := committedRun(t, c.run)
 		each := func(metric string) string {
@@ -243,7 +209,7 @@ func killsTable(t *testing.T) string {
 			}
 			return strings.Join(texts, ", ")
 		}
-		rows = append(rows, []string{thousands(float64(c.at["routes"])), each("recovery"), each("restart"), start[i],
+		rows = append(rows, []string{thousands(float64(c.at["routes"])), each("recovery"), each("restart"),
 			"`" + c.run + "`"})
 	}
 	return readme.Table(rows)
@@ -261,8 +227,7 @@ func fanoutTable(t *testing.T) string {
 				times(median(run.values(subject, cpu[1], c.at)) / floor), cell(memory), "`" + c.run + "`"})
 		}
 	}
-	return readme.Table(rows) + "\nOur goal for 1,000 Envoys is " + goals(t, "CPU of a fan-out against the floor")[0] +
-		" the CPU of the floor."
+	return readme.Table(rows)
 }
 
 func reconnectTable(t *testing.T) string {

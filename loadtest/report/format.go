@@ -64,8 +64,8 @@ func thousands(v float64) string {
 
 // times returns a ratio as text: 4.2x.
 func times(ratio float64) string {
-	if ratio > 1 && ratio < 1.1 {
-		return fmt.Sprintf("%.3gx", ratio) // not "1x", which would hide the difference
+	if ratio > 1 && ratio < 1.1 || ratio >= 99.5 {
+		return digits(ratio) + "x" // neither "1x", which would hide the difference, nor "1e+02x"
 	}
 	return fmt.Sprintf("%.2gx", ratio)
 }

@@ -46,10 +46,8 @@ func varying(rows []row, targets []target) map[string][]int {
 	maps.DeleteFunc(values, func(_ string, all []int) bool { return slices.Min(all) == slices.Max(all) })
 	for axis, measured := range values {
 		for _, t := range targets {
-			for _, w := range t.Wanted {
-				if w.At[axis] > slices.Max(measured) {
-					values[axis] = append(values[axis], w.At[axis])
-				}
+			if t.At[axis] > slices.Max(measured) {
+				values[axis] = append(values[axis], t.At[axis])
 			}
 		}
 		slices.Sort(values[axis])

@@ -28,7 +28,7 @@ func TestGridEstimatesWhatWasNotMeasured(t *testing.T) {
 		})
 	}
 	s := study{runs: []*result.Run{run}, rows: groupRows([]*result.Run{run})}
-	tables := s.grids([]target{{Wanted: []wanted{{At: size{"routes": 100000}}}}})
+	tables := s.grids([]target{{At: size{"routes": 100000}}})
 	if len(tables) != 1 {
 		t.Fatalf("%d tables, want one for the only metric", len(tables))
 	}

@@ -29,30 +29,40 @@ var numberAndUnit = regexp.MustCompile(`([0-9]) `)
 // unbroken keeps numbers and their units on one line.
 func unbroken(cell string) string { return numberAndUnit.ReplaceAllString(cell, "$1\u00a0") }
 
-// HTML writes the report as a single self-contained page.
+// section is what the page shows of one study.
+type section struct {
+	ID, Name, About, Partial string
+	Notes                    []string
+	Sizes, Times             []figure
+	Tables                   []table
+	Facts                    []fact
+}
+
+// HTML writes the report as a single self-contained page: wins and losses, then plots, then tables.
 func (r *Report) HTML(out io.Writer) error {
 	colors := palette(r.rows)
-	type section struct {
-		Name, About, Partial string
-		Notes                []string
-		Sizes, Times         []figure
-		Tables               []table
-		Facts                []fact
-	}
 	data := struct {
-		Style    template.CSS
-		Summary  string
-		Overview []table
-		Studies  []section
-	}{Style: pageStyle, Summary: r.summary(), Overview: nonEmpty(r.targetsTable, r.overview())}
+		Style                 template.CSS
+		Summary               string
+		Chart                 scoreChart
+		Targets, Medians      table
+		Studies, Sizes, Times []section // all, and those with plots of each kind
+	}{Style: pageStyle, Summary: r.summary(), Chart: r.scoreChart(), Targets: r.targetsTable, Medians: r.overview()}
 	for _, s := range r.studies() {
-		data.Studies = append(data.Studies, section{
-			Name: s.title(), About: s.last().About, Partial: s.partial(), Notes: s.last().Notes,
+		part := section{
+			ID: s.name, Name: s.title(), About: s.last().About, Partial: s.partial(), Notes: s.last().Notes,
 			Sizes: sizeFigures(s.rows, colors), Times: s.timeFigures(colors),
 			Tables: nonEmpty(slices.Concat(
 				s.grids(r.targets), []table{s.measured(false), s.extrapolated(), s.measured(true)})...),
 			Facts: facts(s.last()),
-		})
+		}
+		data.Studies = append(data.Studies, part)
+		if len(part.Sizes) > 0 {
+			data.Sizes = append(data.Sizes, part)
+		}
+		if len(part.Times) > 0 {
+			data.Times = append(data.Times, part)
+		}
 	}
 	return page.Execute(out, data)
 }

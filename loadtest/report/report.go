@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/loadtest/result"
 )
@@ -31,7 +30,7 @@ func New(runs []*result.Run) (*Report, error) {
 		return nil, err
 	}
 	rows := groupRows(runs)
-	return &Report{runs, rows, all, targetTable(rows, all)}, nil
+	return &Report{runs, rows, all, targetTable(runs, all)}, nil
 }
 
 // Text writes the report's main tables for a terminal.
@@ -41,7 +40,7 @@ func (r *Report) Text(out io.Writer) error { return r.tables(out, table.text) }
 func (r *Report) Markdown(out io.Writer) error { return r.tables(out, table.markdown) }
 
 func (r *Report) tables(out io.Writer, write func(table, io.Writer) error) error {
-	for i, t := range nonEmpty(r.targetsTable, r.overview()) {
+	for i, t := range nonEmpty(append(r.scoreTables(), r.targetsTable, r.overview())...) {
 		if i > 0 {
 			if _, err := io.WriteString(out, "\n"); err != nil {
 				return err
@@ -114,8 +113,8 @@ func (s study) partial() string {
 func (r *Report) overview() table {
 	t := table{
 		Title: "Medians at the largest size",
-		Head:  []string{"Study", "Metric", "Size", "Fleetgate", "Others"},
-		Note:  "Ratios are to Fleetgate in the same run. Of several runs: the median (minimum to maximum).",
+		Head:  []string{"Study", "Metric", "Size", "Subject", "Median", "Result"},
+		Note:  "A result compares a subject with Fleetgate in the same run.",
 	}
 	for _, s := range r.studies() {
 		for _, group := range byMetric(s.rows) {
@@ -123,29 +122,22 @@ func (r *Report) overview() table {
 				continue
 			}
 			shown := slices.MaxFunc(group, func(a, b row) int {
-				return cmp.Or(cmp.Compare(min(1, len(a.ratios)), min(1, len(b.ratios))), compareSizes(a.size, b.size))
+				return cmp.Or(cmp.Compare(min(1, len(a.pairs)), min(1, len(b.pairs))), compareSizes(a.size, b.size))
 			})
-			var own string
-			var others []string
 			for _, row := range group {
-				median := format(row.summary().median, row.metric.Unit)
-				switch {
-				case compareSizes(row.size, shown.size) != 0:
-				case row.subject == result.Fleetgate:
-					own = median
-				default:
-					others = append(others, row.subject+" "+cmp.Or(ratioText(row.ratios), median))
+				if compareSizes(row.size, shown.size) == 0 {
+					t.Lines = append(t.Lines, tableLine{row.class(), []string{
+						s.name, row.metric.Title, row.size.String(), row.subject,
+						format(row.summary().median, row.metric.Unit), row.winner(),
+					}})
 				}
 			}
-			t.Lines = append(t.Lines, tableLine{Cells: []string{
-				s.name, shown.metric.Title, shown.size.String(), own, strings.Join(others, ", "),
-			}})
 		}
 		if partial := s.partial(); partial != "" {
 			t.Note += "\n" + s.name + ": " + partial
 		}
 	}
-	return t.folded(1)
+	return t.folded(3)
 }
 
 // allZero reports whether all values of the rows are 0.
@@ -153,7 +145,7 @@ func allZero(rows []row) bool {
 	return !slices.ContainsFunc(rows, func(r row) bool { return r.summary().max > 0 })
 }
 
-var measuredHead = []string{"Metric", "Size", "Subject", "Min", "Median", "Max", "Values", "Ratio"}
+var measuredHead = []string{"Metric", "Size", "Subject", "Min", "Median", "Max", "Values", "Result"}
 
 // measured returns the table of all measured values of the subjects, or of the harness if context is set.
 func (s study) measured(context bool) table {
@@ -171,27 +163,18 @@ func (s study) measured(context bool) table {
 
 func (r row) line() tableLine {
 	sum, unit := r.summary(), r.metric.Unit
-	class := ""
-	if r.subject == result.Fleetgate {
-		class = "ours"
-	}
-	return tableLine{class, []string{
+	return tableLine{r.class(), []string{
 		r.metric.Title, r.size.String(), r.subject, format(sum.min, unit), format(sum.median, unit),
-		format(sum.max, unit),
-		thousands(float64(sum.count)), ratioText(r.ratios),
+		format(sum.max, unit), thousands(float64(sum.count)), r.winner(),
 	}}
 }
 
-// ratioText returns the median of the ratios of several runs, and their range.
-func ratioText(ratios []float64) string {
-	switch len(ratios) {
-	case 0:
-		return ""
-	case 1:
-		return times(ratios[0])
-	default:
-		return fmt.Sprintf("%s (%s to %s)", times(median(ratios)), times(slices.Min(ratios)), times(slices.Max(ratios)))
+// class returns the CSS class of the row in tables.
+func (r row) class() string {
+	if isFleetgate(r.subject) {
+		return "ours"
 	}
+	return ""
 }
 
 // extrapolated returns the table of the expected costs at larger sizes.

@@ -51,60 +51,12 @@ func TestPageShowsEachStudyAndNeedsNoOtherFile(t *testing.T) {
 			t.Errorf("the page does not show %q", want)
 		}
 	}
-	if found := regexp.MustCompile(`https?:|src=|url\(|@import|<link|NaN|Inf`).FindString(page); found != "" {
+	order := `(?s)<h2>Wins and losses.*Fleetgate wins: .*<h2>Scaling.*<svg.*<h2>Tables.*<table>`
+	if !regexp.MustCompile(order).MatchString(page) || strings.Index(page, "<table>") < strings.LastIndex(page, "<svg") {
+		t.Error("the page does not show wins and losses, then plots, then tables")
+	}
+	if found := regexp.MustCompile(`https?:|src=|url\(|@import|<link|NaN|Inf|ZgotmplZ`).FindString(page); found != "" {
 		t.Errorf("the page has %q", found)
-	}
-}
-
-func TestTextComparesWithTargetsAndPeers(t *testing.T) {
-	run := &result.Run{Study: "route-probe", Series: []result.Series{
-		{Subject: "envoy-gateway", Metric: "route-ready", Size: size{"routes": 1000}, Values: []float64{0.3, 0.2, 0.4}},
-		{Subject: result.Fleetgate, Metric: "route-ready", Size: size{"routes": 1000},
-			Values: []float64{0.05, 0.03, 0.04}},
-		{Subject: result.Fleetgate, Metric: "route-ready", Size: size{"routes": 2000}, Values: []float64{0.06}},
-	}}
-	slower := *run
-	slower.Series = append([]result.Series{{
-		Subject: "envoy-gateway", Metric: "route-ready", Size: size{"routes": 1000}, Values: []float64{0.32},
-	}}, run.Series[1:]...)
-	r := newReport(t, run, &slower)
-	got := text(t, func(b *bytes.Buffer) error { return r.Text(b) })
-	for _, want := range []string{
-		`New route to first 200, mean +1,000 routes +16 ms +40 ms +2.5x the target\n`,
-		`New route to first 200, against Envoy Gateway +1,000 routes +0.1x +0.13x +1.3x the target\n`,
-		`route-probe +New route: write returned to first 200 +1,000 routes +40 ms +envoy-gateway 7.8x \(7.5x to 8x\)\n`,
-	} {
-		if !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("no line like %q in\n%s", want, got)
-		}
-	}
-}
-
-func TestTargetsAreComparedAtSmallerSizes(t *testing.T) {
-	run := &result.Run{Study: "route-probe", Series: []result.Series{
-		{Subject: result.Fleetgate, Metric: "route-ready", Size: size{"routes": 100}, Values: []float64{0.032}},
-		{Subject: result.Fleetgate, Metric: "route-ready", Size: size{"routes": 200}, Values: []float64{0.048}},
-	}}
-	got := text(t, func(b *bytes.Buffer) error { return newReport(t, run).Text(b) })
-	for _, want := range []string{
-		`, mean +1,000 routes +16 ms +48 ms at 200 routes +3x the target\n`,
-		`, slowest +1,000 routes +70 ms +48 ms at 200 routes +met there\n`,
-	} {
-		if !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("no line like %q in\n%s", want, got)
-		}
-	}
-}
-
-func TestTargetsNameKnownMetrics(t *testing.T) {
-	all, err := readTargets()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, target := range all {
-		if result.Find(target.Metric).Title == target.Metric {
-			t.Errorf("%s: there is no metric %q", target.Name, target.Metric)
-		}
 	}
 }
 

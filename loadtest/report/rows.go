@@ -21,7 +21,7 @@ type row struct {
 	subject string
 	size    size
 	runs    [][]float64 // the values of each run that has any, in the order of measurement
-	ratios  []float64   // this subject's median divided by Fleetgate's, for each run that has both
+	pairs   []pair      // the values of each run that has Fleetgate's too; none in Fleetgate's own rows
 }
 
 // size describes the system during a measurement: {"routes": 1000}.
@@ -61,6 +61,14 @@ func summarize(values []float64) summary {
 
 func (r row) summary() summary { return summarize(slices.Concat(r.runs...)) }
 
+// winner says who won the comparison with Fleetgate. It is empty if no run measured both.
+func (r row) winner() string {
+	if len(r.pairs) == 0 || r.metric.Context {
+		return ""
+	}
+	return newDuel(r.subject, r.metric, r.pairs).String()
+}
+
 // median returns the middle value, or the mean of the two middle values. It returns NaN if there are no values.
 func median(values []float64) float64 {
 	if len(values) == 0 {
@@ -84,10 +92,10 @@ func groupRows(runs []*result.Run) []row {
 		if _, known := order[run.Study]; !known {
 			order[run.Study] = len(order)
 		}
-		reference := map[string]float64{}
+		reference := map[string][]float64{}
 		for _, s := range run.Series {
 			if s.Subject == result.Fleetgate {
-				reference[s.Metric+size(s.Size).String()] = median(s.Values)
+				reference[s.Metric+size(s.Size).String()] = s.Values
 			}
 		}
 		for _, s := range run.Series {
@@ -103,8 +111,8 @@ func groupRows(runs []*result.Run) []row {
 					size: s.Size})
 			}
 			all[i].runs = append(all[i].runs, s.Values)
-			if ours := reference[s.Metric+size(s.Size).String()]; ours > 0 && s.Subject != result.Fleetgate {
-				all[i].ratios = append(all[i].ratios, median(s.Values)/ours)
+			if ours := reference[s.Metric+size(s.Size).String()]; len(ours) > 0 && s.Subject != result.Fleetgate {
+				all[i].pairs = append(all[i].pairs, pair{ours, s.Values})
 			}
 		}
 	}

@@ -3,11 +3,9 @@
 package report
 
 import (
-	"cmp"
 	_ "embed"
 	"fmt"
-	"slices"
-	"strings"
+	"math"
 
 	"sigs.k8s.io/yaml"
 
@@ -17,19 +15,18 @@ import (
 //go:embed targets.yaml
 var targetsFile []byte
 
-// target is an upper limit for a metric.
+// target is what Fleetgate should achieve within one run. targets.yaml describes its three forms.
 type target struct {
-	Name    string   `json:"name"`
-	Study   string   `json:"study"` // "" = any
-	Metric  string   `json:"metric"`
-	Of      string   `json:"of"`      // "median" (also ""), "mean", "max"
-	Against string   `json:"against"` // a subject: values are ratios to it
-	Wanted  []wanted `json:"wanted"`
-}
+	Name   string `json:"name"`
+	Study  string `json:"study"` // "" = any
+	Metric string `json:"metric"`
+	At     size   `json:"at"`
 
-type wanted struct {
-	At    size    `json:"at"`
-	Value float64 `json:"value"`
+	Against string  `json:"against"` // a peer
+	Better  float64 `json:"better"`  // the factor by which Fleetgate must beat it
+
+	From size    `json:"from"` // a smaller size
+	Most float64 `json:"most"` // the largest ratio to the value there; without From, the largest value
 }
 
 func readTargets() ([]target, error) {
@@ -38,71 +35,6 @@ func readTargets() ([]target, error) {
 		return nil, fmt.Errorf("targets.yaml: %w", err)
 	}
 	return all, nil
-}
-
-// statistic returns the figure to compare with the target.
-func (t target) statistic(s summary) float64 {
-	switch t.Of {
-	case "mean":
-		return s.mean
-	case "max":
-		return s.max
-	default:
-		return s.median
-	}
-}
-
-// measured returns the value to compare with a target: the one measured at that size, or else an estimate from other
-// sizes.
-func (t target) measured(all []row, at size) (value float64, estimated, ok bool) {
-	all = slices.DeleteFunc(slices.Clone(all), func(r row) bool {
-		return r.metric.Name != t.Metric || (t.Study != "" && r.study != t.Study)
-	})
-	if t.Against != "" {
-		i := slices.IndexFunc(all, func(r row) bool {
-			return r.subject == t.Against && r.size.has(at) && len(r.ratios) > 0
-		})
-		if i < 0 {
-			return 0, false, false
-		}
-		return 1 / median(all[i].ratios), false, true
-	}
-	all = slices.DeleteFunc(all, func(r row) bool { return r.subject != result.Fleetgate })
-	if i := slices.IndexFunc(all, func(r row) bool { return r.size.has(at) }); i >= 0 {
-		return t.statistic(all[i].summary()), false, true
-	}
-	if t.Of != "" || len(at) != 1 {
-		return 0, false, false
-	}
-	for axis, x := range at {
-		for _, c := range curves(all, axis) {
-			if fit, valid := fitTrend(c.medians(axis)); valid && fit.covers(float64(x)) {
-				return fit.at(float64(x)), true, true
-			}
-		}
-	}
-	return 0, false, false
-}
-
-// smaller returns the largest size below the given one at which the target's metric was measured.
-func (t target) smaller(all []row, than size) size {
-	var largest size
-	for _, r := range all {
-		if r.metric.Name != t.Metric || t.Study != "" && r.study != t.Study ||
-			r.subject != cmp.Or(t.Against, result.Fleetgate) || t.Against != "" && len(r.ratios) == 0 {
-			continue
-		}
-		at := size{}
-		for key, most := range than {
-			if r.size[key] > 0 && r.size[key] < most {
-				at[key] = r.size[key]
-			}
-		}
-		if len(at) == len(than) && compareSizes(at, largest) > 0 {
-			largest = at
-		}
-	}
-	return largest
 }
 
 // has reports whether s contains all values of other.
@@ -115,46 +47,95 @@ func (s size) has(other size) bool {
 	return true
 }
 
-// targetTable compares measured values with targets. If the sizes of a target were not measured, it compares a smaller
-// size, or counts the target as not measured.
-func targetTable(all []row, targets []target) table {
-	t := table{Title: "Targets", Head: []string{"Quantity", "Size", "Target", "Measured", "Result"}}
-	missing := 0
-	for _, target := range targets {
-		unit := result.Find(target.Metric).Unit
-		show := func(v float64) string { return format(v, unit) }
-		if target.Against != "" {
-			show = times
+// values returns what a run measured for the subjects that match, at all sizes that include at.
+func values(run *result.Run, matches func(subject string) bool, metric string, at size) (all []float64) {
+	for _, s := range run.Series {
+		if matches(s.Subject) && s.Metric == metric && size(s.Size).has(at) {
+			all = append(all, s.Values...)
 		}
-		for i, w := range target.Wanted {
-			value, estimated, ok := target.measured(all, w.At)
-			at := w.At
-			if !ok && i == 0 {
-				if at = target.smaller(all, w.At); at != nil {
-					value, _, ok = target.measured(all, at)
-				}
-			}
-			if !ok {
-				missing++
-				continue
-			}
-			line := tableLine{Class: "met", Cells: []string{target.Name, w.At.String(), show(w.Value), show(value),
-				"met"}}
-			if value > w.Value {
-				line.Class, line.Cells[4] = "missed", times(value/w.Value)+" the target"
-			}
-			if estimated {
-				line.Cells[3] = "~ " + line.Cells[3]
-			}
-			if !at.has(w.At) {
-				line.Cells[3] += " at " + at.String()
-				line.Cells[4] = strings.Replace(line.Cells[4], "met", "met there", 1)
-			}
+	}
+	return all
+}
+
+func is(subject string) func(string) bool { return func(s string) bool { return s == subject } }
+
+// measure returns the figure of a run to compare with the target. It is NaN if the run does not have it.
+func (t target) measure(run *result.Run) float64 {
+	ours, other := values(run, isFleetgate, t.Metric, t.At), []float64(nil)
+	switch {
+	case len(ours) == 0 || t.Study != "" && run.Study != t.Study:
+		return math.NaN()
+	case t.Against != "":
+		other = values(run, is(t.Against), t.Metric, t.At)
+	case t.From != nil:
+		ours, other = values(run, isFleetgate, t.Metric, t.From), ours
+	default:
+		return summarize(ours).max
+	}
+	return pair{ours, other}.lead(result.Find(t.Metric))
+}
+
+func (t target) met(figure float64) bool {
+	if t.Against != "" {
+		return figure >= t.Better && figure > 1
+	}
+	return figure <= t.Most
+}
+
+func (t target) wanted() string {
+	switch {
+	case t.Against != "" && t.Better == 1:
+		return "better than " + title(t.Against)
+	case t.Against != "":
+		return times(t.Better) + " better than " + title(t.Against)
+	case t.From != nil:
+		return "at most " + times(t.Most) + " that with " + t.From.String()
+	default:
+		return "at most " + format(t.Most, result.Find(t.Metric).Unit)
+	}
+}
+
+// describe returns a figure as text. Ratios have three digits, so that a near miss does not look like the target.
+func (t target) describe(figure float64) string {
+	switch {
+	case math.IsInf(figure, 1) || t.Against != "" && figure == 0:
+		return "no ratio: one figure is 0"
+	case t.Against != "" && figure < 1:
+		return digits(1/figure) + "x worse"
+	case t.Against != "":
+		return digits(figure) + "x better"
+	case t.From != nil:
+		return digits(figure) + "x that"
+	default:
+		return format(figure, result.Find(t.Metric).Unit)
+	}
+}
+
+// line compares the median of the runs' figures with the target. It returns false if no run has one.
+func (t target) line(runs []*result.Run) (tableLine, bool) {
+	var figures []float64
+	for _, run := range runs {
+		if figure := t.measure(run); !math.IsNaN(figure) {
+			figures = append(figures, figure)
+		}
+	}
+	figure, verdict := median(figures), "missed"
+	if t.met(figure) {
+		verdict = "met"
+	}
+	return tableLine{verdict, []string{t.Name, t.At.String(), t.wanted(), t.describe(figure), verdict}}, len(figures) > 0
+}
+
+// targetTable compares the runs with the targets whose sizes they measured.
+func targetTable(runs []*result.Run, targets []target) table {
+	t := table{Title: "Targets", Head: []string{"Quantity", "Size", "Wanted", "Measured", "Result"}}
+	for _, target := range targets {
+		if line, measured := target.line(runs); measured {
 			t.Lines = append(t.Lines, line)
 		}
 	}
-	if missing > 0 {
-		t.Note = fmt.Sprintf("These runs did not measure %d more targets.", missing)
+	if missing := len(targets) - len(t.Lines); missing > 0 {
+		t.Note = fmt.Sprintf("These runs measured %d of %d targets.", len(t.Lines), len(targets))
 	}
 	return t.folded(1)
 }

@@ -1,77 +1,62 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Targets for Fleetgate on two cores, which three replicas share with the API server and the proxies.
+# What Fleetgate should achieve. A target compares figures of one run, so it means the same on every machine:
 #
-# Values are in the unit of the metric: seconds, bytes, cores. With `against`, they are ratios of Fleetgate to that subject
-# within one run. `of` selects the statistic: median (the default), mean or max.
+#   against, better   the median at the size `at` is so many times better than that of a peer
+#   from, most        it is at most so many times the median at a smaller size
+#   most              no value is larger, in the unit of the metric; only for what does not depend on the machine's speed
 
-- name: New route to first 200, mean
-  study: route-probe
-  metric: route-ready
-  of: mean
-  wanted: [{at: {routes: 1000}, value: 0.016}, {at: {routes: 10000}, value: 0.020}]
+- {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 200},
+   against: envoy-gateway, better: 8}
+- {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 2000},
+   against: envoy-gateway, better: 8}
 
-- name: New route to first 200, slowest
-  study: route-probe
-  metric: route-ready
-  of: max
-  wanted: [{at: {routes: 1000}, value: 0.070}, {at: {routes: 10000}, value: 0.080}]
+- {name: "One more tenant: CPU of one Envoy", metric: proxy-cpu-per-tenant, at: {tenants: 200},
+   against: envoy-gateway, better: 8}
+- {name: "One more tenant: CPU of one Envoy", metric: proxy-cpu-per-tenant, at: {tenants: 2000},
+   against: envoy-gateway, better: 8}
 
-- name: Changed route visible
-  metric: change-visible
-  wanted: [{at: {routes: 1000}, value: 0.012}, {at: {routes: 10000}, value: 0.015}, {at: {routes: 100000}, value: 0.025}]
+- {name: "One more tenant: CPU of all replicas", metric: cpu-per-tenant, at: {tenants: 200},
+   against: envoy-gateway, better: 10}
+- {name: "One more tenant: CPU of all replicas", metric: cpu-per-tenant, at: {tenants: 2000},
+   against: envoy-gateway, better: 10}
+- {name: "One more tenant: CPU of all replicas", metric: cpu-per-tenant, at: {tenants: 2000},
+   from: {tenants: 200}, most: 3}
 
-- name: CPU of all replicas for one changed route
-  metric: cpu-per-change
-  wanted: [{at: {routes: 1000}, value: 0.001}, {at: {routes: 10000}, value: 0.001}, {at: {routes: 100000}, value: 0.0015}]
+- {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
+- {name: "Renewed certificate: CPU of all replicas", metric: cpu-per-renewal, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
+- {name: "Renewed certificate: CPU of one Envoy", metric: proxy-cpu-per-renewal, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
 
-- name: CPU of one Envoy for one changed route
-  metric: proxy-cpu-per-change
-  wanted: [{at: {routes: 1000}, value: 0.003}, {at: {routes: 10000}, value: 0.003}, {at: {routes: 100000}, value: 0.003}]
+- {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
+- {name: "Changed route: CPU of all replicas", metric: cpu-per-change, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
+- {name: "Changed route: CPU of one Envoy", metric: proxy-cpu-per-change, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
 
-- name: All replicas at rest
-  study: idle
-  metric: cpu
-  wanted: [{at: {routes: 1000}, value: 0.010}, {at: {routes: 10000}, value: 0.010}, {at: {routes: 100000}, value: 0.015}]
+- {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
+- {name: "Changed endpoint: CPU of all replicas", metric: cpu-per-endpoint, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
+- {name: "Changed endpoint: CPU of one Envoy", metric: proxy-cpu-per-endpoint, at: {tenants: 2000},
+   from: {tenants: 200}, most: 1.5}
 
-- name: Memory of three replicas # 80 MiB, 150 MiB and 1.2 GiB each
-  study: idle
-  metric: memory
-  wanted: [{at: {routes: 1000}, value: 251658240}, {at: {routes: 10000}, value: 471859200}, {at: {routes: 100000}, value: 3865470566}]
+- {name: "Memory of one Envoy", metric: proxy-memory, at: {tenants: 2000},
+   against: envoy-gateway, better: 1}
+- {name: "Peak memory of one Envoy", metric: proxy-peak-memory, at: {tenants: 10000},
+   most: 1610612736} # 1.5 GiB
+- {name: "Peak memory of one replica", metric: replica-peak-memory, at: {tenants: 10000},
+   most: 1073741824} # 1 GiB
+- {name: "Wrong responses, also while replicas are killed", metric: wrong-answers, at: {tenants: 10000},
+   most: 0}
 
-- name: Routes made at once, until every status is right
-  study: attached-routes
-  metric: attached
-  wanted: [{at: {routes: 1000}, value: 1}, {at: {routes: 10000}, value: 5}, {at: {routes: 100000}, value: 60}]
+- {name: "Changed route on plain HTTP: until it is live", metric: change-visible, at: {routes: 1000},
+   study: route-change, against: envoy-gateway, better: 10}
 
-- name: CPU of a fan-out against the floor
-  study: fanout
-  metric: cpu-per-change
-  against: floor
-  wanted: [{at: {proxies: 1000}, value: 1.3}]
-
-- name: Proxies reconnect, nothing changed
-  study: reconnect-storm
-  metric: recovery
-  wanted: [{at: {proxies: 1000}, value: 5}]
-
-- name: "Every API down: start to first complete xDS response"
-  study: cold-restart
-  metric: recovery
-  wanted: [{at: {routes: 1000}, value: 0.060}, {at: {routes: 10000}, value: 0.250}, {at: {routes: 100000}, value: 2}]
-
-- name: Churn of 1.5 events a second
-  study: route-scale
-  metric: cpu
-  wanted: [{at: {routes: 5000}, value: 0.010}]
-
-- name: New route to first 200, against Envoy Gateway
-  study: route-probe
-  metric: route-ready
-  against: envoy-gateway
-  wanted: [{at: {routes: 1000}, value: 0.1}, {at: {routes: 10000}, value: 0.033}]
-
-- name: CPU for one changed route, against Envoy Gateway
-  metric: cpu-per-change
-  against: envoy-gateway
-  wanted: [{at: {routes: 1000}, value: 0.1}, {at: {routes: 10000}, value: 0.033}]
+- {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},
+   against: linear-cache, better: 1}
+- {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},
+   against: snapshot-cache, better: 1}
