@@ -60,3 +60,6 @@
    against: linear-cache, better: 1}
 - {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},
    against: snapshot-cache, better: 1}
+
+- {name: "Loss of the leader: until the next change is live", metric: leader-recovery, at: {routes: 100000},
+   from: {routes: 1000}, most: 2}
