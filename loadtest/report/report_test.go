@@ -52,7 +52,8 @@ func TestPageShowsEachStudyAndNeedsNoOtherFile(t *testing.T) {
 		}
 	}
 	order := `(?s)<h2>Wins and losses.*Fleetgate wins: .*<h2>Scaling.*<svg.*<h2>Tables.*<table>`
-	if !regexp.MustCompile(order).MatchString(page) || strings.Index(page, "<table>") < strings.LastIndex(page, "<svg") {
+	if !regexp.MustCompile(order).MatchString(page) ||
+		strings.Index(page, "<table>") < strings.LastIndex(page, "<svg") {
 		t.Error("the page does not show wins and losses, then plots, then tables")
 	}
 	if found := regexp.MustCompile(`https?:|src=|url\(|@import|<link|NaN|Inf|ZgotmplZ`).FindString(page); found != "" {

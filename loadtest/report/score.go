@@ -138,7 +138,8 @@ func tally(bars []bar) string {
 	for _, b := range bars {
 		count[b.Outcome()] += len(b.duels)
 	}
-	return fmt.Sprintf("Fleetgate wins %d, ties %d and loses %d of the comparisons", count[win], count[tie], count[loss])
+	return fmt.Sprintf("Fleetgate wins %d, ties %d and loses %d of the comparisons",
+		count[win], count[tie], count[loss])
 }
 
 // unpaired names the studies in which one side lacks a figure that the other has, as when it did not finish.

@@ -123,7 +123,8 @@ func (t target) line(runs []*result.Run) (tableLine, bool) {
 	if t.met(figure) {
 		verdict = "met"
 	}
-	return tableLine{verdict, []string{t.Name, t.At.String(), t.wanted(), t.describe(figure), verdict}}, len(figures) > 0
+	cells := []string{t.Name, t.At.String(), t.wanted(), t.describe(figure), verdict}
+	return tableLine{verdict, cells}, len(figures) > 0
 }
 
 // targetTable compares the runs with the targets whose sizes they measured.

@@ -24,7 +24,8 @@ func TestTargetsAreMetOrMissed(t *testing.T) {
 		"One more tenant: CPU of all replicas|200 tenants|10x better than Envoy Gateway|2x worse|missed",
 		"|2,000 tenants|at most 3x that with 200 tenants|2.5x that|met",
 		"Renewed certificate: CPU of all replicas|2,000 tenants|at most 1.5x that with 200 tenants|2x that|missed",
-		"Changed route: CPU of all replicas|2,000 tenants|at most 1.5x that with 200 tenants|no ratio: one figure is 0|missed",
+		"Changed route: CPU of all replicas|2,000 tenants|at most 1.5x that with 200 tenants|"+
+			"no ratio: one figure is 0|missed",
 		"Memory of one Envoy|2,000 tenants|better than Envoy Gateway|1x better|missed",
 		"Peak memory of one Envoy|10,000 tenants|at most 1.5 GiB|2 GiB|missed",
 	)
