@@ -3,272 +3,300 @@
 package report
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"gonum.org/v1/gonum/floats"
+
 	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 	"github.com/fleetgate/fleetgate/loadtest/result"
 )
 
-const (
-	performancePage = "../../deploy/docs/performance.md"
-	results         = "../results"
-	peer            = "envoy-gateway"
-	divided         = "fleetgate with scoped routes"
-)
-
 // TestDocsOfFigures generates the tables of the manual from the committed runs.
 func TestDocsOfFigures(t *testing.T) {
+	parts := map[string]string{"targets": targetsPart(t), "tenants": tenantsTable(t, tenantFigures),
+		"most-tenants": mostTenantsTable(t), "peer": peerTable(t), "sizing": sizingTable(t), "size": sizeTable(t),
+		"kills": killsTable(t), "fanout": fanoutTable(t), "reconnect": reconnectTable(t), "runs": runsTable(t)}
 	readme.Generated(t, "../../README.md", "headline", headline(t))
-	for part, table := range map[string]func(*testing.T) string{"peer": peerTable, "size": sizeTable,
-		"divided": dividedTable, "kills": killsTable, "fanout": fanoutTable, "reconnect": reconnectTable,
-		"runs": runsTable} {
-		readme.Generated(t, performancePage, part, table(t))
+	for part, text := range parts {
+		readme.Generated(t, "../../deploy/docs/performance.md", part, text)
 	}
 }
 
-// committed is a run in loadtest/results.
-type committed struct {
-	*result.Run
-	t    *testing.T
-	name string
-}
-
-func committedRun(t *testing.T, name string) committed {
-	t.Helper()
-	run, err := result.Read(filepath.Join(results, name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return committed{run, t, name}
-}
-
-func (c committed) values(subject, metric string, at size) []float64 {
-	return values(c.Run, is(subject), metric, at)
-}
-
-// cell returns a statistic of the values as text.
-func (c committed) cell(subject, metric string, at size, statistic func([]float64) float64) string {
-	values := c.values(subject, metric, at)
-	if len(values) == 0 {
-		c.t.Fatalf("%s has no %s of %s with %s", c.name, metric, subject, at)
-	}
-	return format(statistic(values), result.Find(metric).Unit)
-}
-
-func (c committed) commit() string {
-	if commit := c.Versions[result.Fleetgate]; commit != "" {
-		return "`" + commit + "`"
-	}
-	return "not recorded"
-}
-
-func (c committed) machine() string {
-	return fmt.Sprintf("%d cores of an %s, %.0f GiB", c.Machine.Cores, c.Machine.CPU, float64(c.Machine.Memory)/(1<<30))
-}
-
-func mean(values []float64) float64 { return summarize(values).mean }
-func sum(values []float64) float64  { return mean(values) * float64(len(values)) }
-
-// The steps of full/thousand-routes record some metrics at the same size, so only the order tells them apart. New
-// routes come before the bulk of routes, and a rest before a churn of the same length.
-func ofNewRoutes(values []float64) float64 { return values[0] }
-func atRest(values []float64) float64      { return mean(values[:len(values)/2]) }
-func inChurn(values []float64) float64     { return mean(values[len(values)/2:]) }
+var (
+	few, many, most = size{"tenants": 200}, size{"tenants": 2000}, size{"tenants": 10000}
+	at1000          = size{"routes": 1000}
+)
 
 // comparison is a figure of Fleetgate and of Envoy Gateway from the same run.
 type comparison struct {
 	title, run, metric string
 	at                 size
-	statistic          func([]float64) float64
-	headline           bool
+	pick               func([]float64) []float64 // the values whose median is the figure
 }
 
-const thousand = "full/thousand-routes"
+func every(values []float64) []float64 { return values }
+func mean(values []float64) []float64  { return []float64{summarize(values).mean} }
+func sum(values []float64) []float64   { return []float64{floats.Sum(values)} }
 
-var at1000 = size{"routes": 1000}
+// full/thousand-routes records a rest and then a churn of the same length at one size, so only the order tells them
+// apart.
+func atRest(values []float64) []float64  { return mean(values[:len(values)/2]) }
+func inChurn(values []float64) []float64 { return mean(values[len(values)/2:]) }
 
-var comparisons = []comparison{
-	{"new route to first 200, mean of routes 1 to 100", thousand, "route-ready", size{"routes": 100}, mean, false},
-	{"new route to first 200, mean of routes 901 to 1,000", thousand, "route-ready", at1000, mean, true},
-	{"new route to first 200, mean of all 1,000", thousand, "route-ready", nil, mean, false},
-	{"wrong answers, such as 503, while 1,000 routes were created", thousand, "wrong-answers", nil, sum, true},
-	{"CPU of the control plane for one new route among 1,000", thousand, "cpu-per-change", at1000, ofNewRoutes, true},
-	{"CPU of an Envoy for it", thousand, "proxy-cpu-per-change", at1000, ofNewRoutes, false},
-	{"1,000 routes at once: until `attachedRoutes` is right", thousand, "attached", at1000, median, true},
-	{"writes to the Gateway for them", thousand, "status-writes", at1000, median, false},
-	{"CPU at rest with 1,000 routes, mean", thousand, "cpu", at1000, atRest, true},
-	{"CPU at 1.5 changes a second, mean", thousand, "cpu", at1000, inChurn, false},
-	{"memory with 1,000 routes", thousand, "memory", at1000, median, true},
-	{"CPU of an Envoy for each request", "full/requests", "proxy-cpu-per-request", nil, median, false},
-	{"the API server is back after an outage: until a change is live", "quick/cluster-outage", "recovery", nil, median, false},
-	{"all processes restart while the API server is down: until requests are answered", "quick/cold-restart",
-		"recovery", nil, median, false},
-}
-
-// cells returns the title and the figures of both. The peer has none if the run stopped waiting for it.
-func (c comparison) cells(t *testing.T) []string {
-	run := committedRun(t, c.run)
-	gaveUp := slices.ContainsFunc(run.Notes, func(note string) bool {
-		return strings.HasPrefix(note, peer) && strings.Contains(note, "waited 1m0s")
-	})
-	theirs := "not within a minute"
-	if !gaveUp {
-		theirs = run.cell(peer, c.metric, c.at, c.statistic)
+// cells returns the figures of both, and who won.
+func (c comparison) cells(t *testing.T) (ours, theirs, winner string) {
+	run, metric := committedRun(t, c.run), result.Find(c.metric)
+	own := c.pick(run.of(result.Fleetgate, c.metric, c.at))
+	if run.gaveUp(c.metric, c.at) {
+		return format(median(own), metric.Unit), unfinished, ""
 	}
-	return []string{c.title, run.cell(result.Fleetgate, c.metric, c.at, c.statistic), theirs}
+	d := newDuel(peer, metric, []pair{{own, c.pick(run.of(peer, c.metric, c.at))}})
+	return format(d.ours, metric.Unit), format(d.theirs, metric.Unit), d.String()
+}
+
+// quantity is a metric with its title in the manual.
+type quantity struct {
+	title, metric string
+	headline      bool
+}
+
+var tenantFigures = []quantity{
+	{"one more tenant: until it answers", "tenant-ready", true},
+	{"one more tenant: CPU of the control plane", "cpu-per-tenant", true},
+	{"one more tenant: CPU of one Envoy", "proxy-cpu-per-tenant", true},
+	{"renewed certificate: until it is live", "renewal-visible", true},
+	{"renewed certificate: CPU of the control plane", "cpu-per-renewal", false},
+	{"renewed certificate: CPU of one Envoy", "proxy-cpu-per-renewal", false},
+	{"changed route: until it is live", "change-visible", true},
+	{"changed route: CPU of the control plane", "cpu-per-change", false},
+	{"changed route: CPU of one Envoy", "proxy-cpu-per-change", false},
+	{"changed endpoint: until it is live", "endpoint-visible", false},
+	{"changed endpoint: CPU of the control plane", "cpu-per-endpoint", false},
+	{"changed endpoint: CPU of one Envoy", "proxy-cpu-per-endpoint", false},
+	{"growing to that size at once: until all answer", "burst", false},
+	{"closed connections of other tenants", "closed-connections", false},
+	{"CPU of the control plane at rest", "cpu", true},
+	{"memory of the control plane", "memory", true},
+	{"memory of one Envoy", "proxy-memory", true},
+}
+
+func tenantsTable(t *testing.T, figures []quantity) string {
+	rows := [][]string{{"", "Fleetgate, " + few.String(), "Envoy Gateway", "Fleetgate, " + many.String(),
+		"Envoy Gateway", "with " + many.String()}}
+	for _, q := range figures {
+		ours, theirs, _ := comparison{q.title, saasRun, q.metric, few, every}.cells(t)
+		oursMany, theirsMany, winner := comparison{q.title, saasRun, q.metric, many, every}.cells(t)
+		rows = append(rows, []string{q.title, ours, theirs, oursMany, theirsMany, winner})
+	}
+	return readme.Table(rows)
 }
 
 func headline(t *testing.T) string {
-	run := committedRun(t, thousand)
-	rows := [][]string{{"", "Fleetgate, three replicas", "Envoy Gateway " + run.Versions[peer] + ", one replica"}}
-	for _, c := range comparisons {
-		if c.headline {
-			rows = append(rows, c.cells(t))
+	run := committedRun(t, saasRun)
+	figures := slices.DeleteFunc(slices.Clone(tenantFigures), func(q quantity) bool { return !q.headline })
+	lines, count := targetLines(t), map[string]int{}
+	for _, line := range lines {
+		count[line.Class]++
+	}
+	return fmt.Sprintf("Three replicas of commit %s, and one of Envoy Gateway %s, in one run. They share\n"+
+		"%s with the API server and an Envoy:\n\n%s\nFleetgate meets %d and misses %d of its %d "+
+		"[targets](deploy/docs/performance.md#targets).", run.commit(), run.Versions[peer], run.machine(),
+		tenantsTable(t, figures), count["met"], count["missed"], len(lines))
+}
+
+// targetLines returns the result of each target, from the first run that has it.
+func targetLines(t *testing.T) (lines []tableLine) {
+	targets, err := readTargets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var runs []committed
+	for _, name := range usedRuns {
+		runs = append(runs, committedRun(t, name))
+	}
+	for _, target := range targets {
+		lines = append(lines, targetLine(t, target, runs))
+	}
+	return lines
+}
+
+func targetLine(t *testing.T, target target, runs []committed) tableLine {
+	for _, run := range runs {
+		line, measured := target.line([]*result.Run{run.Run})
+		if !measured && target.Against == peer && run.name == saasRun && target.At["tenants"] > 0 &&
+			run.gaveUp(target.Metric, target.At) {
+			line.Class, line.Cells[3], line.Cells[4], measured = "", title(peer)+" "+unfinished, "no ratio", true
+		}
+		if measured {
+			return line
 		}
 	}
-	return fmt.Sprintf("One run of commit %s, on %s, shared with the API server and the Envoys:\n\n%s", run.commit(),
-		run.machine(), readme.Table(rows))
+	t.Fatalf("no committed run has the target %q: it needs %+v", target.Name, target)
+	return tableLine{}
 }
+
+func targetsPart(t *testing.T) string {
+	rows := [][]string{{"", "size", "wanted", "measured", "result"}}
+	for _, line := range (table{Lines: targetLines(t)}).folded(1).Lines {
+		if line.Class == "missed" {
+			line.Cells[4] = "**missed**"
+		}
+		rows = append(rows, line.Cells)
+	}
+	return readme.Table(rows)
+}
+
+func mostTenantsTable(t *testing.T) string {
+	run := committedRun(t, saasLargeRun)
+	rows := [][]string{{"", most.String()}}
+	for _, q := range [][2]string{
+		{"all at once: from the first write until all answer", "burst"},
+		{"of that, the API server's time to take the writes", "burst-writes"},
+		{"updates of Envoy's listeners for them", "listener-updates"},
+		{"one more tenant: until it answers", "tenant-ready"},
+		{"renewed certificate: until it is live", "renewal-visible"},
+		{"changed route: until it is live", "change-visible"},
+		{"changed endpoint: until it is live", "endpoint-visible"},
+		{"a new Envoy: until it is ready", "proxy-start"},
+		{"closed connections of other tenants", "closed-connections"},
+	} {
+		rows = append(rows, []string{q[0], run.cell(q[1], most)})
+	}
+	return readme.Table(rows)
+}
+
+var comparisons = []comparison{
+	{"changed route among 1,000: until it is live", changeRun, "change-visible", at1000, every},
+	{"CPU of the control plane for it", changeRun, "cpu-per-change", at1000, last},
+	{"CPU of an Envoy for it", changeRun, "proxy-cpu-per-change", at1000, last},
+	{"memory of the control plane with 1,000 routes", changeRun, "memory", at1000, last},
+	{"new route to first 200, mean of routes 1 to 1,000", thousandRun, "route-ready", nil, mean},
+	{"wrong answers, such as 503, while they were created", thousandRun, "wrong-answers", nil, sum},
+	{"1,000 routes at once: until `attachedRoutes` is right", thousandRun, "attached", at1000, every},
+	{"writes to the Gateway for them", thousandRun, "status-writes", at1000, every},
+	{"CPU at rest with 1,000 routes, mean", thousandRun, "cpu", at1000, atRest},
+	{"CPU at 1.5 changes a second, mean", thousandRun, "cpu", at1000, inChurn},
+	{"CPU of an Envoy for each request", requestsRun, "proxy-cpu-per-request", nil, every},
+	{"the API server is back after an outage: until a change is live", outageRun, "recovery", nil, every},
+	{"all processes restart while the API server is down: until requests are answered", restartRun,
+		"recovery", nil, every},
+}
+
+// last selects the step change-route. The step before it records the cost of creating the routes at the same size.
+func last(values []float64) []float64 { return values[len(values)-1:] }
 
 func peerTable(t *testing.T) string {
-	rows := [][]string{{"", "Fleetgate", "Envoy Gateway " + committedRun(t, thousand).Versions[peer], "run"}}
+	rows := [][]string{{"", "Fleetgate", "Envoy Gateway", "result", "run"}}
 	for _, c := range comparisons {
-		rows = append(rows, append(c.cells(t), "`"+c.run+"`"))
+		ours, theirs, winner := c.cells(t)
+		rows = append(rows, []string{c.title, ours, theirs, winner, "`" + c.run + "`"})
 	}
 	return readme.Table(rows)
 }
 
-// column selects the series of a column of a table.
-type column struct {
-	title, run, subject string
-	at                  size
-}
-
-// medians returns a table with a row for each title and metric, and a last one that names the runs.
-func medians(t *testing.T, columns []column, metrics ...[2]string) string {
-	rows := [][]string{{""}}
-	for _, m := range metrics {
-		rows = append(rows, []string{m[0]})
-	}
-	rows = append(rows, []string{"run"})
-	for _, c := range columns {
-		run := committedRun(t, c.run)
-		rows[0] = append(rows[0], c.title)
-		for i, m := range metrics {
-			rows[i+1] = append(rows[i+1], run.cell(c.subject, m[1], c.at, median))
+// sizingTable has a table for tenants, with a real Envoy, and one for routes and clusters, with simulated ones.
+func sizingTable(t *testing.T) string {
+	tenants := [][]string{{"tenants", "a replica: memory", "peak", "all replicas: CPU at rest", "for a new tenant",
+		"an Envoy: memory", "peak", "CPU at rest", "for a new tenant"}}
+	for _, name := range []string{saasRun, saasLargeRun} {
+		run := committedRun(t, name)
+		for _, at := range run.sizes("replica-memory") {
+			row := []string{thousands(float64(at["tenants"]))}
+			for _, metric := range []string{"replica-memory", "replica-peak-memory", "cpu", "cpu-per-tenant",
+				"proxy-memory", "proxy-peak-memory", "proxy-cpu", "proxy-cpu-per-tenant"} {
+				row = append(row, run.cell(metric, at))
+			}
+			tenants = append(tenants, row)
 		}
-		rows[len(rows)-1] = append(rows[len(rows)-1], "`"+c.run+"`")
 	}
-	return readme.Table(rows)
+	routes := [][]string{{"routes", "clusters", "replicas", "a replica: memory, mean", "all replicas: CPU for a change",
+		"sent to each Envoy for it"}}
+	run := committedRun(t, largeRun)
+	for _, at := range run.sizes("memory") {
+		each := median(run.of(result.Fleetgate, "memory", at)) / float64(at["replicas"])
+		routes = append(routes, []string{thousands(float64(at["routes"])), fmt.Sprint(at["clusters"]),
+			fmt.Sprint(at["replicas"]), format(each, result.Bytes), run.cell("cpu-per-change", at),
+			run.cell("bytes-per-change", at)})
+	}
+	return readme.Table(tenants) + "\n" + readme.Table(routes)
 }
-
-var (
-	firstProxy = [2]string{"until the first Envoy has the change", "first-proxy"}
-	allProxies = [2]string{"until all Envoys have the change", "all-proxies"}
-	cpu        = [2]string{"CPU for it", "cpu-per-change"}
-	sent       = [2]string{"sent to each Envoy", "bytes-per-change"}
-	memory     = [2]string{"memory", "memory"}
-)
 
 func sizeTable(t *testing.T) string {
-	return medians(t, []column{
-		{"1,000 routes", "full/changed-route", divided, size{"routes": 1000, "replicas": 3}},
-		{"10,000 routes", "full/changed-route", divided, size{"routes": 10000, "replicas": 3}},
-		{"100,000 routes", "full/large", divided, size{"routes": 100000}},
-	}, firstProxy, cpu, memory)
-}
-
-func dividedTable(t *testing.T) string {
-	const run = "full/large-10k"
-	return medians(t, []column{
-		{"1,000 routes, all in one", run, result.Fleetgate, at1000},
-		{"divided", run, divided, at1000},
-		{"10,000 routes, all in one", run, result.Fleetgate, size{"routes": 10000}},
-		{"divided", run, divided, size{"routes": 10000}},
-	}, allProxies, cpu, sent)
+	run := committedRun(t, largeRun)
+	rows := [][]string{{"routes", "clusters", "until the first Envoy has the change", "until all have it"}}
+	for _, at := range run.sizes("first-proxy") {
+		rows = append(rows, []string{thousands(float64(at["routes"])), fmt.Sprint(at["clusters"]),
+			run.cell("first-proxy", at), run.cell("all-proxies", at)})
+	}
+	return readme.Table(rows)
 }
 
 func killsTable(t *testing.T) string {
-	rows := [][]string{{"routes", "until the next change is live", "from its start until it has configured an Envoy",
-		"run"}}
-	for _, c := range []column{{run: "full/large-10k", at: at1000}, {run: "full/large-10k", at: size{"routes": 10000}},
-		{run: "full/large", at: size{"routes": 100000}}} {
-		run := committedRun(t, c.run)
-		each := func(metric string) string {
-			var texts []string
-			for _, v := range slices.Sorted(slices.Values(run.values(divided, metric, c.at))) {
-				texts = append(texts, format(v, result.Seconds))
-			}
-			if len(texts) != 3 {
-				t.Errorf("%s has %d values of %s with %s, want 3", c.run, len(texts), metric, c.at)
-			}
-			return strings.Join(texts, ", ")
+	rows := [][]string{{"", "size", "all values", "run"}}
+	for _, row := range [][3]string{
+		{"the leader is killed: until the next change is live", largeRun, "leader-recovery"},
+		{"each replica is killed in turn: the same", largeRun, "recovery"},
+		{"each replica is killed in turn: the same", saasLargeRun, "recovery"},
+		{"a replica starts again: until it has configured an Envoy", largeRun, "restart"},
+	} {
+		run := committedRun(t, row[1])
+		for _, at := range run.sizes(row[2]) {
+			shown := maps.Clone(at)
+			delete(shown, "proxies")
+			delete(shown, "replicas")
+			rows = append(rows, []string{row[0], shown.String(), run.each(row[2], at), run.code()})
 		}
-		rows = append(rows, []string{thousands(float64(c.at["routes"])), each("recovery"), each("restart"),
-			"`" + c.run + "`"})
 	}
 	return readme.Table(rows)
 }
 
 func fanoutTable(t *testing.T) string {
-	rows := [][]string{{"Envoys", "server", allProxies[0], cpu[0], "relative to the floor", memory[0], "run"}}
-	for _, c := range []column{{run: "full/fanout-1000", at: size{"proxies": 1000}},
-		{run: "full/fanout", at: size{"proxies": 5000}}} {
-		run := committedRun(t, c.run)
-		floor := median(run.values("floor", cpu[1], c.at))
-		for _, subject := range []string{result.Fleetgate, "linear-cache", "snapshot-cache", "floor"} {
-			cell := func(metric [2]string) string { return run.cell(subject, metric[1], c.at, median) }
-			rows = append(rows, []string{thousands(float64(c.at["proxies"])), subject, cell(allProxies), cell(cpu),
-				times(median(run.values(subject, cpu[1], c.at)) / floor), cell(memory), "`" + c.run + "`"})
+	run, at := committedRun(t, fanoutRun), size{"proxies": 1000}
+	rows := [][]string{{"1,000 Envoys", "until all have the change", "CPU for it", "memory", "by CPU"}}
+	for _, subject := range []string{result.Fleetgate, "linear-cache", "snapshot-cache", floor} {
+		row := []string{title(subject)}
+		for _, metric := range []string{"all-proxies", "cpu-per-change", "memory"} {
+			row = append(row, format(median(run.of(subject, metric, at)), result.Find(metric).Unit))
 		}
+		winner := ""
+		if subject != result.Fleetgate {
+			const cpu = "cpu-per-change"
+			both := pair{run.of(result.Fleetgate, cpu, at), run.of(subject, cpu, at)}
+			winner = newDuel(subject, result.Find(cpu), []pair{both}).String()
+		}
+		rows = append(rows, append(row, winner))
 	}
 	return readme.Table(rows)
 }
 
 func reconnectTable(t *testing.T) string {
-	return medians(t, []column{{"1,000 Envoys, 100 routes", "full/reconnect-1000", result.Fleetgate, nil}},
-		[2]string{"until all have a change made meanwhile", "recovery"}, [2]string{cpu[0], "recovery-cpu"},
-		[2]string{"sent again to Envoys that had it", "resent-bytes"})
+	run := committedRun(t, reconnectRun)
+	return readme.Table([][]string{
+		{"", "1,000 Envoys, 100 routes"},
+		{"until all have a change made meanwhile", run.cell("recovery", nil)},
+		{"CPU for it", run.cell("recovery-cpu", nil)},
+		{"sent again to Envoys that had it", run.cell("resent-bytes", nil)},
+	})
 }
 
-// runsTable lists all full runs, and the quick ones that the tables use.
+// runsTable lists the runs that the tables use. Any other full run would be a second source of the same figures.
 func runsTable(t *testing.T) string {
-	names, _ := filepath.Glob(results + "/full/*")
-	for i := range names {
-		names[i] = strings.TrimPrefix(names[i], results+"/")
+	present, _ := filepath.Glob(results + "/full/*/" + result.File)
+	for _, file := range present {
+		if name := strings.TrimPrefix(filepath.Dir(file), results+"/"); !slices.Contains(usedRuns, name) {
+			t.Errorf("no table uses loadtest/results/%s: delete it", name)
+		}
 	}
-	for _, c := range comparisons {
-		names = append(names, c.run)
-	}
-	rows, machine := [][]string{{"run", "commit", "date", "load", "repeat it with `bin/loadtest run`"}}, ""
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+	rows := [][]string{{"run", "commit", "date", "machine", "load", "repeat it with `bin/loadtest run`"}}
+	for _, name := range usedRuns {
 		run := committedRun(t, name)
-		if machine = cmp.Or(machine, run.machine()); run.machine() != machine {
-			t.Errorf("%s is from another machine than the runs before it: add a column for that", name)
-		}
-		rows = append(rows, []string{fmt.Sprintf("[`%s`](../../loadtest/results/%[1]s)", name), run.commit(),
-			run.Started.Format("2006-01-02"), fmt.Sprintf("%.1f", run.Machine.Load), run.arguments()})
+		rows = append(rows, []string{fmt.Sprintf("[%s](../../loadtest/results/%s)", run.code(), name), run.commit(),
+			run.Started.Format("2006-01-02"), run.machine(), fmt.Sprintf("%.1f", run.Machine.Load), run.arguments()})
 	}
-	return "All ran on " + machine + ".\n\n" + readme.Table(rows)
-}
-
-// arguments returns the study and the flags of a run. The recorded command has paths of the machine that ran it.
-func (c committed) arguments() string {
-	study := c.Study
-	if own, _ := filepath.Glob(filepath.Join(results, c.name, "study.yaml")); own != nil {
-		study = "loadtest/results/" + c.name + "/study.yaml"
-	} else if shared, _ := filepath.Glob("../studies/" + study + ".yaml"); shared == nil {
-		return "its study was not kept"
-	}
-	for _, flag := range []string{" --quick", " --local", " --peers"} {
-		if strings.Contains(c.Command, flag) {
-			study += flag
-		}
-	}
-	return "`" + study + "`"
+	return readme.Table(rows)
 }

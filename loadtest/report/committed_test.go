@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package report
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/result"
+)
+
+const (
+	results = "../results"
+	peer    = "envoy-gateway"
+)
+
+// The runs that the manual uses.
+const (
+	saasRun      = "full/saas"
+	saasLargeRun = "full/saas-large"
+	changeRun    = "full/route-change"
+	thousandRun  = "full/thousand-routes"
+	requestsRun  = "full/requests"
+	outageRun    = "full/cluster-outage"
+	restartRun   = "quick/cold-restart"
+	largeRun     = "full/large"
+	fanoutRun    = "full/fanout-1000"
+	reconnectRun = "full/reconnect-1000"
+)
+
+var usedRuns = []string{saasRun, saasLargeRun, changeRun, thousandRun, requestsRun, outageRun, restartRun, largeRun,
+	fanoutRun, reconnectRun}
+
+// committed is a run in loadtest/results. A figure that it lacks fails the test, and then no page is rewritten.
+type committed struct {
+	*result.Run
+	t    *testing.T
+	name string
+}
+
+func committedRun(t *testing.T, name string) committed {
+	t.Helper()
+	run, err := result.Read(filepath.Join(results, name))
+	if err != nil {
+		t.Fatalf("the manual needs the run loadtest/results/%s: %v", name, err)
+	}
+	if run.Partial != "" {
+		t.Fatalf("%s ended early, so repeat it: %s", name, run.Partial)
+	}
+	return committed{run, t, name}
+}
+
+// of returns the values of a subject, of which there must be some. Fleetgate may have had any settings.
+func (c committed) of(subject, metric string, at size) []float64 {
+	matches := is(subject)
+	if subject == result.Fleetgate {
+		matches = isFleetgate
+	}
+	all := values(c.Run, matches, metric, at)
+	if len(all) == 0 {
+		c.t.Fatalf("%s has no %s of %s at the size %v", c.name, metric, subject, map[string]int(at))
+	}
+	return all
+}
+
+// cell returns the median of Fleetgate's values.
+func (c committed) cell(metric string, at size) string {
+	return format(median(c.of(result.Fleetgate, metric, at)), result.Find(metric).Unit)
+}
+
+// each returns all of Fleetgate's values, the smallest first.
+func (c committed) each(metric string, at size) string {
+	var texts []string
+	for _, v := range slices.Sorted(slices.Values(c.of(result.Fleetgate, metric, at))) {
+		texts = append(texts, format(v, result.Find(metric).Unit))
+	}
+	return strings.Join(texts, ", ")
+}
+
+// sizes returns the sizes at which Fleetgate has a metric, in the order of their measurement.
+func (c committed) sizes(metric string) (all []size) {
+	c.of(result.Fleetgate, metric, nil)
+	for _, s := range c.Series {
+		if isFleetgate(s.Subject) && s.Metric == metric {
+			all = append(all, s.Size)
+		}
+	}
+	return all
+}
+
+const unfinished = "did not finish"
+
+// gaveUp reports whether the peer lacks a figure, and a note says that the run stopped waiting for it.
+func (c committed) gaveUp(metric string, at size) bool {
+	stopped := []string{" was measured only in part", " does not serve",
+		fmt.Sprintf(" with %d tenants", at["tenants"])}
+	return len(values(c.Run, is(peer), metric, at)) == 0 && slices.ContainsFunc(c.Notes, func(note string) bool {
+		return slices.ContainsFunc(stopped, func(how string) bool { return strings.HasPrefix(note, peer+how) })
+	})
+}
+
+func (c committed) code() string { return "`" + c.name + "`" }
+
+func (c committed) commit() string {
+	if commit := c.Versions[result.Fleetgate]; commit != "" {
+		return "`" + commit + "`"
+	}
+	return "not recorded"
+}
+
+func (c committed) machine() string {
+	return fmt.Sprintf("%d cores of an %s, %.0f GiB", c.Machine.Cores, c.Machine.CPU, float64(c.Machine.Memory)/(1<<30))
+}
+
+// arguments returns the study and the flags of a run. The recorded command has paths of the machine that ran it.
+func (c committed) arguments() string {
+	study := c.Study
+	if own, _ := filepath.Glob(filepath.Join(results, c.name, "study.yaml")); own != nil {
+		study = "loadtest/results/" + c.name + "/study.yaml"
+	} else if shared, _ := filepath.Glob("../studies/" + study + ".yaml"); shared == nil {
+		c.t.Errorf("%s cannot be repeated: put its study beside it, as study.yaml", c.name)
+	}
+	for _, flag := range []string{" --quick", " --local", " --peers"} {
+		if strings.Contains(c.Command, flag) {
+			study += flag
+		}
+	}
+	return "`" + study + "`"
+}
