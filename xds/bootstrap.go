@@ -201,10 +201,6 @@ func statsConfig() object {
 		".max_host_weight"} {
 		patterns = append(patterns, object{"contains": part})
 	}
-	// Those about the delivery of a tenant's connection manager, secret and routes take 14 KiB. Proxies report all
-	// rejections to their replica. The names of the bootstrap's own secrets have no slash.
-	patterns = append(patterns, object{"prefix": "extension_config_discovery."},
-		object{"safe_regex": object{"regex": `sds\..*/.*|http\.[^.]*\.rds\..*`}})
 	return object{"stats_matcher": object{"exclusion_list": object{"patterns": patterns}}}
 }
 

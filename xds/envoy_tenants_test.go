@@ -138,7 +138,7 @@ func TestRealEnvoyWithExtensions(t *testing.T) {
 	w.apply(2, tenantsListener(port, false, 1, 2), extensionOf("t2"), routeOf("t2", "1", "a"))
 	e.awaitListeners(w, 2, 3)
 	connectTenant(t, port, 2)()
-	if stats := e.stat(".*(extension_config_discovery|[.]rds[.]).*"); stats != "" {
+	if stats := e.stat("extension_config_discovery.*"); stats != "" {
 		t.Errorf("there are statistics for each tenant:\n%s", stats)
 	}
 
