@@ -2,10 +2,56 @@ package replica
 
 import (
 	"context"
+	"os"
 	"runtime/debug"
 	heapmetrics "runtime/metrics"
+	"sync"
 	"time"
 )
+
+// Garbage is collected when the heap has grown by this percentage since the last time, unless GOGC is set. While a
+// replica starts, and serves no proxy yet, time counts more than memory, up to roomWhileStarting bytes of garbage.
+// Afterwards it allocates little, 0.7 MB for a changed route, so that Go's default of 100 would cost much memory and
+// save little time.
+const (
+	gcWhileStarting   = 400
+	gcWhileServing    = 50
+	roomWhileStarting = 256 << 20
+)
+
+// startingGC orders the changes of the percentage, which belongs to the whole process.
+var startingGC struct {
+	sync.Mutex
+	ended bool
+}
+
+// collectLessWhileStarting adapts the percentage to the heap, until endStartingGC is called.
+func collectLessWhileStarting() {
+	for ended := false; !ended; time.Sleep(50 * time.Millisecond) {
+		startingGC.Lock()
+		if ended = startingGC.ended; !ended {
+			setGCPercent(readHeap().percentWhileStarting())
+		}
+		startingGC.Unlock()
+	}
+}
+
+func endStartingGC() {
+	startingGC.Lock()
+	defer startingGC.Unlock()
+	startingGC.ended = true
+	setGCPercent(gcWhileServing)
+}
+
+func (h heap) percentWhileStarting() int {
+	return int(min(max(100*roomWhileStarting/max(h.live, 1), gcWhileServing), gcWhileStarting))
+}
+
+func setGCPercent(percent int) {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(percent)
+	}
+}
 
 // heap describes the heap of this process, in bytes.
 type heap struct {

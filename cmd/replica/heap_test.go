@@ -24,3 +24,11 @@ func TestMemoryIsReturnedAtRest(t *testing.T) {
 		t.Errorf("the runtime reports %+v: it has renamed its metrics", h)
 	}
 }
+
+func TestALargeStartKeepsLittleGarbage(t *testing.T) {
+	for live, want := range map[uint64]int{0: 400, 20 << 20: 400, 256 << 20: 100, 1 << 30: 50} {
+		if got := (heap{live: live}).percentWhileStarting(); got != want {
+			t.Errorf("%d MiB live: %d %%, want %d", live>>20, got, want)
+		}
+	}
+}

@@ -131,7 +131,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	setGCPercent(gcWhileServing)
+	endStartingGC()
 	stopCertificates, err := r.serveCertificates()
 	if err != nil {
 		return err
