@@ -51,7 +51,8 @@ func (t TLS) Open(ctx context.Context, host string) (*Conn, error) {
 		return nil, err
 	}
 	// The default adds a post-quantum key to each attempt, whose CPU time the subject would lack.
-	conn := tls.Client(raw, &tls.Config{ServerName: host, RootCAs: t.Roots, CurvePreferences: []tls.CurveID{tls.X25519}})
+	conn := tls.Client(raw, &tls.Config{ServerName: host, RootCAs: t.Roots,
+		CurvePreferences: []tls.CurveID{tls.X25519}})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, fmt.Errorf("handshake: %w", err)

@@ -28,7 +28,7 @@ type saas struct {
 // The time to start a cluster, to load a tenant into it, and for the faults, as estimates.
 const (
 	clusterStart = 25 * time.Second
-	tenantLoad   = 35 * time.Millisecond
+	tenantLoad   = 60 * time.Millisecond
 	faultTime    = 15 * time.Second
 )
 
@@ -39,7 +39,7 @@ func (s *saas) Estimate() time.Duration {
 	most := time.Duration(slices.Max(s.Tenants))
 	sum := clusterStart + most*tenantLoad + time.Duration(len(s.Tenants)*(4*s.Rounds+s.Additions))*s.Round
 	if s.Faults {
-		sum += faultTime + most*tenantLoad/2
+		sum += faultTime + most*tenantLoad/6
 	}
 	return sum
 }
@@ -48,8 +48,8 @@ func (s *saas) check() error {
 	least := 2 * openConnections
 	for _, n := range s.Tenants {
 		if n < least {
-			return fmt.Errorf("tenants: want at least %d instead of %d: the first number is at least %d, and each further "+
-				"one exceeds the one before by more than additions", least, n, 2*openConnections)
+			return fmt.Errorf("tenants: want at least %d instead of %d: the first number is at least %d, and each "+
+				"further one exceeds the one before by more than additions", least, n, 2*openConnections)
 		}
 		least = n + s.Additions + 1
 	}

@@ -121,7 +121,8 @@ func (p *platform) checkRedirect(ctx context.Context, t tenant) error {
 		if a.Code == http.StatusMovedPermanently && to == "https://"+t.route.Host+"/" {
 			p.answers.add(1, 0, "")
 		} else {
-			p.answers.add(1, 1, fmt.Sprintf("http://%s: %d %s to %q instead of a redirect", t.route.Host, a.Code, a.Error, to))
+			p.answers.add(1, 1, fmt.Sprintf("http://%s: %d %s to %q instead of a redirect", t.route.Host, a.Code,
+				a.Error, to))
 		}
 		return false
 	})

@@ -151,12 +151,12 @@ func (p *platform) round(ctx context.Context, do func() error) (map[study.Role]s
 	return used, elapsed, err
 }
 
-// measureRest measures the CPU at rest. The quietest round is what later rounds subtract, so that leftovers of the burst
-// cannot make changes seem cheap.
+// measureRest measures the CPU at rest. Later rounds subtract the quietest of at least two rounds, so that leftovers of
+// the burst cannot make changes seem cheap.
 func (p *platform) measureRest(ctx context.Context) error {
 	p.doing("at rest")
 	p.rest = map[study.Role]float64{}
-	for i := range p.plan.Rounds {
+	for i := range max(2, p.plan.Rounds) {
 		used, elapsed, err := p.round(ctx, func() error { return nil })
 		if err != nil {
 			return err

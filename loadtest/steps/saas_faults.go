@@ -85,7 +85,8 @@ func (p *platform) startProxy(ctx context.Context) error {
 	if client.Address, err = p.address(ctx, proxy, load.HTTPSPort); err != nil {
 		return err
 	}
-	rand.New(rand.NewPCG(p.bench.Seed, 3)).Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+	random := rand.New(rand.NewPCG(p.bench.Seed, 3))
+	random.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
 	err = poll(ctx, p.plan.Patience, func(time.Duration) time.Duration { return 20 * time.Millisecond },
 		func() (string, error) {
 			if _, err := p.fetch(ctx, "tcp", healthAddress(proxy), "/ready"); err != nil {

@@ -99,7 +99,8 @@ func (p *platform) listenerUpdates(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	socket := path.Join("/proc", strings.TrimSpace(string(pid)), "root", fleet.StateDir, "admin.sock")
-	text, err := p.fetch(ctx, "unix", socket, "/stats?type=Counters&filter=^listener_manager.listener_(added|modified)$")
+	const page = "/stats?type=Counters&filter=^listener_manager.listener_(added|modified)$"
+	text, err := p.fetch(ctx, "unix", socket, page)
 	if err != nil {
 		return 0, fmt.Errorf("reading Envoy's statistics: %w", err)
 	}

@@ -81,7 +81,8 @@ func play(t *testing.T, peer bool, fault func(*gateway, *platform), do func(scen
 		g := gateway{certificate: one.certificate, version: one.version(), pod: "a", code: http.StatusOK}
 		fault(&g, p)
 		server := g.start(t)
-		p.https = probe.TLS{Address: server.Listener.Addr().String(), Dial: new(net.Dialer).DialContext, Roots: issuer.Roots}
+		p.https = probe.TLS{Address: server.Listener.Addr().String(), Dial: new(net.Dialer).DialContext,
+			Roots: issuer.Roots}
 		do(scene{p, one, server})
 		return p.finish()
 	})
