@@ -20,7 +20,7 @@ type changeRoute struct {
 }
 
 func (s *changeRoute) Estimate() time.Duration {
-	return time.Duration(s.Count)*max(s.Every, 50*time.Millisecond) + 2*time.Second
+	return time.Duration(s.Count)*max(s.Every, 50*time.Millisecond) + trafficTime + 2*time.Second
 }
 
 func (s *changeRoute) Run(ctx context.Context, b *study.Bench) error {
@@ -51,6 +51,9 @@ func (s *changeRoute) change(ctx context.Context, b *study.Bench, t *traffic, ba
 	size map[string]int) error {
 	m, err := newMeter(ctx, b)
 	if err != nil {
+		return err
+	}
+	if err := m.excludeTraffic(ctx); err != nil {
 		return err
 	}
 	pace := time.NewTicker(s.Every)

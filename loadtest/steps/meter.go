@@ -17,6 +17,7 @@ type meter struct {
 	used    map[study.Role]study.Usage
 	harness time.Duration
 	at      time.Time // time of the last reading
+	traffic float64   // cores that the proxies use for steady requests, which changes does not count
 }
 
 func newMeter(ctx context.Context, b *study.Bench) (*meter, error) {
@@ -52,9 +53,24 @@ func (m *meter) read(ctx context.Context) (map[study.Role]study.Usage, time.Dura
 	return since, elapsed, nil
 }
 
+// trafficTime is how long excludeTraffic measures.
+const trafficTime = 3 * time.Second
+
+// excludeTraffic measures what the steady requests of a step cost the proxies. Otherwise a subject with slow changes
+// would also be charged for more requests.
+func (m *meter) excludeTraffic(ctx context.Context) error {
+	if _, measured := m.used[study.Proxy]; !measured {
+		return nil
+	}
+	sleep(ctx, trafficTime)
+	since, elapsed, err := m.read(ctx)
+	m.traffic, m.harness = since[study.Proxy].CPU.Seconds()/elapsed.Seconds(), ownCPU()
+	return err
+}
+
 // changes records the average cost of each of the n changes since the last reading.
 func (m *meter) changes(ctx context.Context, n int, size map[string]int) error {
-	since, _, err := m.read(ctx)
+	since, elapsed, err := m.read(ctx)
 	if err != nil {
 		return err
 	}
@@ -63,7 +79,8 @@ func (m *meter) changes(ctx context.Context, n int, size map[string]int) error {
 		m.bench.Record("memory", size, float64(u.Memory))
 	}
 	if u, measured := since[study.Proxy]; measured {
-		m.bench.Record("proxy-cpu-per-change", size, u.CPU.Seconds()/float64(n)/float64(u.Replicas))
+		cpu := max(0, u.CPU.Seconds()-m.traffic*elapsed.Seconds())
+		m.bench.Record("proxy-cpu-per-change", size, cpu/float64(n)/float64(u.Replicas))
 	}
 	own := ownCPU()
 	m.bench.Record("harness-cpu", size, (own-m.harness).Seconds()/float64(n))
