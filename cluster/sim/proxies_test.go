@@ -268,7 +268,8 @@ func held(ns string, uses []*fleet.Resource) (out string) {
 func names(uses []*fleet.Resource) string {
 	var out []string
 	for _, r := range uses {
-		out = append(out, versioned(r.Type, r.Name, r.Version))
+		// xds marks the listeners of proxies that fetch Extensions
+		out = append(out, versioned(r.Type, r.Name, strings.TrimPrefix(r.Version, "ecds-")))
 	}
 	return strings.Join(out, ", ")
 }
