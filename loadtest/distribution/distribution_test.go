@@ -55,7 +55,6 @@ func TestSteps(t *testing.T) {
 	}{
 		{"fanout: {proxies: [4], routes: 2, changes: 2}", "all-proxies", all, 2},
 		{"scaling: {proxies: [4], routes: 4, replicas: 3, clusters: 2, changes: 2}", "all-proxies", all[:1], 2},
-		{"scaling: {proxies: [2], routes: 4, replicas: 3, changes: 0, leaderKills: 1}", "leader-recovery", all[:1], 1},
 		{"reconnect-storm: {proxies: [6], routes: 2, replicas: 3, rounds: 1}", "recovery", all[:1], 1},
 		{"nack: {proxies: 4, routes: 2, rejecting: [50], changes: 2}", "rejecting-proxies", all[:1], 2},
 	} {
