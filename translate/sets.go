@@ -22,8 +22,8 @@ func setsOf(namespace string, fact any) (out []input) {
 		add(inputSlices, f.service)
 	case *grantFact:
 		for _, from := range f.from {
-			for _, to := range f.to {
-				add(inputGrants, grantedUse(string(from.Namespace), string(value(to.Name))))
+			for _, name := range f.names() {
+				add(inputGrants, grantedUse(string(from.Namespace), name))
 			}
 		}
 	case *policyFact:
@@ -38,6 +38,20 @@ func setsOf(namespace string, fact any) (out []input) {
 		for _, t := range f.spec.TargetRefs {
 			add(inputTelemetry, string(t.Name))
 		}
+	}
+	return out
+}
+
+// maxGrantSets limits the sets of one grant, which could otherwise be in 256.
+const maxGrantSets = 16
+
+// names returns the names under which a grant is found, "" = any. Those who find it check what it allows.
+func (g *grantFact) names() (out []string) {
+	if len(g.from)*len(g.to) > maxGrantSets {
+		return []string{""}
+	}
+	for _, to := range g.to {
+		out = append(out, string(value(to.Name)))
 	}
 	return out
 }
