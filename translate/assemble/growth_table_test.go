@@ -39,7 +39,8 @@ var (
 
 // gateways share a namespace and a Service. Each has a route, and a policy for tracing.
 func gateways() many {
-	g, r := gateway("shop", "g$N", "", http), route("HTTPRoute", "shop", "r$N", "parentRefs: [{name: g$N}]", "name: s$N")
+	g := gateway("shop", "g$N", "", http)
+	r := route("HTTPRoute", "shop", "r$N", "parentRefs: [{name: g$N}]", "name: s$N")
 	tracing := `{kind: XTelemetryPolicy, metadata: {namespace: shop, name: p$N}, spec: {
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: g$N}],
   tracing: {mode: Enabled, serviceName: v$V, provider: {backendRef: {name: spans, port: 80}}}}}`
@@ -94,9 +95,9 @@ func routes(name string, n int, hostname, path string, g growth) many {
   rules: [{matches: [{path: {value: %q}}], timeouts: {request: $Vs}, backendRefs: [{name: web, port: 80}]}]}}`,
 			name, toGateway, hostname, path)
 	}
-	r := web("r$N", hostname, path)
+	r, rest := web("r$N", hostname, path), web("rest", "shop.example.com", "/")
 	return many{name: name, n: n, item: []template{r}, add: g,
-		shared: []template{class, plain, service("shop", "web"), slice("shop", "web"), web("rest", "shop.example.com", "/")},
+		shared: []template{class, plain, service("shop", "web"), slice("shop", "web"), rest},
 		edits:  []edit{{"route", r, g}, {"endpoints", slice("shop", "web"), constant}}}
 }
 

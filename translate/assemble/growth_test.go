@@ -3,6 +3,7 @@ package assemble_test
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"testing"
 	"time"
@@ -62,17 +63,23 @@ func (g growth) exceeded(small, large cost) (out []string) {
 		if slices.Contains(g.linear, i) {
 			factor, want = maxLinear, "linear, because "+g.why
 		}
-		if large[i] > factor*small[i] {
+		if large[i] > factor*small[i] && (i != bytesAllocated || !raceDetector()) {
 			out = append(out, fmt.Sprintf("%s rose from %.0f to %.0f, want %s", name, small[i], large[i], want))
 		}
 	}
 	return out
 }
 
+// raceDetector reports whether the race detector is on. Pools then drop buffers at random, among them the large ones of
+// regular expressions, so the bytes allocated cannot be compared.
+func raceDetector() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
 // TestGrowth compares n items with 10 n, from Kubernetes objects to resources and statuses. The bytes sent at the start
 // are the size of the configuration. -v prints all counts.
 func TestGrowth(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the number of goroutines does not depend on the machine
 	for _, m := range everything {
 		t.Run(m.name, func(t *testing.T) {
 			small, large := m.costs(t, m.n), m.costs(t, 10*m.n)
@@ -114,10 +121,12 @@ func (m many) steps() []edit {
 }
 
 // costs returns the cost of each step among n items. It is the least of a few rounds, which leaves out what happens
-// only now and then: a map that grows, a pool that was emptied.
+// only now and then, such as the growth of a map.
 func (m many) costs(t *testing.T, n int) []cost {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the number of goroutines does not depend on the machine
 	s := newSite(translate.Limits{}, 0)
 	out := []cost{s.measure(t, m.start(t, n))}
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties pools
 	for round := range 3 {
 		for i, objects := range m.round(t, n, 2+round) {
 			c := s.measure(t, objects)

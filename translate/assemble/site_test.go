@@ -223,7 +223,7 @@ func conditionsOf(status any) (out []metav1.Condition, used bool) {
 	return nil, true
 }
 
-// A template is an object in YAML, with these variables. It belongs to the cluster in its field "cluster", or to "home".
+// A template is an object in YAML, with these variables. Its field "cluster" names its cluster, by default "home".
 //
 //	$N          the number of an item, with five digits
 //	$PORT, $IP  a port and an address that only this item has

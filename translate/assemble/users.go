@@ -35,7 +35,7 @@ func (g *gateway) countNamed(backends []record.Key, more int) {
 	}
 }
 
-// noteBackends updates the backends of a fleet, its imports, and the client certificates that belong to single backends.
+// noteBackends updates the backends of a fleet, its imports, and the client certificates of these backends.
 func (f *fleet) noteBackends(d *changeSet, s *State) {
 	if d.all {
 		for _, k := range slices.AppendSeq(f.gateway.allBackends(), maps.Keys(f.backends)) {

@@ -20,7 +20,8 @@ func TestAnotherControllerMarksStatuses(t *testing.T) {
 			t.Errorf("%v is not marked", k)
 		}
 	}
-	if got, _ := s.PolicyStatus(policy); len(got.Ancestors) != 1 || got.Ancestors[0].Controller != "example.com/second" {
+	got, _ := s.PolicyStatus(policy)
+	if len(got.Ancestors) != 1 || got.Ancestors[0].Controller != "example.com/second" {
 		t.Errorf("the ancestors are %+v", got.Ancestors)
 	}
 }
