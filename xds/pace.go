@@ -10,8 +10,8 @@ import (
 // burst of changes becomes few updates, and leaves the thread free for routes, endpoints and secrets:
 //   - Replacing a listener takes about 0.3 ms for each filter chain, and the replaced one keeps about 4 KiB for each
 //     until the drain time is over, 30 s by default. A token bucket limits the chains that are replaced.
-//   - A client with grown listeners has each route twice: in a scope, and in the plain RouteConfiguration, which only its
-//     old connections use. After each plain one, it gets a pause in proportion to the time that it took.
+//   - A client with grown listeners has each route twice: in a scope, and in the plain RouteConfiguration, which only
+//     its old connections use. After each plain one, it gets a pause in proportion to the time that it took.
 
 const (
 	// Within 30 s, at most burstChains + 30 * chainsPerSecond chains are replaced, which keep 150 MiB.
@@ -28,7 +28,7 @@ const (
 // pace is the state of one stream's pacing.
 type pace struct {
 	refilled  time.Time                // when the bucket is full again
-	plainFrom time.Time                // when the next plain RouteConfiguration may be sent to a client with grown listeners
+	plainFrom time.Time                // when the next plain RouteConfiguration may be sent
 	took      map[uint32]time.Duration // by id of such a RouteConfiguration: the time that its last ACK took
 	waiting   []Exception              // what the last plan held back
 }
