@@ -18,6 +18,7 @@ import (
 // watch serves the health endpoints of an Envoy, and drains it.
 type watch struct {
 	admin    *http.Client
+	ready    readiness
 	draining atomic.Bool
 }
 
@@ -31,7 +32,7 @@ func (w *watch) handler() http.Handler {
 			http.Error(out, "draining", http.StatusServiceUnavailable)
 			return
 		}
-		w.pass(out, r, "/ready")
+		w.serveReady(out, r)
 	})
 	mux.HandleFunc("GET /stats/prometheus", func(out http.ResponseWriter,
 		r *http.Request) {
@@ -114,11 +115,11 @@ func (w *watch) underway() (int64, error) {
 	return underway(stats), err
 }
 
-// stats returns Envoy's statistics whose names match a regular expression.
+// stats returns Envoy's gauges whose names match a regular expression.
 func (w *watch) stats(names string) ([]stat, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy/stats?format=json&filter="+
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy/stats?format=json&type=Gauges&filter="+
 		url.QueryEscape(names), nil)
 	if err != nil {
 		return nil, err
