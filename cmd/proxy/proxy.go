@@ -153,6 +153,7 @@ func (p *pod) prepare(k *enroll.Renewer, socket string, nameServer int) (*superv
 	_ = os.Remove(socket) // left by a killed Envoy
 	return &supervisor.Process{Name: "envoy", Path: p.Envoy, Dir: p.StateDir, Env: os.Environ(), Args: []string{
 		"-c", file, "--disable-hot-restart", "--concurrency", fmt.Sprint(p.Concurrency), "--log-level", "warning",
+		"--component-log-level", "misc:error", // else it warns of a new field once for each tenant
 		"--drain-time-s", fmt.Sprint(max(1, int(p.DrainTimeout/time.Second))), "--drain-strategy", "immediate",
 	}}, nil
 }
