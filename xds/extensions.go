@@ -17,9 +17,9 @@ import (
 // unsubscribes when they have ended. A chain must wait for its Extension without a timeout: if Envoy 1.40 gets it only
 // after the listener is in service, it never requests the routes, or crashes if that listener has been replaced since.
 //
-// Earlier releases put the connection managers into the chains, and Envoy drains a chain that changes. So a proxy with
-// an earlier bootstrap, or with listeners from an earlier replica, is served listeners with the Extensions inlined for
-// as long as it runs. The versions that it reports show which it has.
+// Replicas of earlier releases say of every Extension that it does not exist, and during an upgrade a proxy may move
+// between old and new ones. So a proxy with an earlier bootstrap, or with listeners from an earlier replica, is served
+// listeners with the Extensions inlined for as long as it runs. The versions that it reports show which it has.
 
 // DirectoryHeader is the header by which a proxy says that its bootstrap allows internal listeners, and sets
 // resource.DirectoryKey. Only such a proxy is served directories, and listeners that name Extensions.

@@ -144,6 +144,18 @@ func (g *gateway) inlineChains(l *listener, scoped bool) ([]*listenerv3.FilterCh
 	})
 }
 
+// trialChains returns chains with the settings that the connection managers of a port's tenants have.
+func (g *gateway) trialChains(p *port) ([]*listenerv3.FilterChain, error) {
+	l := &listener{Listener: &record.Listener{Protocol: protocolHTTPS, Port: p.number}, port: p}
+	return g.variants(l, func(_ certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
+		hcm, err := g.connectionManager(l, edge)
+		if err != nil {
+			return nil, err
+		}
+		return envoy.TrialChain(hcm)
+	})
+}
+
 // addInline adds the chains that an HTTP or HTTPS listener has in a form of its port.
 func (g *gateway) addInline(b *block, l *listener, t resource.Type) error {
 	scoped := l.scopable() && (t == resource.ScopedListener || g.forms == onlyScoped)

@@ -141,6 +141,9 @@ func (g *gateway) buildOwn(p *port) {
 				_ = b.add(g.entranceChains())
 			}
 		}
+		if p.serving[protocolHTTPS] > 0 && b.chains == 0 {
+			_ = b.add(g.trialChains(p))
+		}
 		p.chains.own[t] = b
 	}
 }

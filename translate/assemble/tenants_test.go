@@ -203,6 +203,13 @@ func soundChains(t *testing.T, l *listenerv3.Listener, r resource.Resource, name
 			t.Errorf("%s names the connection manager %s, which is not served", l.Name, f.Name)
 		}
 	}
+	contains := func(c *listenerv3.FilterChain) bool {
+		return c.Filters[0].GetTypedConfig().MessageIs(&hcmv3.HttpConnectionManager{})
+	}
+	fetches := func(c *listenerv3.FilterChain) bool { return c.Filters[0].GetConfigDiscovery() != nil }
+	if slices.ContainsFunc(l.FilterChains, fetches) && !slices.ContainsFunc(l.FilterChains, contains) {
+		t.Errorf("Envoy would accept %s even if it rejects its connection managers", l.Name)
+	}
 	if r.Chains != len(l.FilterChains) && !resource.IsDirectory(r.Name) {
 		t.Errorf("%s has %d chains, and says %d", l.Name, len(l.FilterChains), r.Chains)
 	}

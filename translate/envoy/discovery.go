@@ -5,6 +5,7 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -58,6 +59,18 @@ func DiscoveredChain(name string, serverNames, secrets []string, clients *Client
 	chain := &listenerv3.FilterChain{Name: name, Filters: []*listenerv3.Filter{
 		{Name: manager, ConfigType: &listenerv3.Filter_ConfigDiscovery{ConfigDiscovery: source}}}}
 	return secure(chain, serverNames, secrets, clients)
+}
+
+// TrialChain returns a chain that contains a connection manager, but has no routes and takes no real server name. If
+// Envoy rejects the settings of managers that it fetches, it has already accepted their listener, and puts it into
+// service without them. With this chain in it, it rejects the listener, and keeps the one that it has.
+func TrialChain(m *hcmv3.HttpConnectionManager) (*listenerv3.FilterChain, error) {
+	m.RouteSpecifier = &hcmv3.HttpConnectionManager_RouteConfig{RouteConfig: &routev3.RouteConfiguration{}}
+	chain, err := HTTPChain("#settings", m)
+	if err == nil {
+		chain.FilterChainMatch = &listenerv3.FilterChainMatch{ServerNames: []string{"_settings.invalid"}}
+	}
+	return chain, err
 }
 
 // Supersede makes a chain take the new connections of a chain that is otherwise selected alike. That chain stays in the
