@@ -185,8 +185,9 @@ func (f *fleets) prepare(id xds.Identity) (*supervisor.Process, error) {
 	}
 	return &supervisor.Process{
 		Name: name, Path: f.envoy, Dir: dir, Stdout: "access.log", Stderr: "envoy.log",
-		Env:  os.Environ(),
-		Args: []string{"-c", "bootstrap.json", "--disable-hot-restart", "--concurrency", "2", "--log-level", "warning"},
+		Env: os.Environ(),
+		Args: []string{"-c", "bootstrap.json", "--disable-hot-restart", "--concurrency", "2", "--log-level", "warning",
+			"--component-log-level", "misc:error", "--drain-time-s", "30", "--drain-strategy", "immediate"}, // as in a pod
 	}, nil
 }
 

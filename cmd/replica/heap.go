@@ -3,53 +3,45 @@ package replica
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	heapmetrics "runtime/metrics"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Garbage is collected when the heap has grown by this percentage since the last time, unless GOGC is set. While a
-// replica starts, and serves no proxy yet, time counts more than memory, up to roomWhileStarting bytes of garbage.
-// Afterwards it allocates little, 0.7 MB for a changed route, so that Go's default of 100 would cost much memory and
-// save little time.
+// replica starts, and serves no proxy yet, time counts more than memory. Afterwards it allocates little, 0.7 MB for a
+// changed route, so that Go's default of 100 would cost much memory and save little time. A large heap gets less, so
+// that it has no more than usualGarbage bytes of garbage.
 const (
-	gcWhileStarting   = 400
-	gcWhileServing    = 50
-	roomWhileStarting = 256 << 20
+	gcWhileStarting = 400
+	gcWhileServing  = 50
+	gcAtLeast       = 25
+	usualGarbage    = 128 << 20
 )
 
-// startingGC orders the changes of the percentage, which belongs to the whole process.
-var startingGC struct {
-	sync.Mutex
-	ended bool
-}
+// servesProxies is set when this process has begun to serve proxies.
+var servesProxies atomic.Bool
 
-// collectLessWhileStarting adapts the percentage to the heap, until endStartingGC is called.
-func collectLessWhileStarting() {
-	for ended := false; !ended; time.Sleep(50 * time.Millisecond) {
-		startingGC.Lock()
-		if ended = startingGC.ended; !ended {
-			setGCPercent(readHeap().percentWhileStarting())
-		}
-		startingGC.Unlock()
+// gcPercent returns the percentage for a heap.
+func (h heap) gcPercent(servesProxies bool) int {
+	most := uint64(gcWhileStarting)
+	if servesProxies {
+		most = gcWhileServing
 	}
+	return int(min(max(100*usualGarbage/max(h.live, 1), gcAtLeast), most))
 }
 
-func endStartingGC() {
-	startingGC.Lock()
-	defer startingGC.Unlock()
-	startingGC.ended = true
-	setGCPercent(gcWhileServing)
+// adaptGC sets the percentage, and calls itself again after each garbage collection.
+func adaptGC() {
+	setGCPercent()
+	runtime.AddCleanup(new(*int), func(struct{}) { adaptGC() }, struct{}{})
 }
 
-func (h heap) percentWhileStarting() int {
-	return int(min(max(100*roomWhileStarting/max(h.live, 1), gcWhileServing), gcWhileStarting))
-}
-
-func setGCPercent(percent int) {
+func setGCPercent() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(percent)
+		debug.SetGCPercent(readHeap().gcPercent(servesProxies.Load()))
 	}
 }
 

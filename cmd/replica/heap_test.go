@@ -25,10 +25,11 @@ func TestMemoryIsReturnedAtRest(t *testing.T) {
 	}
 }
 
-func TestALargeStartKeepsLittleGarbage(t *testing.T) {
-	for live, want := range map[uint64]int{0: 400, 20 << 20: 400, 256 << 20: 100, 1 << 30: 50} {
-		if got := (heap{live: live}).percentWhileStarting(); got != want {
-			t.Errorf("%d MiB live: %d %%, want %d", live>>20, got, want)
+func TestALargeHeapKeepsLittleGarbage(t *testing.T) {
+	for live, want := range map[uint64][2]int{0: {400, 50}, 20: {400, 50}, 128: {100, 50}, 400: {32, 32}, 999: {25, 25}} {
+		h := heap{live: live << 20}
+		if got := [2]int{h.gcPercent(false), h.gcPercent(true)}; got != want {
+			t.Errorf("%d MiB live: %d %% while starting and serving, want %d", live, got, want)
 		}
 	}
 }

@@ -21,6 +21,7 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 	defer cancel()
 	retry := time.NewTicker(250 * time.Millisecond)
 	defer retry.Stop()
+	long := time.After(10 * time.Second)
 	for {
 		ids, missing, err := i.known(cluster, seen)
 		if err != nil || len(missing) == 0 {
@@ -34,7 +35,7 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 					return nil, ctx.Err()
 				}
 			}
-			if _, missing, err = i.known(cluster, seen); err == nil && len(missing) == 0 {
+			if _, left, err := i.known(cluster, seen); err == nil && len(left) == 0 {
 				continue
 			}
 		}
@@ -44,6 +45,10 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 				ctx.Err())
 		case <-events:
 		case <-retry.C:
+		case <-long:
+			i.r.log.Warn("changes of manifests wait, because the leader has not read the same version of an object; "+
+				"give all replicas the same files, or save that one with a change", "cluster", cluster, "object",
+				member.Ref{Kind: missing[0].Kind, Namespace: missing[0].Namespace, Name: missing[0].Name}.String())
 		}
 	}
 }

@@ -131,7 +131,8 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	endStartingGC()
+	servesProxies.Store(true)
+	setGCPercent()
 	stopCertificates, err := r.serveCertificates()
 	if err != nil {
 		return err

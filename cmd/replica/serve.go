@@ -14,7 +14,7 @@ import (
 // Serve runs a replica as the only task of this process. It shuts down gracefully on the first SIGTERM or SIGINT, and
 // exits at once on the second. When a user recovers the group, the process restarts itself.
 func Serve(ctx context.Context, cfg Config) error {
-	go collectLessWhileStarting()
+	adaptGC()
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	context.AfterFunc(ctx, stop) // the next signal has its default effect, which ends the process

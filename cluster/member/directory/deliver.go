@@ -39,6 +39,7 @@ func (r *runner) flush(ctx context.Context) (again bool) {
 	identities, err := r.identifyUnlessStale(ctx, plan)
 	if err != nil {
 		maps.Copy(r.unsent, attempt)
+		r.doubt(plan)
 		if errors.Is(err, errStale) {
 			return true
 		}

@@ -49,6 +49,20 @@ func (r *runner) identifyUnlessStale(ctx context.Context, plan []step) (identiti
 	return identities, err
 }
 
+// doubt makes the next plan request the identities of a failed request again, even if an object is then as it was last
+// delivered. The request may have been committed all the same, and other replicas would wait for good for the identity
+// of what they read.
+func (r *runner) doubt(plan []step) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range plan {
+		if d, was := r.delivered[s.key]; was && specHash(s.desired) != d.specHash {
+			d.hash, d.specHash = "doubted", "doubted"
+			r.delivered[s.key] = d
+		}
+	}
+}
+
 // stale reports whether the plan requests identities for outdated specs, or delays EndpointSlices.
 func (r *runner) stale(plan []step) bool {
 	for key := range r.unsent {
