@@ -268,7 +268,8 @@ func (c *Compiler) size() [7]int {
 	for _, s := range c.sets {
 		sets += len(s)
 	}
-	return [7]int{len(c.facts), sets, len(c.inSets) + len(c.borrowed), len(c.results), readers, len(c.wanted), len(c.referenced)}
+	return [7]int{len(c.facts), sets, len(c.inSets) + len(c.borrowed), len(c.results), readers, len(c.wanted),
+		len(c.referenced)}
 }
 
 func pick[T any](r *rand.Rand, options ...T) T { return options[r.IntN(len(options))] }

@@ -8,9 +8,9 @@ import (
 	"unsafe"
 )
 
-// rawSocket is a TCP connection that makes its system calls without telling the scheduler. They cannot block, but a write
-// lasts long enough for the runtime to assume so, and to hand the processor to another thread. When a change is sent to
-// many proxies, that would happen all the time. Deadlines, Close and waiting are still left to package net.
+// rawSocket is a TCP connection that makes its system calls without telling the scheduler. They cannot block, but a
+// write lasts long enough for the runtime to assume so, and to hand the processor to another thread. When a change is
+// sent to many proxies, that would happen all the time. Deadlines, Close and waiting are still left to package net.
 type rawSocket struct {
 	net.Conn
 	raw         syscall.RawConn

@@ -20,7 +20,8 @@ import (
 
 // stream is one ADS stream. mu guards all of its state but the channels and atomics.
 type stream struct {
-	// mu is held by run, except while it waits to be woken. receive never waits for it, and never blocks while it holds it.
+	// mu is held by run, except while it waits to be woken. receive never waits for it, and never blocks while it holds
+	// it.
 	mu sync.Mutex
 
 	srv   *Server

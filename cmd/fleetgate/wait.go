@@ -181,12 +181,16 @@ func (a *replicaClient) viewOfTarget(ctx context.Context, t rollout.Target) (api
 func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFlags, left time.Duration) error {
 	leaderless, last := false, "no replica has answered yet"
 	verb := map[string]string{"live": "live", "delete": "deleted", "rollback": "rolled back"}[f.condition]
+	known := time.Now().Add(min(left/2, 3*time.Second)) // a namespace that was just created takes a moment to be read
 	err := poll(ctx, left, func(ctx context.Context) (bool, error) {
 		v, err := a.viewOfTarget(ctx, t)
 		if err != nil {
 			return false, err
 		}
 		if err := (&listFlags{cluster: f.common.Cluster, namespace: f.common.Namespace}).check(v); err != nil {
+			if time.Now().Before(known) {
+				return false, errors.New(err.Error()) // no longer wrong usage, so poll asks again
+			}
 			return false, err
 		}
 		var o rollout.Outcome

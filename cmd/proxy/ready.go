@@ -13,8 +13,8 @@ import (
 )
 
 // Envoy's admin interface shares a thread with the loading of configuration, which takes seconds for a listener with
-// thousands of tenants. Its workers serve meanwhile. All Envoys of a fleet load at the same time, so if silence made them
-// unready, the load balancer would lose them all.
+// thousands of tenants. Its workers serve meanwhile. All Envoys of a fleet load at the same time, so if silence made
+// them unready, the load balancer would lose them all.
 const (
 	answerWithin = 2 * time.Second // less than the timeout of the kubelet's probe
 	busyAtMost   = time.Minute

@@ -68,15 +68,18 @@ func (r *replica) isDeleted(k record.Key, s assemble.RouteStatus) bool {
 }
 
 // unconverged returns the fleets of a member cluster ("" = all) whose last change a proxy has not acknowledged.
-func (r *replica) unconverged(cluster string) (fleets []string) {
+// unheard means that it is too early to tell for all of them.
+func (r *replica) unconverged(cluster string) (fleets []string, unheard bool) {
+	heard := false
 	for _, k := range r.pipe.gateways() {
 		if cluster != "" && k.Cluster != cluster {
 			continue
 		}
 		fleet := record.FleetName(k.Cluster, k.Namespace, k.Name)
-		if c := r.Converged(fleet, math.MaxUint64, k); c.Acked < c.Counted {
+		c := r.Converged(fleet, math.MaxUint64, k)
+		if heard, unheard = heard || !c.Early, true; c.Acked < c.Counted {
 			fleets = append(fleets, fleet)
 		}
 	}
-	return fleets
+	return fleets, unheard && !heard
 }

@@ -43,7 +43,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	v.Knowledge = r.knowledge(v.Replicas, reported, now)
 	r.statusesOf(&v).addObjects(&v, q)
 	if q.Name != "" { // after the objects: a fleet that lacks the deletion of one is then among these
-		v.Unconverged = r.unconverged(q.Cluster)
+		v.Unconverged, v.Unheard = r.unconverged(q.Cluster)
 	}
 	if q.Fresh {
 		r.findUnread(&v)

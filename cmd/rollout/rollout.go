@@ -70,6 +70,9 @@ func (t Target) Judge(v api.View) (Outcome, string) {
 			return worst, said[worst][0]
 		}
 	}
+	if v.Unheard {
+		return Pending, "no proxy has connected since the replicas started"
+	}
 	return Reached, strings.Join(slices.Compact(said[Reached]), "; ") // many namespaces may have the name
 }
 

@@ -29,6 +29,8 @@ func TestJudgeBelievesThePresentOnly(t *testing.T) {
 		"live": {v: route(2, 2, "True", "Programmed"), want: Reached, says: "message"},
 		"no leader": {v: with(route(2, 2, "True", "Programmed"),
 			func(v *api.View) { v.Leader = "" }), want: Pending, says: "no leader"},
+		"a status from before the start": {v: with(route(2, 2, "True", "Programmed"),
+			func(v *api.View) { v.Unheard = true }), want: Pending, says: "no proxy has connected"},
 		"edited, and not compiled yet": {v: route(1, 2, "True", "Programmed"), want: Pending,
 			says: "generation 2 has no status yet"},
 		"different from the manifest": {v: route(2, 2, "True", "Programmed"), t: Target{Spec: "other"},

@@ -4,7 +4,7 @@
 #
 #   against, better   the median at the size `at` is so many times better than that of a peer
 #   from, most        it is at most so many times the median at a smaller size
-#   most              no value is larger, in the unit of the metric; only for what does not depend on the machine's speed
+#   most              no value is larger, in the unit of the metric; only where the machine's speed has no effect
 
 - {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 200},
    against: envoy-gateway, better: 8}

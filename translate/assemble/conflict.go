@@ -60,16 +60,27 @@ func conflict(a, b *listener) *record.Problem {
 		return nil // distinguished by server name
 	case a.Protocol != b.Protocol:
 		p.Reason = string(gatewayv1.ListenerReasonProtocolConflict)
-		p.Message = fmt.Sprintf("listener %q has protocol %s on the same port %d; give one of them another port",
-			b.Name, b.Protocol, a.Port)
+		p.Message = fmt.Sprintf("%s has protocol %s on the same port %d; give one of them another port",
+			b.nameFor(a), b.Protocol, a.Port)
 	case a.hostname == b.hostname:
 		p.Reason = string(gatewayv1.ListenerReasonHostnameConflict)
-		p.Message = fmt.Sprintf("listener %q has the same port %d and hostname %q; change one of them", b.Name, a.Port,
+		p.Message = fmt.Sprintf("%s has the same port %d and hostname %q; change one of them", b.nameFor(a), a.Port,
 			domain(a.hostname))
 	default:
 		return nil
 	}
 	return p
+}
+
+// nameFor names a listener in the status of another one. It does not tell one tenant the namespace of another.
+func (l *listener) nameFor(other *listener) string {
+	switch l.set {
+	case other.set:
+		return fmt.Sprintf("listener %q", l.Name)
+	case nil:
+		return fmt.Sprintf("listener %q of the Gateway", l.Name)
+	}
+	return fmt.Sprintf("listener %q of an older ListenerSet", l.Name)
 }
 
 // kind is the same for listeners that can share a port.

@@ -205,7 +205,8 @@ func (g *gateway) flushSocket(p *port) {
 	}
 }
 
-// socketOf joins the pieces of an Envoy listener. Its version is a hash of its bytes, in which hashes stand for buckets.
+// socketOf joins the pieces of an Envoy listener. Its version is a hash of its bytes, in which hashes stand for
+// buckets.
 func socketOf(head []byte, own block, buckets []*bucket, tail []byte) resource.Resource {
 	start := slices.Concat(head, own.bytes)
 	r := resource.Resource{Index: own.index, Chains: own.chains, Uses: slices.Clone(own.uses),

@@ -489,8 +489,8 @@ func (s *State) classOf(cluster, class string) *record.Class {
 	return c
 }
 
-// updateGateway updates the marked ListenerSets of a Gateway and, if own is set, what follows from its own record, class
-// and secrets.
+// updateGateway updates the marked ListenerSets of a Gateway and, if own is set, what follows from its own record,
+// class and secrets.
 func (s *State) updateGateway(k record.Key, own bool, w *work) {
 	w.status[k] = struct{}{}
 	f := s.fleets[k]

@@ -166,6 +166,9 @@ func setAccepted(g *gateway, set *listenerSet) metav1.Condition {
 		}
 	}
 	switch {
+	case len(good) == 0 && len(wrong) == 1 && !set.listeners[0].served():
+		return condition(kind, false, string(gatewayv1.ListenerSetReasonListenersNotValid),
+			Limit(fmt.Sprintf("listener %s is not served: %s", wrong[0], set.listeners[0].blocked)), generation)
 	case len(good) == 0:
 		return condition(kind, false, string(gatewayv1.ListenerSetReasonListenersNotValid),
 			"no listener is valid; see the listeners' conditions", generation)

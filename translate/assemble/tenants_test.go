@@ -246,7 +246,8 @@ func TestExtensionIsTheInlineManager(t *testing.T) {
 // tenant returns the records of one tenant: a certificate, a ListenerSet, a Service and a route.
 func (w *world) tenant(i int) []Change {
 	name := fmt.Sprint("t", i)
-	secret, set, route, backend := secretKey(name, "tls"), setKey(name, "web"), routeKey(name, "web"), serviceKey(name, "s")
+	secret, set := secretKey(name, "tls"), setKey(name, "web")
+	route, backend := routeKey(name, "web"), serviceKey(name, "s")
 	parent := parentOf(set)
 	parent.Kind = "ListenerSet"
 	return append(w.service(backend), w.put(secret, secretOK(secret)),

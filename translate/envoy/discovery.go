@@ -46,7 +46,8 @@ func ManagerExtension(name string, settings []byte, routeConfig string) ([][]byt
 
 // appendLength appends the beginning of a field whose content follows.
 func appendLength(b []byte, field protowire.Number, length int) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.BytesType), uint64(length)) //nolint:gosec // ≥ 0
+	b = protowire.AppendTag(b, field, protowire.BytesType)
+	return protowire.AppendVarint(b, uint64(length)) //nolint:gosec // a length is not negative
 }
 
 // DiscoveredChain is like HTTPSChain, but names its connection manager, which is a ManagerExtension.

@@ -606,6 +606,33 @@ func TestIdentitiesThatCannotBeHad(t *testing.T) {
 	w.awaitPort("b", 1)
 }
 
+// TestCancelledIdentityIsRequestedAgain: the request for a version may have been committed although it was cancelled.
+// If the object changes back meanwhile, other replicas wait for the identity of the first version.
+func TestCancelledIdentityIsRequestedAgain(t *testing.T) {
+	t.Parallel()
+	w := start(t, map[string]string{"a.yaml": service("a", 1)}, newWatcher)
+	w.awaitSynced()
+	first := manifest.Parse("a", []byte(service("a", 1))).Entries[0].SpecHash
+	again := make(chan struct{}, 100)
+	w.ids.mu.Lock()
+	w.ids.waiting = make(chan struct{}, 100)
+	w.ids.never = func(o store.IdentityObservation) bool {
+		if o.Name == "a" && o.SpecHash == first {
+			again <- struct{}{}
+		}
+		return o.Name == "a" && o.SpecHash != first
+	}
+	w.ids.mu.Unlock()
+	w.write("a.yaml", service("a", 2))
+	<-w.ids.waiting
+	w.write("a.yaml", service("a", 1))
+	select {
+	case <-again:
+	case <-time.After(time.Minute):
+		t.Error("the identity of the first version was not requested again")
+	}
+}
+
 // TestFollowerMissesAVersion: the leader reads the file before and after a version that this replica sees, so it never
 // commits that version.
 func TestFollowerMissesAVersion(t *testing.T) {
