@@ -186,9 +186,22 @@ func (f *fleets) prepare(id xds.Identity) (*supervisor.Process, error) {
 	return &supervisor.Process{
 		Name: name, Path: f.envoy, Dir: dir, Stdout: "access.log", Stderr: "envoy.log",
 		Env: os.Environ(),
-		Args: []string{"-c", "bootstrap.json", "--disable-hot-restart", "--concurrency", "2", "--log-level", "warning",
-			"--component-log-level", "misc:error", "--drain-time-s", "30", "--drain-strategy", "immediate"}, // as in a pod
+		Args: append([]string{"-c", "bootstrap.json", "--disable-hot-restart", "--concurrency", "2",
+			"--log-level", "warning"}, podFlags(f.envoy)...),
 	}, nil
+}
+
+// podFlags returns the flags with which an Envoy drains and logs as in a pod. By default it would keep each replaced
+// listener for ten minutes. A script gets none: it may add its own, and Envoy refuses a flag that is given twice.
+func podFlags(envoy string) []string {
+	if file, err := os.Open(envoy); err == nil {
+		start := make([]byte, 2)
+		_, _ = file.Read(start) // starting it reports what is wrong with the file
+		if _ = file.Close(); string(start) == "#!" {
+			return nil
+		}
+	}
+	return []string{"--component-log-level", "misc:error", "--drain-time-s", "30", "--drain-strategy", "immediate"}
 }
 
 // adminSocket is the socket of an Envoy's admin interface, in its directory: curl --unix-socket <dir>/admin.sock
