@@ -31,9 +31,9 @@ var faults = []seeded.Fault{
 	{Name: "each request passes 600 more filters", File: "translate/envoy/listener.go",
 		Right: "	add(\"envoy.filters.http.cors\", false, &corsv3.Cors{})\n",
 		Wrong: "	for i := range 600 {\nadd(RouteSlot(1000+i), false, &corsv3.Cors{})\n}\n"},
-	{Name: "broken watches are resumed late", File: "cluster/kubeclient/reflector.go",
-		Right: "Duration: 200 * time.Millisecond, Factor: 2, Jitter: 0.5, Steps: 6, Cap: 5 * time.Second",
-		Wrong: "Duration: 40 * time.Second, Factor: 1, Jitter: 0.1, Steps: 6, Cap: 40 * time.Second"},
+	{Name: "broken watches are resumed late", File: "cluster/kubeclient/link.go",
+		Right: "func (p *pacer) wait(ctx context.Context) {\n",
+		Wrong: "func (p *pacer) wait(ctx context.Context) {\nsleep(ctx, 40*time.Second)\n"},
 }
 
 // TestMeasureStudiesShowFaults runs the quick form of every study with all faults, and compares it with the results of
