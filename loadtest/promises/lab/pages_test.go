@@ -113,6 +113,7 @@ func acceptsManifestsOfPages(b bench) {
 	if err := os.WriteFile(file, []byte(manifests), 0o600); err != nil {
 		b.Fatal(err)
 	}
+	b.kubectl("create", "namespace", "acme") // of the tenant in tenants.md
 	classes := b.kubectl("create", "--dry-run=server", "--validate=strict", "-f", file, "-o",
 		"jsonpath={.spec.gatewayClassName} ")
 	b.kubectl(append([]string{"get", "gatewayclass"}, strings.Fields(classes)...)...)
