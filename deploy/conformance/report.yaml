@@ -1,5 +1,5 @@
 apiVersion: gateway.networking.k8s.io/v1
-date: "2026-12-25T23:26:36Z"
+date: "2026-12-26T04:12:53Z"
 gatewayAPIChannel: standard
 gatewayAPIVersion: v1.7.0
 implementation:
@@ -8,7 +8,7 @@ implementation:
   organization: fleetgate
   project: fleetgate
   url: https://github.com/fleetgate/fleetgate
-  version: a0e6b96
+  version: 31df3e8
 kind: ConformanceReport
 mode: default
 profiles:
