@@ -73,7 +73,7 @@ func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
 	for _, owner := range owners {
 		changed = append(changed, u.judge(owner)...)
 	}
-	if !u.settled(changed) && !fresh {
+	if !u.settled() && !fresh {
 		return false
 	}
 	for _, l := range u.retired {
@@ -209,7 +209,7 @@ func (u *update) reattach(k record.Key) {
 
 // settled reports whether the listeners that were not judged again would be judged as before, and whether their
 // RouteConfigurations can be kept.
-func (u *update) settled(changed []*listener) bool {
+func (u *update) settled() bool {
 	ok := true
 	for p, before := range u.ports {
 		if p.first != before.first {
@@ -217,7 +217,7 @@ func (u *update) settled(changed []*listener) bool {
 		}
 		ok = ok && (p.first == before.first || !before.mixed && !p.mixed())
 	}
-	for _, l := range slices.Concat(u.retired, changed) { // the filters of a plaintext port are set all at once
+	for _, l := range u.retired { // the filters of a plaintext port are set all at once
 		ok = ok && (l.Protocol != protocolHTTP || !u.ports[l.port].guarded && l.port.guarded == 0)
 	}
 	entrance := u.g.entrance
