@@ -89,6 +89,7 @@ func TestSecondListenerGrowsOnceItsRoutesAreLoaded(t *testing.T) {
 		if got := fmt.Sprint(said(first)); got != "[a b]" {
 			t.Fatalf("got %s", got)
 		}
+		time.Sleep(time.Millisecond) // a subscription that is no later than the listeners would get the scopes twice
 		p.ask(resource.Scope)
 		p.ack(first)
 		scopes := p.next()
