@@ -67,9 +67,6 @@ const (
 	inputClass       = "Gateway/class"                // the class of a Gateway
 	inputController  = "GatewayClass/controller"      // the controller of a GatewayClass
 	inputGrants      = "ReferenceGrant/all"           // all grants for one use: see grantedUse
-	inputTLS         = "BackendTLSPolicy/all"         // all BackendTLSPolicies of a Service
-	inputTraffic     = "XBackendTrafficPolicy/all"    // all XBackendTrafficPolicies of a backend
-	inputTelemetry   = "XTelemetryPolicy/all"         // all XTelemetryPolicies of a Gateway
 	inputSlices      = "EndpointSlice/all"            // all slices of a Service
 	inputDefinitions = "CustomResourceDefinition/all" // all Gateway API CRDs of a cluster
 	// inputDefaults is all Gateways of a cluster that accept routes that do not name them.

@@ -100,16 +100,6 @@ type grantFact struct {
 	to   []gatewayv1.ReferenceGrantTo
 }
 
-type policyFact struct {
-	identity
-	spec *gatewayv1.BackendTLSPolicySpec
-}
-
-type trafficFact struct {
-	identity
-	spec *gatewayxv1alpha1.BackendTrafficPolicySpec
-}
-
 type xbackendFact struct {
 	identity
 	spec *gatewayxv1alpha1.BackendSpec
@@ -119,11 +109,6 @@ type exportFact struct{ identity }
 
 // importFact says that a ServiceImport exists.
 type importFact struct{}
-
-type telemetryFact struct {
-	identity
-	spec *gatewayxv1alpha1.TelemetryPolicySpec
-}
 
 // authoritiesFact is a ConfigMap or a ClusterTrustBundle.
 type authoritiesFact struct{ pem string }
@@ -165,13 +150,13 @@ func factOf(kind string, o event.Object) any {
 	case *discoveryv1.EndpointSlice:
 		return sliceOf(o)
 	case *gatewayv1.BackendTLSPolicy:
-		return &policyFact{identityOf(kind, o), new(o.Spec)}
+		return policyFact(identityOf(kind, o), new(o.Spec), sectionTargets(o.Spec.TargetRefs))
 	case *gatewayxv1alpha1.XBackendTrafficPolicy:
-		return &trafficFact{identityOf(kind, o), new(o.Spec)}
+		return policyFact(identityOf(kind, o), new(o.Spec), wholeTargets(o.Spec.TargetRefs))
 	case *gatewayxv1alpha1.XBackend:
 		return &xbackendFact{identityOf(kind, o), new(o.Spec)}
 	case *gatewayxv1alpha1.XTelemetryPolicy:
-		return &telemetryFact{identityOf(kind, o), new(o.Spec)}
+		return policyFact(identityOf(kind, o), new(o.Spec), wholeTargets(o.Spec.TargetRefs))
 	case *mcsv1beta1.ServiceExport:
 		return &exportFact{identityOf(kind, o)}
 	case *mcsv1beta1.ServiceImport:

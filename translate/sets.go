@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -26,17 +27,9 @@ func setsOf(namespace string, fact any) (out []input) {
 				add(inputGrants, grantedUse(string(from.Namespace), name))
 			}
 		}
-	case *policyFact:
-		for _, t := range f.spec.TargetRefs {
-			add(inputTLS, string(t.Name))
-		}
-	case *trafficFact:
-		for _, t := range f.spec.TargetRefs {
-			add(inputTraffic, targeted(t))
-		}
-	case *telemetryFact:
-		for _, t := range f.spec.TargetRefs {
-			add(inputTelemetry, string(t.Name))
+	case *attach.Policy:
+		for _, t := range f.Targets {
+			out = append(out, candidatesOf(f.Object.Kind, namespace, t))
 		}
 	}
 	return out

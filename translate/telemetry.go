@@ -10,6 +10,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -17,31 +18,14 @@ import (
 // namespace, and is compiled into the Gateway's record.
 const kindTelemetry = "XTelemetryPolicy"
 
-// telemetryPolicies returns the XTelemetryPolicies of a namespace that target a Gateway, by precedence.
-func telemetryPolicies(v *view, namespace, gateway string) (out []*telemetryFact) {
-	for _, p := range set[telemetryFact](v, input{inputTelemetry, namespace, gateway}) {
-		if slices.ContainsFunc(p.spec.TargetRefs, func(t gatewayv1.LocalObjectReference) bool {
-			return isGateway(t) &&
-				string(t.Name) == gateway
-		}) {
-			out = append(out, p)
-		}
-	}
-	slices.SortStableFunc(out, func(a, b *telemetryFact) int { return older(a.identity, b.identity) })
-	return out
-}
-
-func isGateway(t gatewayv1.LocalObjectReference) bool {
-	return t.Group == gatewayv1.GroupName && t.Kind == "Gateway"
-}
-
 // compileTracing returns the tracing configuration of a Gateway, or nil if tracing is disabled, which is the default.
 func compileTracing(v *view, object record.Object) *record.Tracing {
-	policies := telemetryPolicies(v, object.Namespace, object.Name)
-	if len(policies) == 0 {
+	target := targetOfObject(object)
+	p := v.candidates(kindTelemetry, object.Namespace, target).Winner(target)
+	if p == nil {
 		return nil
 	}
-	tracing, problems := readTelemetry(v, policies[0])
+	tracing, problems := readTelemetry(v, p)
 	if len(problems) > 0 {
 		return nil
 	}
@@ -49,8 +33,8 @@ func compileTracing(v *view, object record.Object) *record.Tracing {
 }
 
 // readTelemetry reads a policy, and returns the problems that prevent it from being applied.
-func readTelemetry(v *view, f *telemetryFact) (*record.Tracing, []record.Problem) {
-	in := &f.spec.Tracing
+func readTelemetry(v *view, p *attach.Policy) (*record.Tracing, []record.Problem) {
+	in := &specOf[gatewayxv1alpha1.TelemetryPolicySpec](p).Tracing
 	switch in.Mode {
 	case gatewayxv1alpha1.TracingModeEnabled:
 	case "", gatewayxv1alpha1.TracingModeDisabled, gatewayxv1alpha1.TracingModeImplementationDefault:
@@ -60,7 +44,7 @@ func readTelemetry(v *view, f *telemetryFact) (*record.Tracing, []record.Problem
 			[]record.Problem{accepted("Invalid",
 				fmt.Sprintf("tracing.mode %s is not supported: use Enabled or Disabled", in.Mode))}
 	}
-	out := &record.Tracing{ServiceName: cmp.Or(in.ServiceName, f.object.Namespace+"/"+f.object.Name),
+	out := &record.Tracing{ServiceName: cmp.Or(in.ServiceName, p.Object.Namespace+"/"+p.Object.Name),
 		SpanName: in.SpanName, Rate: record.Rate{Numerator: 1, Denominator: 1}}
 	var problems []record.Problem
 	refuse := func(err error) {
@@ -68,7 +52,7 @@ func readTelemetry(v *view, f *telemetryFact) (*record.Tracing, []record.Problem
 			problems = append(problems, accepted("Invalid", "tracing: "+err.Error()))
 		}
 	}
-	collector, problem := resolveBackend(v, f.object, in.Provider.BackendRef, consumerH2)
+	collector, problem := resolveBackend(v, p.Object, in.Provider.BackendRef, consumerH2)
 	if problem != nil {
 		problems = append(problems, *problem)
 	}
@@ -163,36 +147,17 @@ func readAttribute(in gatewayxv1alpha1.Attribute) (record.Attribute, error) {
 	return out, nil
 }
 
-// compileTelemetryPolicy compiles the record of an XTelemetryPolicy.
-func compileTelemetryPolicy(v *view, namespace, name string) record.Policy {
-	f := fact[telemetryFact](v, kindTelemetry, namespace, name)
-	overruled := map[string]record.Problem{}
-	out := record.Policy{Object: f.object, Overruled: overruled}
-	var excluded []record.Problem
-	for _, t := range f.spec.TargetRefs {
-		if !isGateway(t) {
-			excluded = append(excluded, accepted(string(gatewayv1.PolicyReasonTargetNotFound),
-				fmt.Sprintf("target %s %s is not a Gateway: name a Gateway", t.Kind, t.Name)))
-			continue
-		}
-		if !slices.Contains(out.Gateways, string(t.Name)) {
-			out.Gateways = append(out.Gateways, string(t.Name))
-		}
-		if fact[gatewayFact](v, "Gateway", namespace, string(t.Name)) == nil {
-			excluded = append(excluded, accepted(string(gatewayv1.PolicyReasonTargetNotFound),
-				fmt.Sprintf("Gateway %s does not exist: create it, or name another", t.Name)))
-			continue
-		}
-		if winner := telemetryPolicies(v, namespace, string(t.Name))[0]; winner != f {
-			p := conflicted(winner.object, gatewayv1.LocalPolicyTargetReference(t))
-			excluded = append(excluded, p)
-			overruled[string(t.Name)] = p
-		}
-	}
-	tracing, problems := readTelemetry(v, f)
+func describeTelemetry(v *view, p *attach.Policy, out *record.Policy) {
+	tracing, problems := readTelemetry(v, p)
 	if tracing != nil && tracing.Authority != "" {
 		out.Collector = &tracing.Collector
 	}
-	out.Problems = append(setTargetCondition(excluded, len(f.spec.TargetRefs)), problems...)
-	return out
+	out.Problems = append(out.Problems, problems...)
+}
+
+func refuseTelemetryTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
+	if !isGateway(t) {
+		return attach.NotFound("target %s %s is not a Gateway: name a Gateway", t.Kind, t.Name)
+	}
+	return absentTarget(v, p.Object.Namespace, t)
 }

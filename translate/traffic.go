@@ -3,7 +3,6 @@ package translate
 import (
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -11,6 +10,7 @@ import (
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -18,33 +18,35 @@ import (
 // in the backend's namespace, and is compiled into the backend's record.
 const kindTraffic = "XBackendTrafficPolicy"
 
-// trafficPolicies returns the XBackendTrafficPolicies of a namespace that target a backend, by precedence. service is
-// the name of the Service, or the prefixed name of an XBackend (see xbackendPrefix).
-func trafficPolicies(v *view, namespace, service string) (out []*trafficFact) {
-	out = set[trafficFact](v, input{inputTraffic, namespace, service})
-	slices.SortStableFunc(out, func(a, b *trafficFact) int { return older(a.identity, b.identity) })
-	return out
-}
-
-// targeted returns the name of the targeted Service, or the prefixed name of the targeted XBackend. It returns "" for
-// targets of other kinds.
-func targeted(t gatewayv1.LocalPolicyTargetReference) string {
+// backendOfTarget returns the name of a targeted Service, or the prefixed name of a targeted XBackend. It returns ""
+// for targets of other kinds.
+func backendOfTarget(t attach.Target) string {
 	switch {
-	case t.Group == "" && t.Kind == "Service":
-		return string(t.Name)
+	case isService(t):
+		return t.Name
 	case t.Group == gatewayxv1alpha1.GroupName && t.Kind == kindXBackend:
-		return xbackendPrefix + string(t.Name)
+		return xbackendPrefix + t.Name
 	}
 	return ""
 }
 
+// targetOfBackend returns the object that a backend is compiled from, as the target of policies.
+func targetOfBackend(k record.Key) attach.Target {
+	in := backendObject(k)
+	if in.kind == kindXBackend {
+		return attach.Target{Group: gatewayxv1alpha1.GroupName, Kind: in.kind, Name: in.name}
+	}
+	return attach.Target{Kind: in.kind, Name: in.name}
+}
+
 // retryBudget returns the retry budget of a backend, or nil if no valid policy sets one.
-func retryBudget(v *view, namespace, service string) *envoy.RetryBudget {
-	policies := trafficPolicies(v, namespace, service)
-	if len(policies) == 0 {
+func retryBudget(v *view, k record.Key) *envoy.RetryBudget {
+	target := targetOfBackend(k)
+	p := v.candidates(kindTraffic, k.Namespace, target).Winner(target)
+	if p == nil || backendOfTarget(target) == "" {
 		return nil
 	}
-	budget, problems := readTraffic(policies[0].spec)
+	budget, problems := readTraffic(specOf[gatewayxv1alpha1.BackendTrafficPolicySpec](p))
 	if len(problems) > 0 {
 		return nil
 	}
@@ -53,7 +55,7 @@ func retryBudget(v *view, namespace, service string) *envoy.RetryBudget {
 
 // limitRetries adds the retry budget of a backend, if it has one, to its cluster.
 func limitRetries(v *view, k record.Key, c *clusterv3.Cluster) *clusterv3.Cluster {
-	if b := retryBudget(v, k.Namespace, serviceOfKey(k)); b != nil && c != nil {
+	if b := retryBudget(v, k); b != nil && c != nil {
 		envoy.LimitRetries(c, *b)
 	}
 	return c
@@ -132,41 +134,15 @@ func readMinRetryRate(in *gatewayxv1alpha1.RequestRate, out *envoy.RetryBudget) 
 // maxRetryConcurrency is far above the number of concurrent requests of any proxy.
 const maxRetryConcurrency = 1_000_000
 
-// compileTrafficPolicy compiles the record of an XBackendTrafficPolicy.
-func compileTrafficPolicy(v *view, namespace, name string) record.Policy {
-	f := fact[trafficFact](v, kindTraffic, namespace, name)
-	out := record.Policy{Object: f.object}
-	var excluded []record.Problem
-	for _, t := range f.spec.TargetRefs {
-		p := f.target(v, namespace, t)
-		if p != nil {
-			excluded = append(excluded, *p)
-		}
-		if service := targeted(t); service != "" && !slices.Contains(out.Services, service) {
-			out.Services = append(out.Services, service)
-		}
-	}
-	_, problems := readTraffic(f.spec)
-	out.Problems = append(setTargetCondition(excluded, len(f.spec.TargetRefs)), problems...)
-	return out
+func describeBudget(_ *view, p *attach.Policy, out *record.Policy) {
+	_, problems := readTraffic(specOf[gatewayxv1alpha1.BackendTrafficPolicySpec](p))
+	out.Problems = append(out.Problems, problems...)
 }
 
-// target returns the reason why a policy does not apply to one of its targets, or nil if it does.
-func (f *trafficFact) target(v *view, namespace string, t gatewayv1.LocalPolicyTargetReference) *record.Problem {
-	var p record.Problem
-	switch {
-	case targeted(t) == "":
-		p = accepted(string(gatewayv1.PolicyReasonTargetNotFound),
-			fmt.Sprintf("target %s %s is neither a core Service nor an XBackend: name one of these", t.Kind, t.Name))
-	case v.read(input{string(t.Kind), namespace, string(t.Name)}) == nil:
-		p = accepted(string(gatewayv1.PolicyReasonTargetNotFound),
-			fmt.Sprintf("%s %s does not exist: create it, or name another", t.Kind, t.Name))
-	default:
-		winner := trafficPolicies(v, namespace, targeted(t))[0]
-		if winner == f {
-			return nil
-		}
-		p = conflicted(winner.object, t)
+func refuseBudgetTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
+	if backendOfTarget(t) == "" {
+		return attach.NotFound("target %s %s is neither a core Service nor an XBackend: name one of these", t.Kind,
+			t.Name)
 	}
-	return &p
+	return absentTarget(v, p.Object.Namespace, t)
 }

@@ -28,9 +28,10 @@ var faults = []seeded.Fault{
 	{Name: "elections begin late", File: "cmd/replica/config.go",
 		Right: `usage: "Raft's heartbeat timeout", fallback: "1s"`,
 		Wrong: `usage: "Raft's heartbeat timeout", fallback: "8s"`},
-	{Name: "each request passes 600 more filters", File: "translate/envoy/listener.go",
-		Right: "	add(\"envoy.filters.http.cors\", false, &corsv3.Cors{})\n",
-		Wrong: "	for i := range 600 {\nadd(RouteSlot(1000+i), false, &corsv3.Cors{})\n}\n"},
+	{Name: "each request passes 600 more filters", File: "translate/envoy/order.go",
+		Right: "	for _, f := range filterOrder {\n",
+		Wrong: "	many := slices.Repeat([]httpFilter{{name: \"cors\", config: mustAny(&corsv3.Cors{})}}, 600)\n" +
+			"	for _, f := range append(many, filterOrder...) {\n"},
 	{Name: "broken watches are resumed late", File: "cluster/kubeclient/link.go",
 		Right: "func (p *pacer) wait(ctx context.Context) {\n",
 		Wrong: "func (p *pacer) wait(ctx context.Context) {\nsleep(ctx, 40*time.Second)\n"},

@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"bytes"
 	"fmt"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -42,34 +43,62 @@ var (
 	filterDisabled = mustMarshal(mustAny(&routev3.FilterConfig{Disabled: true}))
 )
 
-// ConfigurationFilters makes the hosts of a RouteConfiguration run filters of a listener, each an Any as returned by
-// Authorize. It returns bytes to append to the message.
-func ConfigurationFilters(filters [][]byte) []byte {
-	return listenerFilters(configPerFilter, filters, nil)
+// Filters maps the names of HTTP filters to their configuration for some hosts, each a marshalled Any.
+type Filters map[string][]byte
+
+// InListenerSlots returns configurations, as returned by Authorize, for the listener slots from the given one on.
+func InListenerSlots(first int, configs [][]byte) Filters {
+	out := Filters{}
+	for i, c := range configs {
+		out[ListenerSlot(first+i)] = c
+	}
+	return out
 }
 
-// HostFilters makes one host run other filters than its RouteConfiguration. It returns bytes to append to the
+// ForRerouting also enables all filters that routes can configure. It is for hosts whose filters may change the route.
+func (f Filters) ForRerouting() Filters {
+	if len(f) == 0 {
+		return f
+	}
+	for _, filter := range filterOrder {
+		if _, set := f[filter.name]; filter.ofRoutes && !set {
+			f[filter.name] = filterEnabled
+		}
+	}
+	return f
+}
+
+// OfConfiguration makes the hosts of a RouteConfiguration run the filters. It returns bytes to append to the message.
+func (f Filters) OfConfiguration() []byte { return f.instead(configPerFilter, nil) }
+
+// OfHost makes one host run the filters instead of those of its RouteConfiguration. It returns bytes to append to the
 // VirtualHost.
-func HostFilters(filters, configuration [][]byte) []byte {
-	return listenerFilters(vhostPerFilter, filters, configuration)
+func (f Filters) OfHost(configuration Filters) []byte {
+	return f.instead(vhostPerFilter, configuration)
 }
 
-func listenerFilters(field protowire.Number, filters, instead [][]byte) (b []byte) {
-	for i, f := range filters {
-		b = appendPerFilter(b, field, ListenerSlot(i), f)
+func (f Filters) instead(field protowire.Number, inherited Filters) (b []byte) {
+	for _, filter := range filterOrder {
+		own, other := f[filter.name], inherited[filter.name]
+		switch {
+		case bytes.Equal(own, other), own == nil && bytes.Equal(other, filterEnabled):
+		case own == nil && filter.disabled:
+			b = appendPerFilter(b, field, filter.name, filterDisabled)
+		case own != nil:
+			b = appendPerFilter(b, field, filter.name, own)
+		}
 	}
-	for i := len(filters); i < len(instead); i++ {
-		b = appendPerFilter(b, field, ListenerSlot(i), filterDisabled)
-	}
-	if len(filters) == 0 || len(instead) > 0 {
-		return b
-	}
-	for i := range RouteSlots {
-		b = appendPerFilter(b, field, RouteSlot(i), filterEnabled)
-	}
-	b = appendPerFilter(b, field, HeadersFilter, filterEnabled)
-	b = appendPerFilter(b, field, LocationFilter, filterEnabled)
-	return appendPerFilter(b, field, SessionFilter, filterEnabled)
+	return b
+}
+
+// ConfigurationFilters is OfConfiguration for filters of a listener, each an Any as returned by Authorize.
+func ConfigurationFilters(filters [][]byte) []byte {
+	return InListenerSlots(0, filters).ForRerouting().OfConfiguration()
+}
+
+// HostFilters is OfHost for filters of listeners.
+func HostFilters(filters, configuration [][]byte) []byte {
+	return InListenerSlots(0, filters).ForRerouting().OfHost(InListenerSlots(0, configuration).ForRerouting())
 }
 
 // appendPerFilter appends an entry of typed_per_filter_config.

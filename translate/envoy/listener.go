@@ -6,14 +6,9 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
-	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
-	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
-	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
-	statefulv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/stateful_session/v3"
 	tlsinspectorv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/tls_inspector/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -172,10 +167,6 @@ func DownstreamTLS(secrets []string, clients *Clients, protocols ...string) *tls
 func HTTPConnectionManager(
 	statPrefix, routeConfig string, accessLog AccessLog, tracing *Tracing, edge Edge,
 ) (*hcmv3.HttpConnectionManager, error) {
-	filters, err := httpFilters()
-	if err != nil {
-		return nil, err
-	}
 	logs, err := accessLogs(accessLog, accessFormat)
 	if err != nil {
 		return nil, err
@@ -187,7 +178,7 @@ func HTTPConnectionManager(
 			ConfigSource:    ads(),
 			RouteConfigName: routeConfig,
 		}},
-		HttpFilters:                  filters,
+		HttpFilters:                  httpFilters(),
 		AccessLog:                    logs,
 		NormalizePath:                wrapperspb.Bool(true),
 		MergeSlashes:                 !edge.KeepSlashes,
@@ -204,28 +195,5 @@ func HTTPConnectionManager(
 	if tracing != nil {
 		out.Tracing, err = tracing.tracing()
 	}
-	return out, err
-}
-
-// httpFilters returns the HTTP filters in the order in which requests pass them. Some are disabled until a route or its
-// host configures them.
-func httpFilters() (out []*hcmv3.HttpFilter, err error) {
-	add := func(name string, off bool, config proto.Message) {
-		packed, failed := Any(config)
-		err = cmp.Or(err, failed)
-		out = append(out, &hcmv3.HttpFilter{Name: name, Disabled: off,
-			ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: packed}})
-	}
-	for i := range ListenerSlots {
-		add(ListenerSlot(i), true, &compositev3.Composite{})
-	}
-	add(HeadersFilter, false, headersFilter())
-	add(LocationFilter, true, locationFilter())
-	add("envoy.filters.http.cors", false, &corsv3.Cors{})
-	for i := range RouteSlots {
-		add(RouteSlot(i), true, &compositev3.Composite{})
-	}
-	add(SessionFilter, true, &statefulv3.StatefulSession{})
-	add("envoy.filters.http.router", false, &routerv3.Router{})
 	return out, err
 }

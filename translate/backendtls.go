@@ -1,0 +1,136 @@
+package translate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// kindBackendTLS is the kind of the policy that makes proxies speak TLS to a Service (GEP-1897).
+const kindBackendTLS = "BackendTLSPolicy"
+
+// backendTLS returns how to speak TLS with a port of a Service, or nil for plaintext. refused means that the effective
+// policy is invalid: the port then receives no traffic, rather than plaintext.
+func backendTLS(v *view, namespace, service string, port servicePort) (_ *record.BackendTLS, refused bool) {
+	target := attach.Target{Kind: "Service", Name: service, Section: port.name}
+	p := v.candidates(kindBackendTLS, namespace, target).Effective(target)
+	if p == nil {
+		return nil, false
+	}
+	tls, problems := policyTLS(v, p)
+	return tls, slices.ContainsFunc(problems, func(p record.Problem) bool { return p.Condition == "Accepted" })
+}
+
+// policyTLS reads a policy, and returns its problems. A problem with the condition Accepted means that the policy
+// cannot be applied at all.
+func policyTLS(v *view, p *attach.Policy) (*record.BackendTLS, []record.Problem) {
+	spec := specOf[gatewayv1.BackendTLSPolicySpec](p)
+	out, problems := readValidation(v, p.Object.Namespace, &spec.Validation)
+	if len(spec.Options) > 0 {
+		problems = append(problems, accepted("Invalid",
+			"options are not supported, so nothing is sent to the backend: remove them"))
+	}
+	return out, problems
+}
+
+// readValidation reads how to validate a backend's certificate. References are resolved in the given namespace.
+func readValidation(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation) (*record.BackendTLS,
+	[]record.Problem) {
+	out := &record.BackendTLS{ServerName: string(in.Hostname)}
+	problems := readTrust(v, namespace, in, out)
+	if !preciseHostname(out.ServerName) {
+		problems = append(problems, accepted("Invalid", fmt.Sprintf("validation.hostname %q is not a DNS name: "+
+			"correct it",
+			in.Hostname)))
+	}
+	for _, san := range in.SubjectAltNames {
+		switch san.Type {
+		case gatewayv1.HostnameSubjectAltNameType:
+			out.Names = append(out.Names, record.SubjectName{Value: string(san.Hostname)})
+		case gatewayv1.URISubjectAltNameType:
+			out.Names = append(out.Names, record.SubjectName{URI: true, Value: string(san.URI)})
+		default:
+			problems = append(problems, accepted("Invalid",
+				fmt.Sprintf("subjectAltNames of type %s are not supported: use Hostname or URI", san.Type)))
+		}
+	}
+	return out, problems
+}
+
+func preciseHostname(h string) bool {
+	return len(h) <= 253 && hostname.MatchString(h) && !strings.HasPrefix(h, "*")
+}
+
+// readTrust reads the trusted authorities into out. It omits references that cannot be used. If none remains, no
+// certificate can be validated, which is a problem of its own.
+func readTrust(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidation,
+	out *record.BackendTLS) (problems []record.Problem) {
+	if len(in.CACertificateRefs) == 0 {
+		switch known := value(in.WellKnownCACertificates); known {
+		case gatewayv1.WellKnownCACertificatesSystem:
+			return nil
+		case "":
+			return []record.Problem{accepted("Invalid",
+				"no CA certificates are configured: set caCertificateRefs or wellKnownCACertificates")}
+		default:
+			return []record.Problem{accepted("Invalid",
+				fmt.Sprintf("wellKnownCACertificates %s is not supported: use System or caCertificateRefs", known))}
+		}
+	}
+	for _, ref := range in.CACertificateRefs {
+		if bad := v.checkCAKind(ref.Group, ref.Kind); bad != "" {
+			problems = append(problems, unresolved(string(gatewayv1.BackendTLSPolicyReasonInvalidKind),
+				fmt.Sprintf("caCertificateRef %s %s", ref.Name, bad)))
+			continue
+		}
+		in := namespace
+		if ref.Kind == kindTrustBundle {
+			in = ""
+		}
+		bundle, reason := authorities(v, string(ref.Kind), in, string(ref.Name))
+		if reason != "" {
+			problems = append(problems, unresolved(string(gatewayv1.BackendTLSPolicyReasonInvalidCACertificateRef),
+				fmt.Sprintf("%s %s %s", ref.Kind, ref.Name, reason)))
+			continue
+		}
+		out.Trust = append(out.Trust, bundle...)
+	}
+	if len(out.Trust) == 0 {
+		problems = append(problems, accepted(string(gatewayv1.BackendTLSPolicyReasonNoValidCACertificate),
+			"none of the CA certificates can be used, so nothing is sent to the backend; see ResolvedRefs"))
+	}
+	return problems
+}
+
+func describeTLS(v *view, p *attach.Policy, out *record.Policy) {
+	_, problems := policyTLS(v, p)
+	out.Problems = append(out.Problems, problems...)
+}
+
+func refuseTLSTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
+	if !isService(t) {
+		return attach.NotFound("target %s is not a core Service: name a Service", t.Name)
+	}
+	service := fact[serviceFact](v, "Service", p.Object.Namespace, t.Name)
+	switch ports := service.named(t.Section); {
+	case service != nil && t.Section != "" && len(ports) == 0:
+		return attach.NotFound("Service %s has no port named %s: correct sectionName", t.Name, t.Section)
+	case len(ports) > 0 && !slices.ContainsFunc(ports, func(p servicePort) bool { return p.protocol != "UDP" }):
+		return attach.Refusal(gatewayv1.PolicyReasonInvalid,
+			"Service %s has only UDP ports there, and TLS requires TCP: name a TCP port", t.Name)
+	}
+	return nil
+}
+
+// named returns the ports with a name, or all ports if name is "".
+func (f *serviceFact) named(name string) []servicePort {
+	if f == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(f.ports), func(p servicePort) bool { return name != "" && p.name != name })
+}
