@@ -5,6 +5,7 @@ PYTHON ?= python3
 KUBE   := $(CACHE)/kube/v1.37.2/kubectl
 LINT   := $(CACHE)/bin/golangci-lint-2.15.0
 SUM    := $(CACHE)/bin/gotestsum-1.13.0
+GEN    := $(CACHE)/bin/controller-gen-0.23.0
 HELM   := $(CACHE)/helm-4.1.3/helm
 # Code that is newer than this commit must pass the linter.
 BASE   := 7663c32
@@ -89,6 +90,9 @@ conformance: kube $(ENVOY) ## Run the Gateway API's conformance suite against a 
 docs: $(GO) ## Rewrite the generated parts of the README and of deploy/docs: references and figures
 	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report
 
+generate: $(GO) $(GEN) ## Generate the CRDs and deep copies of the group fleetgate.io from its Go types
+	$(GEN) object crd paths=./cluster/policy/... output:crd:dir=deploy/crds
+
 fmt: $(GO) ## Format the Go code
 	$(dir $(GO))gofmt -w cluster cmd loadtest shard translate xds
 
@@ -123,7 +127,10 @@ $(LINT): | $(GO)
 	@echo "build: golangci-lint 2.15.0 (once, some minutes)"
 	@GOBIN=$(CACHE)/bin $(GO) install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 && mv $(CACHE)/bin/golangci-lint $@
 
+$(GEN): | $(GO)
+	@GOBIN=$(CACHE)/bin $(GO) install sigs.k8s.io/controller-tools/cmd/controller-gen@v0.23.0 && mv $(CACHE)/bin/controller-gen $@
+
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: help run build kube image release lint check test tools fuzz lab oldest measure study bench conformance docs fmt clean
+.PHONY: help run build kube image release lint check test tools fuzz lab oldest measure study bench conformance docs generate fmt clean

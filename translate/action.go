@@ -14,6 +14,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -34,12 +35,18 @@ type action struct {
 	// failOver means that the rule sets no retry policy, and that a request may be sent to another cluster.
 	failOver bool
 	grpc     bool // requests are gRPC
+
+	ofBackend bool             // it holds the filters of one backendRef
+	guards    []*feature.Guard // all must admit the request, before auths
+	effects   []feature.Effect // of TrafficPolicies
 }
 
 // compileAction returns the action of the rule. If the rule must answer 500, it records the problem and returns nil.
 func (r *ruleCompiler) compileAction() *action {
 	a := &action{grpc: r.spec.grpc}
 	ok := r.filters(r.rule.Filters, a, r.refuse)
+	ok = r.guard(a) && ok
+	r.shape(a)
 	if err := r.timeouts(a); err != nil {
 		r.refuse("UnsupportedValue", err.Error())
 		ok = false
@@ -106,12 +113,7 @@ var filterReaders = map[gatewayv1.HTTPRouteFilterType]func(*ruleCompiler, *gatew
 	gatewayv1.HTTPRouteFilterRequestMirror:   readMirror,
 	gatewayv1.HTTPRouteFilterCORS:            readCORS,
 	gatewayv1.HTTPRouteFilterExternalAuth:    readExternalAuth,
-	gatewayv1.HTTPRouteFilterExtensionRef: func(_ *ruleCompiler, f *gatewayv1.HTTPRouteFilter,
-		_ *action) (reason string, err error) {
-		ref := value(f.ExtensionRef)
-		return "InvalidKind", fmt.Errorf("%s.%s %s is not a supported filter: remove it", ref.Kind, ref.Group,
-			ref.Name)
-	},
+	gatewayv1.HTTPRouteFilterExtensionRef:    readExtension,
 }
 
 func readRedirect(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {

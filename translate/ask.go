@@ -19,7 +19,7 @@ func ByName(kind string) bool {
 func Local(kind string) bool {
 	switch kind {
 	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "EndpointSlice", kindExport, kindImport,
-		"Secret", "ConfigMap", "BackendTLSPolicy", kindTraffic, kindTelemetry:
+		"Secret", "ConfigMap", "BackendTLSPolicy", kindTraffic, kindTelemetry, kindAccess, "RouteFilter":
 		return true
 	}
 	return false

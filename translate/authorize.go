@@ -102,6 +102,11 @@ func (a *action) checkAuths() error {
 		return fmt.Errorf("%d ExternalAuth filters for one request are not supported: use at most %d", most,
 			envoy.RouteSlots)
 	}
+	if checks, quotas := a.stages(); most+len(checks) > envoy.RouteSlots ||
+		most+len(checks)+len(quotas) > envoy.RouteSlots+1 {
+		return fmt.Errorf("its AccessPolicies and ExternalAuth filters take %d steps, and a rule can have %d: move "+
+			"a policy to the Gateway, or remove a filter", most+len(checks)+max(len(quotas)-1, 0), envoy.RouteSlots)
+	}
 	return nil
 }
 
@@ -142,12 +147,31 @@ func (a *action) perFilter(response headerOps) map[string]*anypb.Any {
 	if len(response.server) > 0 {
 		out[envoy.HeadersFilter] = envoy.ChangeResponses(response.server, a.cors != nil)
 	}
-	for i, auth := range a.auths {
+	for _, e := range a.effects {
+		if e.Filter != "" {
+			out[e.Filter] = e.Config
+		}
+	}
+	stages, quotas := a.stages()
+	for _, auth := range a.auths {
 		packed, err := envoy.Authorize(auth)
 		if err != nil {
 			panic(err)
 		}
-		out[envoy.RouteSlot(i)] = packed
+		stages = append(stages, packed)
+	}
+	for i, stage := range append(stages, quotas...) {
+		out[envoy.RouteSlot(i)] = stage
 	}
 	return out
+}
+
+// stages returns the stages of the action's AccessPolicies: those that fail closed, and the others.
+func (a *action) stages() (checks, quotas []*anypb.Any) {
+	for _, g := range a.guards {
+		if checks = append(checks, g.Stages...); g.Quota != nil {
+			quotas = append(quotas, g.Quota)
+		}
+	}
+	return checks, quotas
 }

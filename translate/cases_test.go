@@ -29,6 +29,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -127,6 +128,9 @@ func testConfig() Config {
 
 var kinds = map[string]func() event.Object{
 	"EnvoyFleet":            func() event.Object { return &v1alpha1.EnvoyFleet{} },
+	"AccessPolicy":          func() event.Object { return &policyv1.AccessPolicy{} },
+	"TrafficPolicy":         func() event.Object { return &policyv1.TrafficPolicy{} },
+	"RouteFilter":           func() event.Object { return &policyv1.RouteFilter{} },
 	"GatewayClass":          func() event.Object { return &gatewayv1.GatewayClass{} },
 	"Gateway":               func() event.Object { return &gatewayv1.Gateway{} },
 	"ListenerSet":           func() event.Object { return &gatewayv1.ListenerSet{} },

@@ -308,7 +308,7 @@ func RecordOf(cluster string, e event.Event) (record.Key, bool) {
 		k.Kind, k.Namespace = record.KindNamespace, e.Name
 	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute":
 		k.Kind, k.Name = record.KindRoute, record.Join(e.Kind, e.Name)
-	case "BackendTLSPolicy", kindTraffic, kindTelemetry, kindXBackend:
+	case "BackendTLSPolicy", kindTraffic, kindTelemetry, kindXBackend, kindAccess, kindTrafficPolicy:
 		k.Kind, k.Name = record.KindPolicy, record.Join(e.Kind, e.Name)
 	case kindExport:
 		k.Kind = record.KindExport
@@ -452,6 +452,9 @@ func objectOf(k record.Key) input {
 	case record.KindEarlier:
 		return input{inputEarlier, k.Namespace, k.Name}
 	case record.KindSecret:
+		if policy, ok := credentialsOf(k); ok {
+			return input{kindAccess, k.Namespace, policy}
+		}
 		return input{"Secret", k.Namespace, k.Name}
 	case record.KindExport:
 		return input{kindExport, k.Namespace, k.Name}

@@ -84,7 +84,7 @@ func compileEarlier(v *view, k record.Key) compiled {
 	} else if !revoke(v, &route) {
 		return compiled{}
 	}
-	out := compiled{value: route, refs: refsOfRoute(route)}
+	out := v.atLevel(compiled{value: route, refs: refsOfRoute(route)})
 	if v.incomplete || record.Equal(pack(k, out).Payload, stored.content.Payload) {
 		return compiled{}
 	}
@@ -109,11 +109,7 @@ func (v *view) keptSpec(f *routeFact) []byte {
 	default:
 		spec = f.udp
 	}
-	text, err := json.Marshal(spec)
-	if err != nil {
-		panic(fmt.Errorf("translate: encode %T: %w", spec, err))
-	}
-	return text
+	return mustJSON(spec)
 }
 
 // factOfSpec returns the fact that a route was compiled from, or nil if the record lacks its spec.

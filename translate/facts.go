@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -111,12 +113,16 @@ type exportFact struct{ identity }
 type importFact struct{}
 
 // authoritiesFact is a ConfigMap or a ClusterTrustBundle.
-type authoritiesFact struct{ pem string }
+type authoritiesFact struct {
+	pem  string
+	data map[string][]byte // of a ConfigMap
+}
 
 type secretFact struct {
 	kind             string // the Secret's type
 	certificate, key []byte
 	authorities      string // ca.crt
+	data             map[string][]byte
 }
 
 // factOf returns the fact of an object, or nil if its kind is not used. A fact has a copy of the spec, so that it does
@@ -157,17 +163,23 @@ func factOf(kind string, o event.Object) any {
 		return &xbackendFact{identityOf(kind, o), new(o.Spec)}
 	case *gatewayxv1alpha1.XTelemetryPolicy:
 		return policyFact(identityOf(kind, o), new(o.Spec), wholeTargets(o.Spec.TargetRefs))
+	case *policyv1.AccessPolicy:
+		return policyFact(identityOf(kind, o), new(o.Spec), sectionTargets(o.Spec.TargetRefs))
+	case *policyv1.TrafficPolicy:
+		return policyFact(identityOf(kind, o), new(o.Spec), sectionTargets(o.Spec.TargetRefs))
+	case *policyv1.RouteFilter:
+		return policyFact(identityOf(kind, o), new(o.Spec), nil)
 	case *mcsv1beta1.ServiceExport:
 		return &exportFact{identityOf(kind, o)}
 	case *mcsv1beta1.ServiceImport:
 		return &importFact{}
 	case *corev1.ConfigMap:
-		return &authoritiesFact{o.Data["ca.crt"]}
+		return configMapOf(o)
 	case *certificatesv1.ClusterTrustBundle:
-		return &authoritiesFact{o.Spec.TrustBundle}
+		return &authoritiesFact{pem: o.Spec.TrustBundle}
 	case *corev1.Secret:
 		return &secretFact{string(o.Type), o.Data[corev1.TLSCertKey], o.Data[corev1.TLSPrivateKeyKey],
-			string(o.Data["ca.crt"])}
+			string(o.Data["ca.crt"]), o.Data}
 	case *gatewayv1.ReferenceGrant:
 		return &grantFact{o.Spec.From, o.Spec.To}
 	case *gatewayv1beta1.ReferenceGrant:
@@ -184,6 +196,15 @@ func identityOf(kind string, o event.Object) identity {
 		},
 		created: o.GetCreationTimestamp().UTC().Truncate(time.Second),
 	}
+}
+
+func configMapOf(m *corev1.ConfigMap) *authoritiesFact {
+	f := &authoritiesFact{pem: m.Data["ca.crt"], data: map[string][]byte{}}
+	maps.Copy(f.data, m.BinaryData)
+	for key, text := range m.Data {
+		f.data[key] = []byte(text)
+	}
+	return f
 }
 
 func serviceOf(s *corev1.Service) *serviceFact {

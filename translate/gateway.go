@@ -36,7 +36,8 @@ func compileGateway(v *view, k record.Key) compiled {
 	}
 	out := record.Gateway{Object: f.object, Class: class}
 	out.Infrastructure, out.Problems = compileInfrastructure(v, f)
-	out.Listeners = compileListeners(v, f.object, f)
+	out.Policies = listenerPolicies(v, f.object, f)
+	out.Access, out.Listeners = v.access, compileListeners(v, f.object, f)
 	compileGatewayTLS(v, f, &out)
 	scope, err := scopeOf("defaultScope", f.spec.DefaultScope)
 	if err != nil {
@@ -62,7 +63,7 @@ func compileGateway(v *view, k record.Key) compiled {
 
 // refsOfGateway returns the records that a Gateway's record refers to.
 func refsOfGateway(g record.Gateway) []record.Key {
-	out := refsOfListeners(g.Listeners)
+	out := append(refsOfListeners(g.Listeners), refsOfPolicies(g.Policies)...)
 	if g.ClientKey != nil {
 		out = append(out, *g.ClientKey)
 	}
@@ -110,11 +111,16 @@ func compileListenerSet(v *view, k record.Key) compiled {
 	if out.Problems = v.excess("ListenerSet", k.Namespace, k.Name); out.Problems != nil {
 		return compiled{value: out}
 	}
-	out.Listeners = compileListeners(v, f.object, f)
+	out.Policies = listenerPolicies(v, f.object, f)
+	out.Access, out.Listeners = v.access, compileListeners(v, f.object, f)
 	if controller == "" {
 		return compiled{value: out}
 	}
-	return compiled{value: out, refs: refsOfListeners(out.Listeners)}
+	return compiled{value: out, refs: refsOfSet(out)}
+}
+
+func refsOfSet(s record.ListenerSet) []record.Key {
+	return append(refsOfListeners(s.Listeners), refsOfPolicies(s.Policies)...)
 }
 
 func parentGateway(f *listenerSetFact) record.Parent {

@@ -21,9 +21,11 @@ type policyKind struct {
 }
 
 var policyKinds = map[string]policyKind{
-	kindBackendTLS: {refuseTLSTarget, describeTLS},
-	kindTraffic:    {refuseBudgetTarget, describeBudget},
-	kindTelemetry:  {refuseTelemetryTarget, describeTelemetry},
+	kindBackendTLS:    {refuseTLSTarget, describeTLS},
+	kindTraffic:       {refuseBudgetTarget, describeBudget},
+	kindTelemetry:     {refuseTelemetryTarget, describeTelemetry},
+	kindAccess:        {refuseAccessTarget, describeAccess},
+	kindTrafficPolicy: {refuseTrafficTarget, describeTraffic},
 }
 
 // policyFact returns the fact of a policy.
@@ -86,6 +88,9 @@ func compilePolicy(v *view, k record.Key) compiled {
 		}
 	}
 	rules.describe(v, p, &out)
+	if kind == kindAccess || kind == kindTrafficPolicy {
+		describeOwn(v, outcomes, &out)
+	}
 	return compiled{value: out}
 }
 

@@ -24,6 +24,7 @@ type routeSpec struct {
 	consumer  string // of its backends
 	grpc      bool
 	regexes   regexBudget
+	ownPaths  []string // of policies, for which a rule has a match
 }
 
 func splitRoute(name string) (kind, route string) {
@@ -47,7 +48,9 @@ func compileRoute(v *view, k record.Key) compiled {
 // compileSpec compiles one version of a route.
 func compileSpec(v *view, f *routeFact) record.Route {
 	if s := streamOf(f); s != nil {
-		return compileStream(v, f, s)
+		out := compileStream(v, f, s)
+		guardStream(v, &out)
+		return out
 	}
 	spec := lower(f)
 	out := record.Route{Object: f.object, Created: f.created, Parents: parents(spec.object.Namespace, spec.parents)}
@@ -55,11 +58,13 @@ func compileSpec(v *view, f *routeFact) record.Route {
 	scope, problems := f.scope()
 	out.Scope, out.Problems = scope, append(out.Problems, problems...)
 	parents := append(slices.Clip(out.Parents), v.defaults(scope)...)
+	policies := readPolicies(v, spec)
 	for i := range spec.rules {
-		rule := ruleCompiler{view: v, spec: spec, index: i, rule: &spec.rules[i], parents: parents}
+		rule := ruleCompiler{view: v, spec: spec, index: i, rule: &spec.rules[i], parents: parents, policies: policies}
 		out.Rules = append(out.Rules, rule.compile())
 		out.Problems = append(out.Problems, rule.problems...)
 	}
+	out.Access, out.Policies = v.access, policies.attached
 	return out
 }
 
@@ -82,7 +87,8 @@ func lower(f *routeFact) *routeSpec {
 	return lowerGRPC(f)
 }
 
-// refsOfRoute returns the records that must exist before a route may be served: its backends and their endpoints.
+// refsOfRoute returns the records that must exist before a route may be served: its backends, their endpoints, and
+// what its policies need.
 func refsOfRoute(r record.Route) []record.Key {
 	seen := map[record.Key]bool{}
 	var out []record.Key
@@ -104,7 +110,7 @@ func refsOfRoute(r record.Route) []record.Key {
 			}
 		}
 	}
-	return out
+	return append(out, refsOfPolicies(r.Policies)...)
 }
 
 // hostname matches the hostnames that the API accepts. They are validated here too, because a single invalid one would
@@ -154,11 +160,12 @@ func parents(namespace string, refs []gatewayv1.ParentReference) []record.Parent
 
 // ruleCompiler compiles one rule. It decides on the rule's action once, and then creates an Envoy route for each match.
 type ruleCompiler struct {
-	view    *view
-	spec    *routeSpec
-	index   int
-	rule    *gatewayv1.HTTPRouteRule
-	parents []record.Parent
+	view     *view
+	spec     *routeSpec
+	index    int
+	rule     *gatewayv1.HTTPRouteRule
+	parents  []record.Parent
+	policies *routePolicies
 
 	problems []record.Problem
 	backends []record.Key
@@ -175,7 +182,7 @@ func (r *ruleCompiler) refuse(reason, message string) {
 
 // isReferenceReason reports whether a reason belongs to the condition ResolvedRefs.
 func isReferenceReason(reason string) bool {
-	return slices.Contains([]string{string(gatewayv1.RouteReasonInvalidKind),
+	return slices.Contains([]string{string(gatewayv1.RouteReasonInvalidKind), reasonInvalidPolicy,
 		string(gatewayv1.RouteReasonRefNotPermitted), string(gatewayv1.RouteReasonBackendNotFound)}, reason)
 }
 
@@ -213,6 +220,9 @@ func (r *ruleCompiler) compile() record.Rule {
 		if valid[i] {
 			out.Matches = append(out.Matches, r.compileMatch(i, &matches[i], a, ok)...)
 		}
+	}
+	if a != nil {
+		out.Matches = append(out.Matches, r.ownPaths(a)...)
 	}
 	return out
 }

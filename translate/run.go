@@ -40,6 +40,9 @@ func (c *Compiler) run(k record.Key, old *result, out *Output) (next *result) {
 	defer func() {
 		if p := recover(); p != nil {
 			next = c.quarantine(k, old, p, out)
+			if next.put.Payload != nil && !v.sameAccess(next.put) {
+				next.put = closePut(next.put, "its AccessPolicy cannot be compiled")
+			}
 			next.reads = v.reads
 		}
 	}()
@@ -49,10 +52,13 @@ func (c *Compiler) run(k record.Key, old *result, out *Output) (next *result) {
 	if c.before != nil {
 		c.before(k)
 	}
-	content := compilers[k.Kind](v, k)
-	next = &result{put: pack(k, content)}
+	v.compiled = pack(k, v.atLevel(compilers[k.Kind](v, k)))
+	next = &result{put: v.compiled}
+	if put := v.inDoubt(k, old); put != nil {
+		return &result{put: *put, good: *put, wants: c.wants(put.Refs), reads: v.reads, kept: true}
+	}
 	if v.incomplete {
-		if kept := c.keepCommitted(k, old, next.put); kept != nil {
+		if kept := c.keepCommitted(k, old, next.put); kept != nil && v.sameAccess(kept.put) {
 			kept.reads = v.reads
 			return kept
 		}
@@ -88,9 +94,26 @@ func pack(k record.Key, content compiled) Put {
 			route.Spec = nil
 			return pack(k, compiled{value: route, refs: refs})
 		}
+		if all, some := policiesIn(content.value); some {
+			return pack(k, closed(content.value, all, "it is too large with its policies: give it fewer matches or "+
+				"listeners, or make the policies smaller"))
+		}
 		refs, payload = nil, mustMarshal(tooLarge(content.value, size))
 	}
 	return Put{Key: k, Payload: payload, Refs: refs}
+}
+
+// policiesIn reports whether a record has policies, and whether they are in all of its parts.
+func policiesIn(value any) (all, some bool) {
+	switch r := value.(type) {
+	case record.Route:
+		return true, len(r.Policies) > 0
+	case record.Gateway:
+		return false, len(r.Policies) > 0
+	case record.ListenerSet:
+		return false, len(r.Policies) > 0
+	}
+	return false, false
 }
 
 // roomForProblem is reserved in every record. Without it, a problem that is added later could make the record too large
@@ -212,7 +235,7 @@ func edit(put Put, change func([]record.Problem) []record.Problem) Put {
 		put.Refs, gateway.Problems = refsOfGateway(gateway), change(gateway.Problems)
 		put.Payload = mustMarshal(gateway)
 	case put.Key.Kind == record.KindListenerSet && record.Unmarshal(put.Payload, &set) == nil:
-		put.Refs, set.Problems = refsOfListeners(set.Listeners), change(set.Problems)
+		put.Refs, set.Problems = refsOfSet(set), change(set.Problems)
 		put.Payload = mustMarshal(set)
 	case put.Key.Kind == record.KindBackend && record.Unmarshal(put.Payload, &backend) == nil:
 		// A backend has no list of problems.

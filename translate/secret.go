@@ -28,11 +28,13 @@ func SecretContext(k record.Key) []byte {
 // secretName returns the name of a secret in SDS.
 func secretName(k record.Key) string { return record.Join(k.Cluster, k.Namespace, k.Name) }
 
-// compileSecret seals a TLS secret that another record refers to.
+// compileSecret seals a TLS secret, or credentials of an AccessPolicy, that another record refers to.
 func compileSecret(v *view, k record.Key) compiled {
 	out := record.Secret{Name: secretName(k)}
 	plain, reason := []byte(nil), v.absence("Secret", k.Namespace, k.Name)
-	if f := fact[secretFact](v, "Secret", k.Namespace, k.Name); f != nil {
+	if policy, ok := credentialsOf(k); ok {
+		plain, reason = plainCredentials(v, k, policy)
+	} else if f := fact[secretFact](v, "Secret", k.Namespace, k.Name); f != nil {
 		plain, out.Hosts, reason = plainSecret(out.Name, f)
 	}
 	if reason == "" {

@@ -84,7 +84,7 @@ func TestSecretThatEnvoyWouldReject(t *testing.T) {
 			c["ecdsa"].key}, "the limit is 65536"},
 		"long chain": {pair{bytes.Repeat(c["ecdsa"].cert, 11), c["ecdsa"].key}, "chain of 11"},
 	} {
-		_, _, reason := plainSecret("s", &secretFact{"kubernetes.io/tls", want.cert, want.key, ""})
+		_, _, reason := plainSecret("s", &secretFact{"kubernetes.io/tls", want.cert, want.key, "", nil})
 		if (want.reason == "") != (reason == "") || !strings.Contains(reason, want.reason) {
 			t.Errorf("%s: %q, want %q", name, reason, want.reason)
 		}

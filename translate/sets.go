@@ -64,6 +64,11 @@ func (c *Compiler) placeInSets(object input, fact any) (changed []input) {
 	for _, set := range now {
 		changed = append(changed, c.updateSet(set, object.name, fact)...)
 	}
+	for _, set := range changed {
+		if owner, ok := ownerOfSet(set); ok {
+			changed = append(changed, owner)
+		}
+	}
 	if len(now) == 0 {
 		delete(c.inSets, object)
 	} else {

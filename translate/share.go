@@ -59,7 +59,7 @@ func (r *ruleCompiler) share(ref *gatewayv1.HTTPBackendRef) share {
 		r.note(problem)
 	}
 	// Read the filters even if the backend does not exist, so that the user sees all problems at once.
-	own := &action{}
+	own := &action{ofBackend: true}
 	understood := r.filters(ref.Filters, own, func(reason, message string) { r.refuseShare(ref, reason, message) })
 	if problem != nil || !understood {
 		return out

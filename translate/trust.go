@@ -142,7 +142,7 @@ var placeOfPEM = map[string]string{"ConfigMap": "key ca.crt", "Secret": "key ca.
 func authorities(v *view, kind, namespace, name string) (bundle, reason string) {
 	f := fact[authoritiesFact](v, kind, namespace, name)
 	if secret := fact[secretFact](v, kind, namespace, name); secret != nil {
-		f = &authoritiesFact{secret.authorities}
+		f = &authoritiesFact{pem: secret.authorities}
 	}
 	place := placeOfPEM[kind]
 	if f == nil {

@@ -8,6 +8,9 @@ import (
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/translate/smallset"
 )
@@ -18,6 +21,10 @@ type view struct {
 	c          *Compiler
 	reads      smallset.Set[input]
 	incomplete bool // something that the unit did not find may exist
+
+	guards   map[*attach.Policy]*feature.Guard
+	access   string // identifies the AccessPolicies of the unit's object, "" = it has none
+	compiled Put    // the output of the unit
 }
 
 func (v *view) read(in input) any {
@@ -110,6 +117,9 @@ func (g *grantFact) allows(fromKind, fromNamespace, toKind, toName string) bool 
 	group := gatewayv1.Group(gatewayv1.GroupName)
 	if fromKind == kindTelemetry || fromKind == kindXBackend {
 		group = gatewayxv1alpha1.GroupName
+	}
+	if fromKind == kindAccess {
+		group = policyv1.Group
 	}
 	from := slices.ContainsFunc(g.from, func(f gatewayv1.ReferenceGrantFrom) bool {
 		return f.Group == group && string(f.Kind) == fromKind && string(f.Namespace) == fromNamespace

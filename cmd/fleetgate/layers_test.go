@@ -52,8 +52,12 @@ var internal = map[string][]string{
 	"cluster/member/kube": {"cluster/fleet/v1alpha1", "cluster/kubeclient", "cluster/member", "cluster/scope",
 		"translate/event"},
 	"translate": {"cluster/fleet/v1alpha1", "translate/address", "translate/envoy", "translate/event",
-		"translate/format", "translate/internal/attach", "translate/record", "translate/smallset"},
-	"translate/internal/attach": {"translate/record"},
+		"cluster/policy/v1alpha1", "translate/format", "translate/internal/attach", "translate/internal/feature",
+		"translate/record", "translate/smallset"},
+	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/envoy", "translate/record"},
+	"cluster/policy/v1alpha1":    {},
+	"cmd/internal/policytest":    {}, // it contains only tests
+	"translate/internal/attach":  {"translate/record"},
 	"translate/assemble": {"translate/envoy", "translate/parallel", "translate/record", "translate/smallset",
 		"xds/resource"},
 	"translate/envoy":      {},
@@ -66,13 +70,14 @@ var internal = map[string][]string{
 		"cluster/store", "translate/event"},
 	"cluster/store": {"cluster/atomicfile", "cluster/scope", "translate/format", "translate/parallel", "translate/record",
 		"translate/smallset"},
-	"translate/changes":       {"translate/record"},
-	"translate/explain":       {"translate/assemble", "translate/envoy", "translate/record", "xds/resource"},
-	"translate/record":        {"translate/format"},
-	"translate/format":        {},
-	"translate/smallset":      {},
-	"translate/parallel":      {},
-	"cluster/member/manifest": {"cluster/fleet/v1alpha1", "cluster/member", "cluster/suggest", "deploy"},
+	"translate/changes":  {"translate/record"},
+	"translate/explain":  {"translate/assemble", "translate/envoy", "translate/record", "xds/resource"},
+	"translate/record":   {"translate/format"},
+	"translate/format":   {},
+	"translate/smallset": {},
+	"translate/parallel": {},
+	"cluster/member/manifest": {"cluster/fleet/v1alpha1", "cluster/member", "cluster/policy/v1alpha1",
+		"cluster/suggest", "deploy"},
 	"cluster/suggest":         {},
 	"cluster/member":          {"translate/event"},
 	"deploy":                  {},
@@ -131,7 +136,7 @@ var forbidden = []struct{ pkg, dependency, why string }{
 var impure = []string{"context", "log", "log/slog", "os", "net/http", "math/rand", "math/rand/v2", "crypto/rand"}
 
 var pure = []string{"translate", "translate/address", "translate/assemble", "translate/envoy", "translate/record",
-	"xds/resource"}
+	"translate/internal/attach", "translate/internal/feature", "xds/resource"}
 
 var badNames = []string{"util", "utils", "common", "helpers", "types", "models"}
 

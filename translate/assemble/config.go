@@ -216,6 +216,7 @@ func (c *config) add(s *served, bindings []binding) (touched []record.Key) {
 		in.members = map[*member]struct{}{}
 	}
 	in.members[m] = struct{}{}
+	c.gateway.countCredentials(s.live.Refs, 1)
 	for _, b := range s.backends() {
 		if c.use(b) {
 			touched = append(touched, b)
@@ -236,6 +237,7 @@ func (c *config) use(backend record.Key) bool {
 }
 
 func (c *config) release(s *served) (touched []record.Key) {
+	c.gateway.countCredentials(s.live.Refs, -1)
 	for _, b := range s.backends() {
 		if c.backends[b]--; c.backends[b] == 0 {
 			delete(c.backends, b)
@@ -263,6 +265,9 @@ func (g *gateway) dropConfig(c *config) (touched []record.Key) {
 	for b := range c.backends {
 		unlist(g.backends, b, c)
 		touched = append(touched, b)
+	}
+	for _, m := range c.members {
+		g.countCredentials(m.live.Refs, -1)
 	}
 	delete(g.configs, c.name)
 	delete(g.dirtyConfigs, c)
@@ -373,9 +378,7 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	if c.scoped {
 		head = envoy.ScopedConfigurationHead(c.name)
 	}
-	if filters := c.guard.runs(); filters != nil {
-		head = append(head, envoy.ConfigurationFilters(filters)...)
-	}
+	head = append(head, c.guard.runs().OfConfiguration()...)
 	bytes, hashes := append(make([][]byte, 0, len(c.pieces)+1), head), slices.Clone(head)
 	for i := range c.pieces {
 		if p := &c.pieces[i]; len(p.hosts) > 0 {

@@ -1,9 +1,7 @@
 package assemble
 
 import (
-	"bytes"
 	"fmt"
-	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -11,38 +9,68 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// listenerFilters holds the filters of a listener (GEP-5224), which run before the routes of its hosts. Adding or
-// changing them does not change the Envoy listener, because they are part of its RouteConfiguration (see
-// envoy.ListenerSlots), so no connection is drained.
+// listenerFilters holds the filters (GEP-5224) and the policies of a listener, which run before the routes of its
+// hosts. Adding or changing them does not change the Envoy listener, because they are part of its RouteConfiguration
+// (see envoy.ListenerSlots), so no connection is drained.
 type listenerFilters struct {
-	filters [][]byte
-	closed  bool // some filter cannot run: requests answer 500, whatever the routes say
+	policies listenerPolicies
+	filters  envoy.Filters
+	refs     []record.Key // the backends and credentials that they use
+	reroutes bool         // the listener has filters of its own, which may change the route
+	closed   bool         // some filter cannot run: requests answer 500, whatever the routes say
+	problems []record.Problem
+}
+
+func (g *listenerFilters) close(why record.Problem) {
+	g.closed, g.problems = true, append(g.problems, why)
 }
 
 // runs returns the filters that Envoy runs, nil = none.
-func (g *listenerFilters) runs() [][]byte {
+func (g *listenerFilters) runs() envoy.Filters {
 	if g == nil || g.closed {
 		return nil
 	}
 	return g.filters
 }
 
+// uses returns the records of a kind that the filters refer to.
+func (g *listenerFilters) uses(kind record.Kind) []record.Key {
+	if g == nil {
+		return nil
+	}
+	return ofKind(g.refs, kind)
+}
+
 // setFilters sets the filters of a listener, if it has any. If a filter has a problem, the listener reports it, but
 // keeps its connections and its hosts: otherwise another listener, without filters, might get the requests for these
 // hosts.
-func (l *listener) setFilters(s *State, fleet string) {
-	if l.Filters == nil {
+func (l *listener) setFilters(s *State, g *gateway) {
+	policies := g.policiesFor(l)
+	switch {
+	case l.Protocol == protocolEastWest:
+	case l.streams():
+		if len(policies.access) > 0 || policies.behind {
+			l.guard = &listenerFilters{policies: policies}
+			l.guard.close(notEnforced("an AccessPolicy is not supported for protocol " + l.Protocol))
+		}
+	case l.Filters == nil && policies.equal(g.policiesFor(nil)):
+		l.guard, l.inherits = g.inherited, true
+	default:
+		l.guard = policies.filters(l.Filters)
+	}
+	if l.guard != nil {
+		l.notes = append(l.notes, l.guard.problems...)
+	}
+	if l.Filters == nil || l.guard == nil {
 		return
 	}
-	l.guard = &listenerFilters{closed: len(l.Filters.Run) == 0}
 	l.notes = append(l.notes, l.Filters.Problems...)
 	for i, f := range l.Filters.Run {
-		l.guard.filters = append(l.guard.filters, f.Config)
-		if _, there := s.cluster(fleet)(f.Backend); there {
+		if _, there := s.cluster(g.fleet)(f.Backend); there {
 			continue
 		}
 		l.guard.closed = true
-		if b := liveAs[record.Backend](s.entries[f.Backend].forFleet(fleet)); b != nil {
+		if b := liveAs[record.Backend](s.entries[f.Backend].forFleet(g.fleet)); b != nil {
 			l.notes = append(l.notes, unusable(i, f.Backend, b))
 		}
 	}
@@ -66,16 +94,19 @@ func whyUnserved(k record.Key, b *record.Backend) string {
 }
 
 // guardOf returns a function that returns the filters of a domain in the configuration of a listener, nil = none. On a
-// plaintext port, these are the filters of the most specific listener that covers the domain. On an HTTPS port, TLS has
-// already selected the listener, so they are the listener's own, except for hosts of other listeners, which answer 421.
-func guardOf(l *listener) func(domain string) *listenerFilters {
+// plaintext port, these are the filters of the most specific listener that covers the domain, or else the Gateway's. On
+// an HTTPS port, TLS has already selected the listener, so they are the listener's own, except for hosts of other
+// listeners, which answer 421.
+func (g *gateway) guardOf(l *listener) func(domain string) *listenerFilters {
 	return func(domain string) *listenerFilters {
 		owner := l.port.owner(anyHost(domain))
-		if l.Protocol == protocolHTTPS && (owner == nil || owner == l) {
+		switch {
+		case l.Protocol == protocolHTTPS && (owner == nil || owner == l):
 			return l.guard
-		}
-		if owner == nil || l.Protocol == protocolHTTPS {
+		case l.Protocol == protocolHTTPS:
 			return nil
+		case owner == nil || owner.Protocol != protocolHTTP:
+			return g.inherited
 		}
 		return owner.guard
 	}
@@ -87,7 +118,7 @@ func guardOf(l *listener) func(domain string) *listenerFilters {
 func (c *config) protect(l *listener) {
 	sharing := []*listener{l}
 	if l.Protocol == protocolHTTP && l.port.guarded > 0 {
-		sharing = nil
+		sharing = []*listener{{verdict: verdict{guard: c.gateway.inherited, inherits: true}}}
 		for hostname := range l.port.byHost {
 			sharing = append(sharing, l.port.holder(hostname))
 		}
@@ -96,16 +127,16 @@ func (c *config) protect(l *listener) {
 		if m == nil || m.guard == nil {
 			continue
 		}
-		c.guard, c.guardOf = l.guard, guardOf(l)
-		if m.set != nil {
+		c.guard, c.guardOf = l.guard, c.gateway.guardOf(l)
+		if m.set != nil && !m.inherits {
 			c.own(m.set.part, m.set.live)
 		}
 		if m.guard.closed {
 			continue
 		}
-		for _, f := range m.Filters.Run {
-			c.use(f.Backend)
-			c.markUse(f.Backend)
+		for _, backend := range m.guard.uses(record.KindBackend) {
+			c.use(backend)
+			c.markUse(backend)
 		}
 	}
 }
@@ -119,19 +150,13 @@ func (c *config) guards(h *host) {
 	if h.guard, h.filters = nil, nil; h.detour == nil {
 		h.guard = c.guardOf(h.domain)
 	}
-	if own, shared := h.guard.runs(), c.guard.runs(); !slices.EqualFunc(own, shared, bytes.Equal) {
-		h.filters = envoy.HostFilters(own, shared)
-	}
+	h.filters = h.guard.runs().OfHost(c.guard.runs())
 }
 
 // filterBackends returns the backends of the filters of some listeners.
 func filterBackends(listeners []*listener) (out []record.Key) {
 	for _, l := range listeners {
-		if l.Filters != nil {
-			for _, f := range l.Filters.Run {
-				out = append(out, f.Backend)
-			}
-		}
+		out = append(out, l.guard.uses(record.KindBackend)...)
 	}
 	return out
 }

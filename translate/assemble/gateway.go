@@ -29,6 +29,7 @@ type gateway struct {
 	client     string      // SDS name of the client certificate for backends, "" = none
 	entrance   bool        // it serves the exported Services of its cluster to other clusters
 	forms      forms
+	inherited  *listenerFilters // of the listeners without filters or policies of their own
 
 	listeners    []*listener    // its own
 	sets         []*listenerSet // ListenerSets that name it, in order of precedence
@@ -81,6 +82,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 		dirtyStreams: map[*stream]struct{}{}, dirtyPorts: map[*port]struct{}{},
 	}
 	g.forms = g.formsBefore(s.fleets[k])
+	g.inherited = g.policiesFor(nil).filters(nil)
 	g.setTracer(s)
 	g.setClientCertificate(s)
 	return g
@@ -107,6 +109,11 @@ func (g *gateway) adopt(s *State, h *gateway) bool {
 	}
 	if k := g.record.ClientKey; k != nil {
 		g.dirtySecrets[*k] = struct{}{}
+	}
+	for _, a := range g.record.Policies {
+		if a.Guard != nil {
+			g.countCredentials(a.Guard.Refs, 0)
+		}
 	}
 	return true
 }
@@ -194,11 +201,12 @@ func (g *gateway) setClientCertificate(s *State) {
 	})
 }
 
-// countSecrets adds to the numbers of uses of a listener's certificates.
+// countSecrets adds to the numbers of uses of a listener's certificates and credentials.
 func (g *gateway) countSecrets(l *listener, more int) {
 	if !l.served() {
 		return
 	}
+	g.countCredentials(l.guard.uses(record.KindSecret), more)
 	for _, k := range l.secretKeys() {
 		tally(g.secrets, k, more)
 		g.dirtySecrets[k] = struct{}{}
@@ -215,7 +223,7 @@ func (g *gateway) indexOf(s *State, set *listenerSet) uint64 {
 		secrets = append(secrets, *g.record.ClientKey)
 	}
 	for _, l := range g.of(set) {
-		secrets = append(secrets, l.secretKeys()...)
+		secrets = append(append(secrets, l.secretKeys()...), l.guard.uses(record.KindSecret)...)
 	}
 	for _, k := range secrets {
 		if e := s.entries[k]; e != nil && e.live.decoded != nil {

@@ -14,7 +14,7 @@ func (a *attachment) droppedHeaders(r *record.Route) (out []record.Problem) {
 		return nil
 	}
 	edge := a.gateway.edge()
-	filtered := !slices.ContainsFunc(a.bindings, func(b binding) bool { return b.listener.guard == nil })
+	filtered := !slices.ContainsFunc(a.bindings, func(b binding) bool { return b.listener.Filters == nil })
 	for i, rule := range r.Rules {
 		for _, m := range rule.Matches {
 			if m.Sort.Headers == 0 && bytes.IndexByte(m.Bytes, '_') < 0 {

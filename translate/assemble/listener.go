@@ -59,6 +59,7 @@ type verdict struct {
 	contends bool             // it is eligible and has no conflict: later listeners lose against it
 	blocked  string           // why it is not served, "" = it is
 	guard    *listenerFilters // its filters, nil = none
+	inherits bool             // guard is that of the Gateway as a whole
 
 	certified    []record.Key        // certificates that it has taken from the Gateway's budget
 	certificates map[string][]string // SDS names by the hosts in the certificates, if it has several certificates
@@ -122,7 +123,7 @@ func (g *gateway) judge(s *State, set *listenerSet) []*listener {
 	for _, l := range *listeners {
 		l.blocked = l.obstacle()
 		l.validate(l.port.clients)
-		l.setFilters(s, g.fleet)
+		l.setFilters(s, g)
 		l.problems = append(l.problems, l.droppedHeaders(g.edge())...)
 		if withheld != "" {
 			l.refuse(withheld)

@@ -38,6 +38,8 @@ type live struct {
 	rejected bool   // proxies rejected the newest content, or it was rolled back
 	// rolledBack means that an operator rolled the newest content back.
 	rolledBack bool
+	// stricter is the newest content of a Gateway or ListenerSet, if it has other AccessPolicies than the one in effect.
+	stricter *decoded
 }
 
 // same reports whether l and m serve the same content in the same form.
@@ -238,10 +240,11 @@ func (d *decoded) route() *record.Route {
 // choose selects the live content, and is the only place where rollbacks and pins do that. It takes the first content
 // that no proxy rejected and whose references exist: that of a rollback, the newest, or the previous one. If there is
 // none, and proxies rejected the newest content of a route, its matches answer 500. The store protects the records that
-// all of them refer to, and the owner of the shard takes from them what a ReferenceGrant no longer allows.
+// all of them refer to, and the owner of the shard takes from them what a ReferenceGrant no longer allows. An earlier
+// content never serves what the newest one protects with other AccessPolicies.
 func choose(e *entry, pin Pin, exists func(record.Key) bool) live {
 	for _, d := range e.rolledBackTo() {
-		if obstacle(d, pin, exists) == "" {
+		if obstacle(d, pin, exists) == "" && !d.weaker(e.cur) {
 			return live{decoded: d, form: d.Hash, rejected: true, rolledBack: true, pending: e.rollback.Reason}
 		}
 	}
@@ -253,17 +256,25 @@ func choose(e *entry, pin Pin, exists func(record.Key) bool) live {
 		return live{pending: why}
 	}
 	rejected := pin.rejects(e.cur)
-	if e.prev != nil && !pin.rejectsPrevious(e.cur) && obstacle(e.prev, pin, exists) == "" {
-		form := e.prev.Hash
-		if rejected {
-			form = e.cur.Hash + previousSuffix
+	route, guarded := e.key.Kind == record.KindRoute, e.prev.weaker(e.cur)
+	if e.prev != nil && !pin.rejectsPrevious(e.cur) && obstacle(e.prev, pin, exists) == "" && (!route || !guarded) {
+		out := live{decoded: e.prev, form: e.prev.Hash, rejected: rejected,
+			pending: why + "; the previous version is still served"}
+		if guarded {
+			out.stricter, out.form = e.cur, e.prev.Hash+"/before-"+e.cur.Hash
 		}
-		return live{decoded: e.prev, form: form, rejected: rejected, pending: why +
-			"; the previous version is still served"}
+		if rejected {
+			out.form = e.cur.Hash + previousSuffix
+		}
+		return out
 	}
-	if e.key.Kind == record.KindRoute && e.cur.err == nil && rejected && pin.Form != e.cur.Hash+degradedSuffix {
-		return live{decoded: e.cur, form: e.cur.Hash + degradedSuffix, rejected: true, degraded: true,
-			pending: why + "; its requests are answered with 500 until it is changed"}
+	if route && e.cur.err == nil && (rejected || guarded) && pin.Form != e.cur.Hash+degradedSuffix {
+		until := " until it is changed"
+		if !rejected {
+			until = " meanwhile, because it has an AccessPolicy"
+		}
+		return live{decoded: e.cur, form: e.cur.Hash + degradedSuffix, rejected: rejected, degraded: true,
+			pending: why + "; its requests are answered with 500" + until}
 	}
 	return live{rejected: rejected, pending: why}
 }

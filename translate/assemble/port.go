@@ -24,7 +24,7 @@ type port struct {
 	kinds      map[string]int // that are eligible, by kind
 	serving    map[string]int // that are served, by protocol
 	forwarding int
-	guarded    int // that are plaintext and have filters
+	guarded    int // that are plaintext and have filters or policies of their own
 
 	shared    []*config // RouteConfigurations of the plaintext listeners
 	directory directory
@@ -83,7 +83,7 @@ func (p *port) count(l *listener, more int) {
 	if l.forwards() {
 		p.forwarding += more
 	}
-	if l.guard != nil && l.Protocol == protocolHTTP {
+	if l.guard != nil && !l.inherits && l.Protocol == protocolHTTP {
 		p.guarded += more
 	}
 }

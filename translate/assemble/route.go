@@ -112,12 +112,12 @@ func (r *routeState) indexIn(fleet string) uint64 {
 	return r.index
 }
 
-// liveIndex returns the index since which a content can be served: its own, or that of a backend that was written
-// later.
+// liveIndex returns the index since which a content can be served: its own, or that of a backend or of
+// credentials that were written later.
 func (s *State) liveIndex(l live) uint64 {
 	out := l.Index
 	for _, r := range l.Refs {
-		if e := s.entries[r]; r.Kind == record.KindBackend && e != nil {
+		if e := s.entries[r]; (r.Kind == record.KindBackend || r.Kind == record.KindSecret) && e != nil {
 			out = max(out, e.cur.Index)
 		}
 	}
@@ -158,6 +158,10 @@ func (s *State) keepAttachment(k record.Key, g *gateway, old, next *routeState, 
 		return
 	}
 	next.attachments = append(next.attachments, a)
+	if l := next.in(g.fleet); len(ofKind(l.Refs, record.KindSecret)) > 0 { // they may have changed
+		g.countCredentials(l.Refs, 0)
+		w.fleet(g.key)
+	}
 	index := next.indexIn(g.fleet)
 	if old.indexIn(g.fleet) == index {
 		return

@@ -97,18 +97,7 @@ func (a Authorization) action() (*xdsmatcherv3.Matcher_OnMatch, error) {
 		restore, save := preserveLength()
 		filters = append(append([]proto.Message{restore}, filters...), save)
 	}
-	chain := &compositev3.FilterChainConfiguration{}
-	for _, f := range filters {
-		packed, err := Any(f)
-		if err != nil {
-			return nil, err
-		}
-		chain.TypedConfig = append(chain.TypedConfig,
-			&corev3.TypedExtensionConfig{Name: string(f.ProtoReflect().Descriptor().Name()), TypedConfig: packed})
-	}
-	action, err := Any(&compositev3.ExecuteFilterAction{FilterChain: chain})
-	return &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
-		Action: &xdscorev3.TypedExtensionConfig{Name: "always", TypedConfig: action}}}, err
+	return execute(filters)
 }
 
 // preserveLength returns the filters before and after ext_authz that preserve the length of responses. A gRPC server

@@ -59,7 +59,8 @@ func TestFiltersOfHosts(t *testing.T) {
 	on, off := must(Any(&routev3.FilterConfig{Config: &anypb.Any{}}))(t),
 		must(Any(&routev3.FilterConfig{Disabled: true}))(t)
 	all := func(of map[string]*anypb.Any) map[string]*anypb.Any {
-		for i := range RouteSlots {
+		of[CompressionSlot], of[ErrorPagesSlot], of[GRPCWebSlot], of[BodySlot] = on, on, on, on
+		for i := range RouteSlots + 1 {
 			of[RouteSlot(i)] = on
 		}
 		of[SessionFilter], of[HeadersFilter], of[LocationFilter] = on, on, on
@@ -137,8 +138,8 @@ func TestListenerBytesAreFrozen(t *testing.T) {
 		l    *listenerv3.Listener
 		want string
 	}{
-		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "458b2690e716a140"},
-		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "25ece690bfe25f46"},
+		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "c31072d387628730"},
+		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "8c3dca59cb5137cc"},
 		{"tcp", must(Listener("l", "", 9000, false, "", nil, must(StreamChain("tcp", nil, nil, "c", AccessLog{}))(t)))(
 			t), "d7e61fdfd2510bf0"},
 		{"udp", must(DatagramListener("l", "", 53, "c"))(t), "e7896413e96b43de"},

@@ -11,6 +11,18 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 )
 
+// The slots of the fields of a TrafficPolicy. Each has its own, so that a route can replace what its host says about
+// one field, and keep the others.
+const (
+	CompressionSlot = "fleetgate.filters.http.compression"
+	ErrorPagesSlot  = "fleetgate.filters.http.error_pages"
+	GRPCWebSlot     = "fleetgate.filters.http.grpc_web"
+	BodySlot        = "fleetgate.filters.http.body"
+)
+
+// SlotsBeforeCORS is the number of listener slots that CORS preflights pass.
+const SlotsBeforeCORS = 6
+
 // httpFilter is a filter of every connection manager.
 type httpFilter struct {
 	name     string
@@ -21,14 +33,21 @@ type httpFilter struct {
 
 // filterOrder lists the HTTP filters in the order in which requests pass them. A change of it drains every HTTP
 // listener, and each entry takes memory once for each tenant's listener.
+//
+// Envoy ignores the configuration of a filter that a connection manager lacks, and draining connections keep the
+// manager of an earlier release. So whatever restricts access runs in the listener slots or the first RouteSlots route
+// slots, which all releases have. The last route slot is for global limits.
 var filterOrder = slices.Concat(
-	slots(ListenerSlot, 0, ListenerSlots, false),
+	[]httpFilter{slot(CompressionSlot, true), slot(ErrorPagesSlot, true), slot(GRPCWebSlot, true)},
+	slots(ListenerSlot, 0, SlotsBeforeCORS, false),
 	[]httpFilter{
 		{name: HeadersFilter, config: mustAny(headersFilter()), ofRoutes: true},
 		{name: LocationFilter, config: mustAny(locationFilter()), disabled: true, ofRoutes: true},
 		{name: CORSFilter, config: mustAny(&corsv3.Cors{})},
 	},
-	slots(RouteSlot, 0, RouteSlots, true),
+	slots(ListenerSlot, SlotsBeforeCORS, ListenerSlots, false),
+	[]httpFilter{slot(BodySlot, true)},
+	slots(RouteSlot, 0, RouteSlots+1, true),
 	[]httpFilter{
 		{name: SessionFilter, config: mustAny(&statefulv3.StatefulSession{}), disabled: true, ofRoutes: true},
 		{name: "envoy.filters.http.router", config: mustAny(&routerv3.Router{})},

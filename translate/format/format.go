@@ -52,8 +52,10 @@ const (
 	IdleAttempts = 3
 	// SecretAuthorities lets CA certificates come from Secrets.
 	SecretAuthorities = 3
+	// Policies allows AccessPolicy, TrafficPolicy and RouteFilter, and the settings of listeners in an EnvoyFleet.
+	Policies = 4
 	// Newest is the highest level that this build supports.
-	Newest = 3
+	Newest = 4
 )
 
 // Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.

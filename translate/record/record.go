@@ -132,6 +132,10 @@ type Gateway struct {
 	Infrastructure *Infrastructure `json:",omitempty"`
 	// Tracing configures the tracing of its requests, nil = off.
 	Tracing *Tracing `json:",omitempty"`
+	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among them
+	// (see AccessOf).
+	Policies []Attached `json:",omitempty" level:"4"`
+	Access   string     `json:",omitempty" level:"4"`
 }
 
 // Tracing configures how the spans of a Gateway's requests are reported.
@@ -234,6 +238,10 @@ type ListenerSet struct {
 	Parent    Parent    // a Gateway
 	Listeners []Listener
 	Problems  []Problem
+	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among them
+	// (see AccessOf).
+	Policies []Attached `json:",omitempty" level:"4"`
+	Access   string     `json:",omitempty" level:"4"`
 }
 
 // Listener is one listener of a Gateway.
@@ -288,6 +296,10 @@ type Route struct {
 	Scope string `json:",omitempty"`
 	// Spec is the JSON of the spec that the route was compiled from, for rollbacks and the history; nil = not kept.
 	Spec []byte `json:",omitempty" level:"3"`
+	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among them
+	// (see AccessOf).
+	Policies []Attached `json:",omitempty" level:"4"`
+	Access   string     `json:",omitempty" level:"4"`
 }
 
 // Parent is one parentRef with its defaults applied.
@@ -457,6 +469,8 @@ type Policy struct {
 	Secret *Key `json:",omitempty"`
 	// Collector is the backend to which a policy on Gateways sends spans, nil = none.
 	Collector *Key `json:",omitempty"`
+	// Targets are those of a policy of the group fleetgate.io.
+	Targets []Target `json:",omitempty" level:"4"`
 }
 
 // Pods selects pods for an XBackend, in its own namespace.

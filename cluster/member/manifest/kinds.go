@@ -17,6 +17,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/suggest"
 )
 
@@ -48,7 +49,7 @@ func (k *Kind) APIVersion() string {
 var Kinds = []*Kind{
 	builtin("Namespace", "", "v1", func() member.Object { return &corev1.Namespace{} }).named(
 		validation.NameIsDNSLabel).clusterScoped(),
-	envoyFleet(),
+	own(v1alpha1.Kind, v1alpha1.Resource, func() member.Object { return &v1alpha1.EnvoyFleet{} }),
 	crd("GatewayClass", "gatewayclasses", func() member.Object { return &gatewayv1.GatewayClass{} }).clusterScoped(),
 	crd("ReferenceGrant", "referencegrants", func() member.Object { return &gatewayv1.ReferenceGrant{} }),
 	builtin("ConfigMap", "", "v1", func() member.Object { return &corev1.ConfigMap{} }).checked(checkConfigMap),
@@ -67,6 +68,9 @@ var Kinds = []*Kind{
 		func() member.Object { return &gatewayxv1alpha1.XBackendTrafficPolicy{} }),
 	experimental("XTelemetryPolicy", "xtelemetrypolicies",
 		func() member.Object { return &gatewayxv1alpha1.XTelemetryPolicy{} }),
+	own(policyv1.KindAccess, "accesspolicies", func() member.Object { return &policyv1.AccessPolicy{} }),
+	own(policyv1.KindTraffic, "trafficpolicies", func() member.Object { return &policyv1.TrafficPolicy{} }),
+	own(policyv1.KindRouteFilter, "routefilters", func() member.Object { return &policyv1.RouteFilter{} }),
 	serviceExport(),
 	crd("Gateway", "gateways", func() member.Object { return &gatewayv1.Gateway{} }),
 	crd("ListenerSet", "listenersets", func() member.Object { return &gatewayv1.ListenerSet{} }),
@@ -115,11 +119,10 @@ func serviceExport() *Kind {
 	return k
 }
 
-// envoyFleet returns the only kind that Fleetgate defines.
-func envoyFleet() *Kind {
-	k := builtin(v1alpha1.Kind, v1alpha1.Group, v1alpha1.Version,
-		func() member.Object { return &v1alpha1.EnvoyFleet{} })
-	k.crds = []string{"crds/" + v1alpha1.Group + "_" + v1alpha1.Resource + ".yaml"}
+// own returns a kind that Fleetgate defines.
+func own(name, file string, new func() member.Object) *Kind {
+	k := builtin(name, v1alpha1.Group, v1alpha1.Version, new)
+	k.crds = []string{"crds/" + v1alpha1.Group + "_" + file + ".yaml"}
 	return k
 }
 

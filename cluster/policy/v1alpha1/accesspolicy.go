@@ -1,0 +1,74 @@
+package v1alpha1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// AccessPolicy says who may send requests, and how often. A request must pass the policy of its Gateway, that of its
+// ListenerSet and that of its route. If a policy is invalid, its targets answer 500.
+// +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
+// +kubebuilder:resource:categories=gateway-api
+// +kubebuilder:metadata:labels="gateway.networking.k8s.io/policy=inherited"
+// +kubebuilder:printcolumn:name=Accepted,type=string,JSONPath=`.status.ancestors[*].conditions[?(@.type=="Accepted")].status`
+// +kubebuilder:printcolumn:name=Programmed,type=string,JSONPath=`.status.ancestors[*].conditions[?(@.type=="Programmed")].status`
+// +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
+type AccessPolicy struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	Spec AccessPolicySpec `json:"spec"`
+	// +optional
+	Status gatewayv1.PolicyStatus `json:"status,omitzero"`
+}
+
+// AccessPolicyList is a list of objects of the kind AccessPolicy.
+// +kubebuilder:object:root=true
+type AccessPolicyList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+
+	Items []AccessPolicy `json:"items"`
+}
+
+// AccessPolicySpec is what a request must pass.
+// +kubebuilder:validation:XValidation:rule="!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="claims need authentication.jwt or authentication.oidc"
+type AccessPolicySpec struct {
+	// targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
+	// listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
+	// filter of type ExtensionRef, and then answers 500 while the policy is missing.
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:XValidation:rule="self.all(t, t.group == 'gateway.networking.k8s.io' && t.kind in ['Gateway', 'ListenerSet', 'HTTPRoute', 'GRPCRoute', 'TLSRoute', 'TCPRoute', 'UDPRoute'])",message="a target is a Gateway, a ListenerSet or a route, of the group gateway.networking.k8s.io"
+	// +listType=atomic
+	// +optional
+	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs,omitempty"`
+	// addresses restricts the addresses of clients.
+	Addresses *Addresses `json:"addresses,omitempty"`
+	// authentication says how clients prove who they are.
+	Authentication *Authentication `json:"authentication,omitempty"`
+	// claims must all hold for the client's token.
+	// +kubebuilder:validation:MaxItems=16
+	// +listType=atomic
+	Claims []Claim `json:"claims,omitempty"`
+	// rateLimits must all have room for a request, or it is answered with 429.
+	// +kubebuilder:validation:MaxItems=8
+	// +listType=atomic
+	RateLimits []RateLimit `json:"rateLimits,omitempty"`
+}
+
+// Authentication is exactly one way to authenticate.
+// +kubebuilder:validation:MinProperties=1
+// +kubebuilder:validation:MaxProperties=1
+type Authentication struct {
+	// jwt requires a bearer token.
+	JWT *JWT `json:"jwt,omitempty"`
+	// oidc sends browsers to an OpenID Connect provider to log in.
+	OIDC *OIDC `json:"oidc,omitempty"`
+	// basic requires a user and password of an htpasswd file.
+	Basic *Basic `json:"basic,omitempty"`
+	// apiKey requires one of the keys in a Secret.
+	APIKey *APIKey `json:"apiKey,omitempty"`
+	// forward asks a server about each request.
+	Forward *Forward `json:"forward,omitempty"`
+}

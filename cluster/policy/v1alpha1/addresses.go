@@ -1,0 +1,20 @@
+package v1alpha1
+
+// Addresses restricts clients by address. Behind a load balancer, set clientIPDetection in the EnvoyFleet.
+// +kubebuilder:validation:MinProperties=1
+type Addresses struct {
+	// allow lists the only addresses and ranges that may enter. If it is left out, all may.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MaxLength=49
+	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be an address or a range, such as 192.0.2.0/24"
+	// +listType=atomic
+	Allow []string `json:"allow,omitempty"`
+	// deny lists addresses and ranges that may not enter, whatever allow says.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MaxLength=49
+	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self) || isIP(self)",message="must be an address or a range, such as 192.0.2.0/24"
+	// +listType=atomic
+	Deny []string `json:"deny,omitempty"`
+}

@@ -1,0 +1,5 @@
+package v1alpha1
+
+// BackendSettings are the fields of a TrafficPolicy that concern connections to backends.
+type BackendSettings struct {
+}

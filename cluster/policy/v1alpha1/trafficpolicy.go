@@ -1,0 +1,49 @@
+package v1alpha1
+
+import (
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
+
+// TrafficPolicy says how requests, responses and backends are treated. For each field of the spec, the most specific
+// policy that sets it wins.
+// +kubebuilder:object:root=true
+// +kubebuilder:subresource:status
+// +kubebuilder:resource:categories=gateway-api
+// +kubebuilder:metadata:labels="gateway.networking.k8s.io/policy=inherited"
+// +kubebuilder:printcolumn:name=Accepted,type=string,JSONPath=`.status.ancestors[*].conditions[?(@.type=="Accepted")].status`
+// +kubebuilder:printcolumn:name=Programmed,type=string,JSONPath=`.status.ancestors[*].conditions[?(@.type=="Programmed")].status`
+// +kubebuilder:printcolumn:name=Age,type=date,JSONPath=`.metadata.creationTimestamp`
+type TrafficPolicy struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	Spec TrafficPolicySpec `json:"spec"`
+	// +optional
+	Status gatewayv1.PolicyStatus `json:"status,omitzero"`
+}
+
+// TrafficPolicyList is a list of objects of the kind TrafficPolicy.
+// +kubebuilder:object:root=true
+type TrafficPolicyList struct {
+	metav1.TypeMeta `json:",inline"`
+	metav1.ListMeta `json:"metadata,omitempty"`
+
+	Items []TrafficPolicy `json:"items"`
+}
+
+// TrafficPolicySpec holds independent settings.
+type TrafficPolicySpec struct {
+	// targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes and Services of this namespace. With sectionName,
+	// the policy applies to one listener, named rule or named port.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=16
+	// +listType=atomic
+	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs"`
+	// maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
+	// lifts the limit of a less specific policy.
+	MaxRequestBody *resource.Quantity `json:"maxRequestBody,omitempty"`
+
+	BackendSettings `json:",inline"`
+}

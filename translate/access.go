@@ -1,0 +1,106 @@
+package translate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// kindAccess is the kind of the policy that says who may send requests, and how often. It fails closed: see closed.go.
+const kindAccess = policyv1.KindAccess
+
+// reasonInvalidPolicy is the reason of an object that answers 500 because of its AccessPolicy.
+const reasonInvalidPolicy = "InvalidPolicy"
+
+// guard compiles an AccessPolicy, once for each unit.
+func (v *view) guard(p *attach.Policy) *feature.Guard {
+	if g := v.guards[p]; g != nil {
+		return g
+	}
+	g := &feature.Guard{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
+		Objects: objectsOf{v, p.Object}}
+	g.Compile()
+	if v.guards == nil {
+		v.guards = map[*attach.Policy]*feature.Guard{}
+	}
+	v.guards[p] = g
+	return g
+}
+
+// attachGuard returns an AccessPolicy as the record of its target lists it, without its stages.
+func attachGuard(g *feature.Guard, section string) record.Attached {
+	out := record.Attached{Policy: g.Policy, Section: section, Settings: g.Settings, Guard: &record.Guard{}}
+	if len(g.Problems) > 0 {
+		out.Guard.Problem = new(unresolved(reasonInvalidPolicy, fmt.Sprintf(
+			"AccessPolicy %s cannot be enforced, so nobody may enter: %s", g.Policy.Name, g.Problems[0].Message)))
+		return out
+	}
+	out.Guard.Digest, out.Guard.Addresses, out.Guard.Refs = g.Digest(), g.Addresses, g.Refs
+	return out
+}
+
+// accessVersion identifies what an AccessPolicy asks for. It does not depend on the objects that the policy refers to,
+// so it is known while these are still being read.
+func accessVersion(p *attach.Policy) string {
+	spec := *specOf[policyv1.AccessPolicySpec](p)
+	spec.TargetRefs = nil
+	return p.Object.Name + "@" + record.Hash(mustJSON(spec))
+}
+
+func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
+	problems := v.guard(p).Problems
+	out.Problems = append(out.Problems, problems...)
+	if len(problems) > 0 && !slices.ContainsFunc(problems, isRefusal) {
+		out.Problems = append(out.Problems, accepted(string(gatewayv1.PolicyReasonInvalid),
+			"a reference cannot be resolved, so nobody may enter its targets; see ResolvedRefs"))
+	}
+}
+
+func isRefusal(p record.Problem) bool {
+	return p.Condition == string(gatewayv1.PolicyConditionAccepted)
+}
+
+func refuseAccessTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
+	if t.Group != gatewayv1.GroupName {
+		return attach.NotFound("target %s is no Gateway, ListenerSet or route: name one of these", t)
+	}
+	return absentSection(v, p.Object.Namespace, t)
+}
+
+// credentialsOf returns the AccessPolicy that a secret record is compiled from; ok is false for a TLS secret.
+func credentialsOf(k record.Key) (policy string, ok bool) {
+	rest, ok := strings.CutPrefix(k.Name, kindAccess+":")
+	policy, _, _ = strings.Cut(rest, ":")
+	return policy, ok
+}
+
+// plainCredentials returns the secret for a part of an AccessPolicy's credentials, or why there is none.
+func plainCredentials(v *view, k record.Key, policy string) (plain []byte, reason string) {
+	if p := fact[attach.Policy](v, kindAccess, k.Namespace, policy); p != nil {
+		if data, ok := v.guard(p).Secrets[k]; ok {
+			return mustBytes(envoy.GenericSecret(secretName(k), data), nil), ""
+		}
+	}
+	return nil, "cannot be compiled: see the status of the policy"
+}
+
+// refsOfPolicies returns the records that attached policies need.
+func refsOfPolicies(policies []record.Attached) (out []record.Key) {
+	for _, a := range policies {
+		if a.Guard == nil {
+			continue
+		}
+		for _, k := range a.Guard.Refs {
+			out = append(out, withEndpoints(k)...)
+		}
+	}
+	return out
+}

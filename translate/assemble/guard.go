@@ -1,0 +1,153 @@
+package assemble
+
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The policies of a Gateway and of a ListenerSet apply to the hosts of their listeners. Their records hold them
+// compiled, and this file combines them: access adds up, and of other settings the most specific one wins.
+
+// listenerPolicies are the policies that apply to a listener.
+type listenerPolicies struct {
+	access  []*record.Attached // the Gateway's, then the ListenerSet's
+	traffic []*record.Attached // the most specific one last
+	behind  bool               // a newer version of its owner has another AccessPolicy, but is not live
+}
+
+// add adds what the policies of one owner say about a listener, "" = about the listeners of others.
+func (p *listenerPolicies) add(owner live, listener string) {
+	policies := policiesOf(owner.decoded)
+	guard := record.GuardOf(policies, listener)
+	if guard != nil {
+		p.access = append(p.access, guard)
+	}
+	if newest := record.GuardOf(policiesOf(owner.stricter), listener); newest != nil {
+		p.behind = p.behind || guard == nil || guard.Guard.Digest != newest.Guard.Digest
+	} else if owner.stricter != nil && len(policiesOf(owner.stricter)) == 0 {
+		p.behind = true // it is closed in place of its policies
+	}
+	for _, section := range slices.Compact([]string{"", listener}) {
+		for i := range policies {
+			if a := &policies[i]; a.Guard == nil && a.Section == section {
+				p.traffic = append(p.traffic, a)
+			}
+		}
+	}
+}
+
+func (p listenerPolicies) equal(q listenerPolicies) bool {
+	return p.behind == q.behind && slices.Equal(p.access, q.access) && slices.Equal(p.traffic, q.traffic)
+}
+
+// policiesFor returns the policies of a listener, nil = those that every listener without its own has.
+func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
+	if l == nil || l.set != nil {
+		out.add(g.live, "")
+	}
+	switch {
+	case l == nil:
+	case l.set != nil:
+		out.add(l.set.live, l.Name)
+	default:
+		out.add(g.live, l.Name)
+	}
+	return out
+}
+
+// filters returns what the hosts of a listener run: its policies, and then its own filters. It returns nil if that is
+// nothing.
+func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
+	if own == nil && p.equal(listenerPolicies{}) {
+		return nil
+	}
+	out := &listenerFilters{policies: p}
+	if p.behind {
+		out.close(notEnforced("nobody may enter until the newest version, which has another AccessPolicy, is served"))
+	}
+	var stages [][]byte
+	for _, a := range p.access {
+		if stages = append(stages, a.Guard.Stages...); a.Guard.Problem != nil {
+			out.close(*a.Guard.Problem)
+		}
+		out.refs = append(out.refs, a.Guard.Refs...)
+	}
+	first := envoy.SlotsBeforeCORS // preflights carry no credentials
+	if own != nil {
+		first, out.reroutes, out.closed = 0, true, out.closed || len(own.Run) == 0
+		for _, f := range own.Run {
+			stages, out.refs = append(stages, f.Config), append(out.refs, f.Backend)
+		}
+	}
+	if first+len(stages) > envoy.ListenerSlots {
+		out.close(notEnforced("nobody may enter, because it has too many filters beside its AccessPolicies: remove some"))
+	}
+	out.filters = envoy.InListenerSlots(first, stages)
+	for _, a := range p.traffic {
+		for _, s := range a.Settings {
+			if s.Filter != "" {
+				out.filters[s.Filter] = s.Config
+			}
+		}
+	}
+	if out.reroutes {
+		out.filters.ForRerouting()
+	}
+	return out
+}
+
+func notEnforced(message string) record.Problem {
+	return record.Problem{Condition: "ResolvedRefs", Reason: record.ReasonNotEnforced, Message: message, Rule: -1}
+}
+
+// policiesOf returns the policies in the content of a route, a Gateway or a ListenerSet.
+func policiesOf(d *decoded) []record.Attached {
+	_, policies := protectionOf(d)
+	return policies
+}
+
+func protectionOf(d *decoded) (access string, policies []record.Attached) {
+	if d == nil {
+		return "", nil
+	}
+	switch r := d.value.(type) {
+	case *record.Route:
+		return record.AccessOf(r.Access, r.Problems), r.Policies
+	case *record.Gateway:
+		return record.AccessOf(r.Access, r.Problems), r.Policies
+	case *record.ListenerSet:
+		return record.AccessOf(r.Access, r.Problems), r.Policies
+	}
+	return "", nil
+}
+
+// weaker reports whether an earlier content may admit requests that the newest one does not.
+func (d *decoded) weaker(newest *decoded) bool {
+	want, guards := protectionOf(newest)
+	have, had := protectionOf(d)
+	lost := func(a record.Attached) bool {
+		return a.Guard != nil && !slices.ContainsFunc(had, func(b record.Attached) bool {
+			return b.Guard != nil && b.Guard.Digest == a.Guard.Digest
+		})
+	}
+	return want != "" && (have != want || want == record.ReasonNotEnforced || slices.ContainsFunc(guards, lost))
+}
+
+// ofKind returns the keys of one kind.
+func ofKind(keys []record.Key, kind record.Kind) []record.Key {
+	return filter(keys, func(k record.Key) bool { return k.Kind == kind })
+}
+
+// countCredentials adds to the numbers of uses of the sealed credentials among some records.
+func (g *gateway) countCredentials(refs []record.Key, more int) {
+	for _, k := range refs {
+		if k.Kind != record.KindSecret {
+			continue
+		}
+		if g.dirtySecrets[k] = struct{}{}; more != 0 {
+			tally(g.secrets, k, more)
+		}
+	}
+}

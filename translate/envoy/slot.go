@@ -1,0 +1,47 @@
+package envoy
+
+import (
+	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
+	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	actionv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/matcher/action/v3"
+	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+)
+
+// InSlot returns the configuration by which a route or a host runs filters in a slot. Only the last of them may pause a
+// request. Without filters, the slot does nothing, whatever the host says.
+func InSlot(filters ...proto.Message) (*anypb.Any, error) {
+	always, err := execute(filters)
+	if err != nil {
+		return nil, err
+	}
+	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: always}})
+}
+
+// execute returns the action of a slot that runs filters.
+func execute(filters []proto.Message) (*xdsmatcherv3.Matcher_OnMatch, error) {
+	chain := &compositev3.FilterChainConfiguration{}
+	for _, f := range filters {
+		packed, err := Any(f)
+		if err != nil {
+			return nil, err
+		}
+		chain.TypedConfig = append(chain.TypedConfig,
+			&corev3.TypedExtensionConfig{Name: string(f.ProtoReflect().Descriptor().Name()), TypedConfig: packed})
+	}
+	action, err := Any(&compositev3.ExecuteFilterAction{FilterChain: chain})
+	if len(filters) == 0 {
+		action, err = Any(&actionv3.SkipFilter{})
+	}
+	return &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
+		Action: &xdscorev3.TypedExtensionConfig{Name: "always", TypedConfig: action}}}, err
+}
+
+// GenericSecret returns the secret for credentials of a filter.
+func GenericSecret(name string, plain []byte) *tlsv3.Secret {
+	return &tlsv3.Secret{Name: name,
+		Type: &tlsv3.Secret_GenericSecret{GenericSecret: &tlsv3.GenericSecret{Secret: inline(plain)}}}
+}

@@ -1,0 +1,108 @@
+package feature
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// checks are the features of an AccessPolicy, in the order in which a request passes them. Each does nothing unless
+// its field is set. An error closes all targets of the policy.
+var checks = []struct {
+	field string
+	add   func(*Guard) error
+}{
+	{"addresses", addAddresses},
+	{"rateLimits", addLimitsOfStrangers},
+	{"authentication.basic", addBasic},
+	{"authentication.apiKey", addAPIKey},
+	{"authentication.forward", addForward},
+	{"authentication.oidc", addOIDC},
+	{"authentication.jwt", addJWT},
+	{"claims", addClaims},
+	{"rateLimits", addLimitsOfUsers},
+	{"rateLimits", addGlobalLimits},
+}
+
+// Guard is a compiled AccessPolicy.
+type Guard struct {
+	Cluster string // the member cluster
+	Policy  record.Object
+	Spec    *v1alpha1.AccessPolicySpec
+	Objects Objects
+
+	// Stages configure consecutive slots. There are at most envoy.RouteSlots.
+	Stages []*anypb.Any
+	// Quota is a last stage, which lets requests pass if it fails; nil = none.
+	Quota     *anypb.Any
+	Addresses *record.Addresses
+	// Paths are exact paths that the filters answer themselves. A route with the policy gets a match for each.
+	Paths    []string
+	Refs     []record.Key
+	Secrets  map[record.Key][]byte // the plain text of the sealed records among Refs
+	Settings []record.Setting
+	Problems []record.Problem
+
+	pending []proto.Message // filters of the next stage
+	failed  error
+}
+
+// Compile fills a Guard from its first fields.
+func (g *Guard) Compile() {
+	for _, c := range checks {
+		if err := cmp.Or(c.add(g), g.failed); err != nil {
+			if p := problemOf(c.field, err); !slices.Contains(g.Problems, p) {
+				g.Problems = append(g.Problems, p)
+			}
+		}
+		g.failed = nil
+	}
+	if len(g.pending) > 0 {
+		g.await()
+	}
+	if g.failed != nil {
+		g.Problems = append(g.Problems, problemOf("spec", g.failed))
+	}
+}
+
+// run adds filters that never pause a request.
+func (g *Guard) run(filters ...proto.Message) { g.pending = append(g.pending, filters...) }
+
+// await adds filters of which the last may pause a request. It ends the stage, because a slot skips whatever follows
+// such a filter.
+func (g *Guard) await(filters ...proto.Message) {
+	stage, err := envoy.InSlot(append(g.pending, filters...)...)
+	g.Stages, g.pending, g.failed = append(g.Stages, stage), nil, cmp.Or(g.failed, err)
+}
+
+// describe records the value of a field for people.
+func (g *Guard) describe(field, value string) {
+	g.Settings = append(g.Settings, record.Setting{Field: field, Value: value})
+}
+
+// Seal makes a part of the policy's credentials a sealed record, which proxies get as a generic secret over SDS. It
+// returns the name in SDS.
+func (g *Guard) Seal(part string, plain []byte) string {
+	k := record.Key{Cluster: g.Cluster, Namespace: g.Policy.Namespace, Kind: record.KindSecret,
+		Name: g.Policy.Kind + ":" + g.Policy.Name + ":" + part}
+	if g.Secrets == nil {
+		g.Secrets = map[record.Key][]byte{}
+	}
+	g.Secrets[k], g.Refs = plain, append(g.Refs, k)
+	return record.Join(k.Cluster, k.Namespace, k.Name)
+}
+
+// Digest returns a hash of the checks.
+func (g *Guard) Digest() string {
+	var all []byte
+	for _, s := range append(slices.Clip(g.Stages), g.Quota) {
+		all = append(all, s.GetValue()...)
+	}
+	return record.Hash(all)
+}

@@ -1,0 +1,83 @@
+package record
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// Attached is an AccessPolicy, a TrafficPolicy or a RouteFilter in the record of an object that it applies to.
+type Attached struct {
+	Policy  Object
+	Section string `json:",omitempty"` // the listener, rule or port that it targets, "" = the whole object
+	// Rules are the indices of the rules of a route in which it takes part.
+	Rules    []int     `json:",omitempty"`
+	Settings []Setting `json:",omitempty"`
+	Guard    *Guard    `json:",omitempty"` // set for an AccessPolicy, and only then
+}
+
+// Setting is one field of a policy. In the record of a route, its effect is part of the matches instead.
+type Setting struct {
+	Field  string // as in the spec, such as "authentication.jwt"
+	Value  string // for people; never a credential
+	Filter string `json:",omitempty"` // the HTTP filter that Config is for
+	Config []byte `json:",omitempty"` // google.protobuf.Any
+	Action []byte `json:",omitempty"` // envoy.config.route.v3.RouteAction: fields for routes that forward
+}
+
+// Guard is what an AccessPolicy makes requests pass.
+type Guard struct {
+	// Digest changes whenever the checks do, be it with the policy or with keys from a ConfigMap.
+	Digest string `json:",omitempty"`
+	// Stages are the configurations of consecutive slots, each a google.protobuf.Any. A route has them in its matches.
+	Stages    [][]byte   `json:",omitempty"`
+	Addresses *Addresses `json:",omitempty"` // for streams, which have no HTTP filters
+	Refs      []Key      `json:",omitempty"` // backends and sealed credentials that the stages use
+	Problem   *Problem   `json:",omitempty"` // why nobody may enter, nil = the stages decide
+}
+
+// Addresses restricts the addresses of clients.
+type Addresses struct {
+	Allow []netip.Prefix `json:",omitempty"` // none = all
+	Deny  []netip.Prefix `json:",omitempty"`
+}
+
+// Target is an object that a policy applies to. Its record lists the policy once the policy is compiled into it.
+type Target struct {
+	Kind, Name string
+	Section    string   `json:",omitempty"`
+	Problem    *Problem `json:",omitempty"` // why the policy does not apply to it, nil = it does
+}
+
+// GuardOf returns the AccessPolicy that a listener has from its Gateway or ListenerSet: its own, or else that of the
+// whole object; nil = none.
+func GuardOf(policies []Attached, listener string) *Attached {
+	for _, section := range []string{listener, ""} {
+		at := slices.IndexFunc(policies, func(a Attached) bool { return a.Guard != nil && a.Section == section })
+		if at >= 0 {
+			return &policies[at]
+		}
+	}
+	return nil
+}
+
+// ReasonNotEnforced is the reason of a problem for which an object is closed in place of its AccessPolicies.
+const ReasonNotEnforced = "PolicyNotEnforced"
+
+// AccessOf returns what identifies the AccessPolicies of a route, Gateway or ListenerSet, given the fields Access and
+// Problems of its record. It is "" only if no policy is known to restrict access.
+func AccessOf(access string, problems []Problem) string {
+	if access == "" && slices.ContainsFunc(problems, func(p Problem) bool { return p.Reason == ReasonNotEnforced }) {
+		return ReasonNotEnforced
+	}
+	return access
+}
+
+// AccessIn is like AccessOf, for a payload.
+func AccessIn(payload []byte) string {
+	var v struct {
+		Access   string
+		Problems []Problem
+	}
+	_ = Unmarshal(payload, &v)
+	return AccessOf(v.Access, v.Problems)
+}

@@ -1,0 +1,179 @@
+package translate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// routePolicies are the policies of one route.
+type routePolicies struct {
+	access   [][]applied // by rule
+	traffic  attach.Candidates
+	attached []record.Attached
+}
+
+// applied is a policy with the section by which it applies to a rule, "" = it targets the whole route.
+type applied struct {
+	*attach.Policy
+	section string
+}
+
+// targeted returns the policy that a rule has by the targets of policies, if there is one.
+func targeted(all attach.Candidates, route record.Object, rule string) []applied {
+	target := targetOfObject(route)
+	target.Section = rule
+	switch p := all.Effective(target); {
+	case p == nil:
+		return nil
+	case p == all.Winner(target):
+		return []applied{{p, rule}}
+	default:
+		return []applied{{p, ""}}
+	}
+}
+
+// readPolicies finds the policies of a route, and sets view.access. If a rule has an AccessPolicy of its own, the
+// matches of all rules decide which requests pass it, so they count as a part of the route's protection.
+func readPolicies(v *view, spec *routeSpec) *routePolicies {
+	out := &routePolicies{traffic: v.ownPolicies(kindTrafficPolicy, spec.object)}
+	access := v.ownPolicies(kindAccess, spec.object)
+	var versions []string
+	for _, p := range targeted(access, spec.object, "") {
+		versions = append(versions, accessVersion(p.Policy))
+	}
+	byRule := false
+	for i := range spec.rules {
+		all := targeted(access, spec.object, string(value(spec.rules[i].Name)))
+		byRule = byRule || len(all) > 0 && all[0].section != ""
+		for _, name := range namedPolicies(&spec.rules[i]) {
+			byRule = true
+			p := fact[attach.Policy](v, kindAccess, spec.object.Namespace, name)
+			if p != nil && !slices.ContainsFunc(all, func(a applied) bool { return a.Object == p.Object }) {
+				all = append(all, applied{p, string(value(spec.rules[i].Name))})
+			}
+		}
+		out.access = append(out.access, all)
+	}
+	for i := 0; byRule && i < len(spec.rules); i++ {
+		versions = append(versions, string(mustJSON(spec.rules[i].Matches)), fmt.Sprint(namedPolicies(&spec.rules[i])))
+		for _, p := range out.access[i] {
+			versions = append(versions, accessVersion(p.Policy))
+		}
+	}
+	v.setAccess(versions)
+	return out
+}
+
+// namedPolicies returns the AccessPolicies that the filters of a rule name.
+func namedPolicies(rule *gatewayv1.HTTPRouteRule) (out []string) {
+	for _, f := range rule.Filters {
+		ref := value(f.ExtensionRef)
+		if f.Type == gatewayv1.HTTPRouteFilterExtensionRef && ref.Group == policyv1.Group && ref.Kind == kindAccess {
+			out = append(out, string(ref.Name))
+		}
+	}
+	return out
+}
+
+// note lists a policy for a rule in the record of the route.
+func (p *routePolicies) note(a record.Attached, rule int) {
+	at := slices.IndexFunc(p.attached, func(b record.Attached) bool {
+		return a.Policy == b.Policy && a.Section == b.Section
+	})
+	if at < 0 {
+		at, p.attached = len(p.attached), append(p.attached, a)
+	}
+	if !slices.Contains(p.attached[at].Rules, rule) {
+		p.attached[at].Rules = append(p.attached[at].Rules, rule)
+	}
+}
+
+// readExtension reads a filter of the type ExtensionRef.
+func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
+	switch ref := value(f.ExtensionRef); {
+	case ref.Group == policyv1.Group && ref.Kind == kindAccess && a.ofBackend:
+		return "UnsupportedValue", errors.New("an AccessPolicy cannot apply to one backend: name it in the rule")
+	case ref.Group == policyv1.Group && ref.Kind == kindAccess: // readPolicies has found it
+		if fact[attach.Policy](r.view, kindAccess, r.spec.object.Namespace, string(ref.Name)) == nil {
+			return reasonInvalidPolicy, fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it",
+				ref.Name)
+		}
+		return "", nil
+	default:
+		return "InvalidKind", fmt.Errorf("%s.%s %s is not a supported filter: remove it", ref.Kind, ref.Group, ref.Name)
+	}
+}
+
+// guard adds the AccessPolicies of the rule to its action, and reports whether all can be enforced.
+func (r *ruleCompiler) guard(a *action) (ok bool) {
+	ok = true
+	for _, p := range r.policies.access[r.index] {
+		g := r.view.guard(p.Policy)
+		attached := attachGuard(g, p.section)
+		if r.policies.note(attached, r.index); attached.Guard.Problem != nil {
+			r.note(attached.Guard.Problem)
+			ok = false
+		}
+		a.guards = append(a.guards, g)
+	}
+	return ok
+}
+
+// shape adds the TrafficPolicies of the route and of the rule to an action. For each field, that of the rule wins.
+func (r *ruleCompiler) shape(a *action) {
+	target := targetOfObject(r.spec.object)
+	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
+		p := r.policies.traffic.Winner(target)
+		if p == nil {
+			continue
+		}
+		effects, _ := r.view.traffic(p)
+		attached := record.Attached{Policy: p.Object, Section: target.Section}
+		for _, e := range effects {
+			a.effects = slices.DeleteFunc(a.effects, func(f feature.Effect) bool { return f.Field == e.Field })
+			a.effects = append(a.effects, e)
+			attached.Settings = append(attached.Settings, record.Setting{Field: e.Field, Value: e.Value})
+		}
+		r.policies.note(attached, r.index)
+	}
+}
+
+// ownPaths returns the matches for the paths that the filters of the rule's policies answer themselves, such as the
+// callback of a login. They belong to the first rule that has the policy.
+func (r *ruleCompiler) ownPaths(a *action) (out []record.Match) {
+	for _, g := range a.guards {
+		for _, own := range g.Paths {
+			if slices.Contains(r.spec.ownPaths, own) {
+				continue
+			}
+			r.spec.ownPaths = append(r.spec.ownPaths, own)
+			m := &gatewayv1.HTTPRouteMatch{Path: path(gatewayv1.PathMatchExact, own)}
+			out = append(out, r.encodeMatch(r.base(m, fmt.Sprint("policy-", len(r.spec.ownPaths))),
+				envoy.ExactPath(own), &action{guards: a.guards, effects: a.effects}, m)...)
+		}
+	}
+	return out
+}
+
+// guardStream lists the AccessPolicy of a TLSRoute, TCPRoute or UDPRoute in its record.
+func guardStream(v *view, out *record.Route) {
+	if len(out.Rules) == 0 {
+		return
+	}
+	for _, p := range targeted(v.ownPolicies(kindAccess, out.Object), out.Object, out.Rules[0].Name) {
+		v.setAccess([]string{accessVersion(p.Policy)})
+		attached := attachGuard(v.guard(p.Policy), p.section)
+		attached.Rules = []int{0}
+		out.Access, out.Policies = v.access, []record.Attached{attached}
+		*out = closeRoute(*out, false, "an AccessPolicy is not supported for a "+out.Object.Kind)
+	}
+}
