@@ -44,6 +44,7 @@ func attachGuard(g *feature.Guard, section string) record.Attached {
 		return out
 	}
 	out.Guard.Digest, out.Guard.Addresses, out.Guard.Refs = g.Digest(), g.Addresses, g.Refs
+	out.Guard.Authenticates = g.Spec.Authentication != nil
 	return out
 }
 

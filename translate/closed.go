@@ -69,19 +69,23 @@ func closeRoute(r record.Route, all bool, why string) record.Route {
 	r.Rules = slices.Clone(r.Rules)
 	for i, rule := range r.Rules {
 		guards := func(a record.Attached) bool { return a.Guard != nil && slices.Contains(a.Rules, i) }
-		if !all && !slices.ContainsFunc(r.Policies, guards) {
-			continue
-		}
-		r.Rules[i] = record.Rule{Name: rule.Name}
-		for _, m := range rule.Matches {
-			r.Rules[i].Matches = append(r.Rules[i].Matches, failingMatch(m))
-		}
-		for _, s := range rule.Stream {
-			r.Rules[i].Stream = append(r.Rules[i].Stream, record.Share{Weight: s.Weight})
+		if all || slices.ContainsFunc(r.Policies, guards) {
+			r.Rules[i] = closeRule(rule)
 		}
 	}
 	r.Policies, r.Access, r.Problems = nil, "", notEnforced(r.Problems, why)
 	return r
+}
+
+func closeRule(rule record.Rule) record.Rule {
+	out := record.Rule{Name: rule.Name}
+	for _, m := range rule.Matches {
+		out.Matches = append(out.Matches, failingMatch(m))
+	}
+	for _, s := range rule.Stream {
+		out.Stream = append(out.Stream, record.Share{Weight: s.Weight})
+	}
+	return out
 }
 
 func closeListeners(listeners []record.Listener, policies []record.Attached, all bool, why string) []record.Listener {

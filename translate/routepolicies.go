@@ -174,6 +174,9 @@ func guardStream(v *view, out *record.Route) {
 		attached := attachGuard(v.guard(p.Policy), p.section)
 		attached.Rules = []int{0}
 		out.Access, out.Policies = v.access, []record.Attached{attached}
-		*out = closeRoute(*out, false, "an AccessPolicy is not supported for a "+out.Object.Kind)
+		if why := attached.RefusesStreams(out.Object.Kind == "UDPRoute"); why != nil {
+			attached.Guard.Problem, attached.Guard.Refs = why, nil
+			out.Problems, out.Rules[0] = append(out.Problems, *why), closeRule(out.Rules[0])
+		}
 	}
 }

@@ -101,6 +101,7 @@ type item struct {
 	uses     bitset // cluster ids
 	parts    resource.Parts
 	listener *listener // nil = it is none, or it does not exist
+	after    *resource.After
 	// accepted is set once some proxy has ACKed this version.
 	accepted atomic.Bool
 	initial  bool // as in resource.Resource

@@ -202,7 +202,8 @@ func (s *Server) Endpoints(fleetName string, resources []resource.Resource) {
 func prepare(resources []resource.Resource) []*item {
 	out := make([]*item, len(resources))
 	for i, r := range resources {
-		it := &item{name: r.Name, index: r.Index, parts: r.Parts, initial: r.Initial, listener: newListener(r)}
+		it := &item{name: r.Name, index: r.Index, parts: r.Parts, initial: r.Initial, listener: newListener(r),
+			after: r.After}
 		if len(r.Bytes) > 0 {
 			it.version, it.entry = r.Version, frameEntry(r.Type, r)
 		}

@@ -49,10 +49,7 @@ func (l *listener) setFilters(s *State, g *gateway) {
 	switch {
 	case l.Protocol == protocolEastWest:
 	case l.streams():
-		if len(policies.access) > 0 || policies.behind {
-			l.guard = &listenerFilters{policies: policies}
-			l.guard.close(notEnforced("an AccessPolicy is not supported for protocol " + l.Protocol))
-		}
+		l.guard = policies.forStreams(l.Protocol)
 	case l.Filters == nil && policies.equal(g.policiesFor(nil)):
 		l.guard, l.inherits = g.inherited, true
 	default:

@@ -65,7 +65,7 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	}
 	out := &listenerFilters{policies: p}
 	if p.behind {
-		out.close(notEnforced("nobody may enter until the newest version, which has another AccessPolicy, is served"))
+		out.close(notEnforced(untilNewest))
 	}
 	var stages [][]byte
 	for _, a := range p.access {
@@ -97,6 +97,8 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	}
 	return out
 }
+
+const untilNewest = "nobody may enter until the newest version, which has another AccessPolicy, is served"
 
 func notEnforced(message string) record.Problem {
 	return record.Problem{Condition: "ResolvedRefs", Reason: record.ReasonNotEnforced, Message: message, Rule: -1}

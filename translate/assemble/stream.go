@@ -271,6 +271,7 @@ func (st *stream) resources(g *gateway, s *State) ([]resource.Resource, error) {
 		b, err := envoy.LookUpStream(c, slices.Concat(endpoints.Bytes...))
 		out.Bytes, out.Version, out.Index = [][]byte{b}, record.Hash(b), max(out.Index, endpoints.Index)
 		maps.Copy(out.Parts[0], endpoints.Parts[0])
+		out.After = endpoints.After
 		return []resource.Resource{out}, err
 	}
 	b, err := envoy.Marshal(c)
@@ -321,7 +322,8 @@ func (st *stream) endpoints(g *gateway, s *State, of endpointsOf) resource.Resou
 	out := resource.Resource{Type: resource.Endpoints, Name: st.name, Index: g.live.Index,
 		Parts: []map[string]string{{PartID(g.key): g.live.form}}}
 	var parts []envoy.StreamPart
-	if winner := st.winner(); winner != nil {
+	out.After = st.after(g)
+	if winner := st.winner(); winner != nil && !st.closed() {
 		out.Index = max(out.Index, winner.index)
 		out.Parts[0][winner.part] = winner.live.form
 		for _, share := range winner.shares() {
@@ -406,6 +408,8 @@ func (g *gateway) streamBlock(st *stream) (block, error) {
 	}
 	chain, err := envoy.StreamChain(l.id+"/"+st.domain, certified{host: anyHost(st.domain)}.names(), tls, st.name,
 		g.accessLog(g.config))
-	err = b.add([]*listenerv3.FilterChain{chain}, err)
+	if err = b.add([]*listenerv3.FilterChain{chain}, err); err == nil {
+		err = st.addRefusal(&b, chain)
+	}
 	return b, err
 }

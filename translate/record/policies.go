@@ -29,10 +29,29 @@ type Guard struct {
 	// Digest changes whenever the checks do, be it with the policy or with keys from a ConfigMap.
 	Digest string `json:",omitempty"`
 	// Stages are the configurations of consecutive slots, each a google.protobuf.Any. A route has them in its matches.
-	Stages    [][]byte   `json:",omitempty"`
-	Addresses *Addresses `json:",omitempty"` // for streams, which have no HTTP filters
-	Refs      []Key      `json:",omitempty"` // backends and sealed credentials that the stages use
-	Problem   *Problem   `json:",omitempty"` // why nobody may enter, nil = the stages decide
+	Stages        [][]byte   `json:",omitempty"`
+	Addresses     *Addresses `json:",omitempty"` // for streams, which have no HTTP filters
+	Authenticates bool       `json:",omitempty"` // it requires credentials, which only HTTP can carry
+	Refs          []Key      `json:",omitempty"` // backends and sealed credentials that the stages use
+	Problem       *Problem   `json:",omitempty"` // why nobody may enter, nil = the stages decide
+}
+
+// RefusesStreams returns why an AccessPolicy lets no stream of bytes, or of datagrams, enter; nil = its addresses
+// decide.
+func (a *Attached) RefusesStreams(datagrams bool) *Problem {
+	why := ""
+	switch {
+	case a.Guard.Problem != nil:
+		return a.Guard.Problem
+	case a.Guard.Authenticates:
+		why = "authentication needs HTTP"
+	case datagrams && a.Guard.Addresses != nil:
+		why = "addresses cannot be checked for UDP"
+	default:
+		return nil
+	}
+	return &Problem{Condition: "ResolvedRefs", Reason: "InvalidPolicy", Rule: -1, Message: "nobody may enter, because " +
+		"AccessPolicy " + a.Policy.Name + " applies, and " + why + ": give this route or listener another policy"}
 }
 
 // Addresses restricts the addresses of clients.

@@ -104,6 +104,14 @@ type Resource struct {
 	// Chains is the number of filter chains of a listener. Envoy's time to replace the listener, and the memory that the
 	// replaced one keeps while it drains, grow with it.
 	Chains int
+	// After is set for the cluster and the endpoints of a stream that only some clients may reach.
+	After *After
+}
+
+// After names a listener that a proxy must have, in a version with at least an index, before another resource changes.
+type After struct {
+	Listener string
+	Index    uint64
 }
 
 // Issue is a kind of secret that a replica issues.

@@ -99,7 +99,7 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	}
 	text, err := xds.Bootstrap(bootstrap)
 	r.must(err)
-	realenvoy.Start(t, string(text), "starting workers")
+	realenvoy.Start(t, string(text), "starting workers", "--drain-time-s", "0", "--drain-strategy", "immediate")
 	r.acknowledged()
 	r.until("Envoy is ready", func() bool { return strings.HasPrefix(r.adminPage("/ready"), "LIVE") })
 	return r
@@ -239,6 +239,11 @@ func (r *rig) commit(out translate.Output) {
 		delete(r.records, k)
 		changes = append(changes, assemble.Change{Key: k})
 	}
+	r.serve(changes)
+}
+
+func (r *rig) serve(changes []assemble.Change) {
+	r.t.Helper()
 	delta := r.state.Apply(changes)
 	if len(delta.Unusable) > 0 {
 		r.t.Fatalf("assembly panics: %v", delta.Unusable)

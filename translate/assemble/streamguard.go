@@ -1,0 +1,92 @@
+package assemble
+
+import (
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// Of an AccessPolicy, streams enforce the addresses. They ignore its limits, which count HTTP requests, and are closed
+// if it asks for more.
+
+// forStreams returns the guard of a TLS, TCP or UDP listener, nil = it has no AccessPolicy.
+func (p listenerPolicies) forStreams(protocol string) *listenerFilters {
+	if len(p.access) == 0 && !p.behind {
+		return nil
+	}
+	out := &listenerFilters{policies: p}
+	if p.behind {
+		out.close(notEnforced(untilNewest))
+	}
+	for _, a := range p.access {
+		if why := a.RefusesStreams(protocol == protocolUDP); why != nil {
+			out.close(*why)
+		}
+	}
+	return out
+}
+
+// guards returns the AccessPolicies of a stream's listener and of the route that it serves.
+func (st *stream) guards() (out []*record.Guard) {
+	if st.listener.guard != nil {
+		for _, a := range st.listener.guard.policies.access {
+			out = append(out, a.Guard)
+		}
+	}
+	if w := st.winner(); w != nil {
+		for _, a := range w.route.Policies {
+			if a.Guard != nil {
+				out = append(out, a.Guard)
+			}
+		}
+	}
+	return out
+}
+
+// addRefusal adds the filter chain of the clients that a stream refuses, if there are any.
+func (st *stream) addRefusal(b *block, chain *listenerv3.FilterChain) error {
+	var refused envoy.Refused
+	for _, g := range st.guards() {
+		if g.Addresses != nil {
+			refused.Add(g.Addresses.Allow, g.Addresses.Deny)
+		}
+	}
+	refusal := refused.Chain(chain.GetName()+"#refused", chain.GetFilterChainMatch().GetServerNames())
+	if refusal == nil {
+		return nil
+	}
+	if b.parts == nil {
+		b.parts = map[string]string{}
+	}
+	if set := st.listener.set; set != nil {
+		b.parts[set.part] = set.live.form
+	}
+	if w := st.winner(); w != nil {
+		b.parts[w.part] = w.live.form
+	}
+	b.index = max(b.index, st.guardedSince())
+	return b.add([]*listenerv3.FilterChain{refusal}, nil)
+}
+
+func (st *stream) guardedSince() (index uint64) {
+	if set := st.listener.set; set != nil {
+		index = set.live.Index
+	}
+	if w := st.winner(); w != nil {
+		index = max(index, w.live.Index)
+	}
+	return index
+}
+
+// after returns what a proxy must have before a stream may lead to its endpoints: the chain that refuses clients.
+func (st *stream) after(g *gateway) *resource.After {
+	if len(st.guards()) == 0 {
+		return nil
+	}
+	return &resource.After{Listener: st.listener.port.name, Index: max(g.live.Index, st.guardedSince())}
+}
+
+// closed reports whether the stream's listener lets nobody enter.
+func (st *stream) closed() bool { return st.listener.guard != nil && st.listener.guard.closed }
