@@ -27,6 +27,7 @@ type cache struct {
 	asks    map[event.Ref][]*Controller // objects that are read by name -> the controllers that request them
 	absent  map[event.Ref]bool          // requested objects that are known not to exist
 	denied  map[event.Ref]bool          // requested objects that may not be read
+	guards  int                         // number of AccessPolicies
 }
 
 func newCache() *cache {
@@ -54,6 +55,13 @@ func (c *cache) set(id event.Ref, o *event.Compact) {
 		c.objects[id] = o
 	} else {
 		delete(c.objects, id)
+	}
+	switch {
+	case id.Kind != kindAccess || before == (o != nil):
+	case before:
+		c.guards--
+	default:
+		c.guards++
 	}
 	namespace, counts := loadNamespace(id)
 	if !counts || before == (o != nil) {

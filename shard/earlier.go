@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -18,7 +19,7 @@ import (
 // Resolve returns an earlier content of a route with its references resolved now. known is false if this session has
 // not read enough of the cluster to tell.
 func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Content, known bool) {
-	events, synced := m.cacheOf(route.Cluster).referable()
+	events, synced := m.cacheOf(route.Cluster).referable(route.Namespace)
 	if !synced {
 		return earlier, false
 	}
@@ -27,12 +28,25 @@ func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Conte
 	return translate.Resolve(cfg, events, route, earlier)
 }
 
-// referable returns the objects that a route can depend on, and whether the cluster is synced.
-func (c *cache) referable() (events []event.Event, synced bool) {
+// Protection returns translate.Protection of an earlier content of a route. While this session has not read the
+// cluster, it returns that which the content was compiled with.
+func (m *Manager) Protection(route store.Key, earlier store.Content) string {
+	events, synced := m.cacheOf(route.Cluster).referable(route.Namespace)
+	if !synced {
+		return record.AccessIn(earlier.Payload)
+	}
+	cfg := m.cfg.Translate
+	cfg.Cluster, cfg.Level = route.Cluster, m.cfg.Store.Level()
+	return translate.Protection(cfg, events, earlier)
+}
+
+// referable returns the objects that a route of a namespace can depend on, and whether the cluster is synced.
+func (c *cache) referable(namespace string) (events []event.Event, synced bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, o := range c.objects {
-		if !translate.Local(id.Kind) || id.Kind == "ServiceImport" {
+		near := id.Namespace == namespace && id.Kind != "EndpointSlice" && !strings.HasSuffix(id.Kind, "Route")
+		if near || !translate.Local(id.Kind) || id.Kind == "ServiceImport" {
 			events = append(events, eventOf(id, o))
 		}
 	}

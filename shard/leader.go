@@ -77,6 +77,8 @@ type Leader struct {
 	// Timeout returns the group's current heartbeat timeout. Silence grows by as much as that exceeds a second, so that
 	// shards stay with replicas that are slow. nil = it never does.
 	Timeout func() time.Duration
+	// Guarded reports whether there are AccessPolicies (Manager.Guarded). nil = there are none.
+	Guarded func() bool
 
 	heard    map[string]Heartbeat // the live sessions of the last pass; used by Run only
 	checked  uint64               // index of the last comparison of state hashes; used by Run only
@@ -265,6 +267,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	v.Troubled, v.Unread = l.recentlyTroubled(shards, v.Stopped), l.unread.update(live, l.Now())
 	l.avoidUnresponsive(&v, live)
 	avoidOlderCompilers(&v, live)
+	l.vacateOutdated(&v)
 	if version != l.version {
 		l.version, l.changed = version, l.Now()
 	}

@@ -435,7 +435,8 @@ func (r *replica) build() {
 			Limits: r.cfg.Limits.ofNamespaces()},
 	})
 	r.leader = &shard.Leader{Store: r.db, Proposer: r.group, Weights: r.manager.Weights, Logger: r.log, Now: time.Now,
-		Expect: func() int { return len(r.group.Members()) }, Session: r.session, Timeout: r.group.Timeout,
+		Guarded: r.manager.Guarded,
+		Expect:  func() int { return len(r.group.Members()) }, Session: r.session, Timeout: r.group.Timeout,
 		HandOver: r.group.TransferLeadershipTo, ChangeRates: r.manager.ChangeRates, Voters: r.group.Voters,
 		Former: func() string { id, _ := r.former.Load().(string); return id }}
 }

@@ -20,6 +20,10 @@ import (
 // compiled. Unless force is set, it refuses one that has a problem which the served version does not have.
 func (r *replica) prepare(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
 	force bool) (back store.Rollback, err error) {
+	access := r.manager.Protection(key, earlier)
+	if err := r.noWeaker(key, earlier, now.newest, access); err != nil {
+		return back, err
+	}
 	content, known := r.manager.Resolve(key, earlier)
 	if !known {
 		if err := grantedStill(key.Namespace, &content, now.served()); err != nil {
@@ -38,6 +42,9 @@ func (r *replica) prepare(ctx context.Context, key record.Key, now routeVersions
 	}
 	if err != nil {
 		r.forgetPrepared(context.WithoutCancel(ctx), key)
+	}
+	if access != "" && record.AccessIn(content.Payload) != access { // only the owner of the shard reads its Secrets
+		back.Content = translate.Closed(key, content)
 	}
 	return back, err
 }
