@@ -89,7 +89,8 @@ func (o operator) keeps(objects string) {
 	o.prints("kubectl get "+objects+" -o jsonpath={..deletionTimestamp}", "")
 }
 
-const crd = "crd/envoyfleets.fleetgate.io"
+const crd = "crd/envoyfleets.fleetgate.io crd/accesspolicies.fleetgate.io crd/trafficpolicies.fleetgate.io " +
+	"crd/routefilters.fleetgate.io"
 
 func (o operator) installsInOwnNamespace() {
 	o.run("helm install fleetgate chart -n gateways --create-namespace --set xdsService.enabled=true")

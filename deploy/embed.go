@@ -6,7 +6,7 @@ package deploy
 import "embed"
 
 // CRDs contains two directories. crds has the CRDs of the Gateway API's standard channel, as its module ships them, and
-// EnvoyFleet. experimental has those of the experimental channel, and ServiceExport of the Multi-Cluster Services API.
+// our own. experimental has those of the experimental channel, and ServiceExport of the Multi-Cluster Services API.
 // install.yaml does not contain experimental, so that a cluster with the standard channel keeps it.
 //
 //go:embed crds/*.yaml experimental/*.yaml
@@ -16,7 +16,7 @@ var CRDs embed.FS
 // The files are those of an installation, and the permission to renew a token.
 //
 //go:embed namespace.yaml rbac.yaml fleets-rbac.yaml fleets-policy.yaml flowschema.yaml member/*.yaml
-//go:embed crds/fleetgate.io_envoyfleets.yaml
+//go:embed crds/fleetgate.io_*.yaml
 var Member embed.FS
 
 // Edge contains the manifests of a member cluster's edge replicas. `fleetgate cluster edge` fills in their

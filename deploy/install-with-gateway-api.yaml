@@ -1,6 +1,1163 @@
 # Fleetgate: kubectl apply --server-side -f install-with-gateway-api.yaml
 # Put together from the files beside it by `go test ./deploy -update`: change those.
 ---
+# Where replicas run.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: fleetgate-system
+  labels:
+    pod-security.kubernetes.io/enforce: restricted
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# Who may use the admin port of the replicas: status, lists, metrics. Probes are open, everything else wants a bearer token of this cluster, whose user
+# has these rights. Bind monitoring to fleetgate-view, and people who release or remove things, or profile replicas with
+# go tool pprof, to fleetgate-operate.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-view
+rules:
+- nonResourceURLs: [/v1/view, /v1/hash, /metrics] # the history also shows what routes contain
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-operate
+rules:
+- nonResourceURLs: [/v1/*, /metrics, /debug/pprof/*]
+  verbs: [get]
+- nonResourceURLs: [/v1/*]
+  verbs: [post]
+---
+# For people whose kubeconfig holds a client certificate and no token: who may create tokens for it is asked by the cluster.
+# Those who may exec into a replica ask as the replica itself.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: fleetgate-cli
+  namespace: fleetgate-system
+automountServiceAccountToken: false
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-cli
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-operate
+subjects:
+- kind: ServiceAccount
+  name: fleetgate-cli
+  namespace: fleetgate-system
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# What the replicas ask to find out who calls them. Reviews are created, and change nothing.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-access
+rules:
+- apiGroups: [authentication.k8s.io]
+  resources: [tokenreviews]
+  verbs: [create]
+- apiGroups: [authorization.k8s.io]
+  resources: [subjectaccessreviews]
+  verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-access
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-access
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# Raft and calls among replicas are for replicas; proxies come from every namespace, and from other clusters. The admin port is for monitoring: label the
+# namespace from which it comes. Probes and kubectl port-forward come from the node, which no policy keeps out.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: fleetgate
+  namespace: fleetgate-system
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: fleetgate}
+  policyTypes: [Ingress]
+  ingress:
+  - ports: [{port: 17000}]
+    from:
+    - podSelector:
+        matchLabels: {app.kubernetes.io/name: fleetgate}
+  - ports: [{port: 18000}, {port: 18001}]
+  - ports: [{port: 9901}]
+    from:
+    - podSelector:
+        matchLabels: {app.kubernetes.io/name: fleetgate}
+    - namespaceSelector:
+        matchLabels: {fleetgate.io/monitoring: allowed}
+---
+# What RBAC cannot say. Whoever may create Deployments in every namespace can run a pod as any service account and read any Secret there, and so has all rights of the cluster. Fleetgate
+# needs to create Deployments, so the API server holds it to those of its fleets: it changes only what it has made, and its pods have no access to the node, to Secrets or to the Kubernetes API.
+# Needs Kubernetes 1.30. A test holds this against what Fleetgate makes.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: fleetgate-fleets
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: ["", apps, autoscaling, policy]
+      apiVersions: ["*"]
+      operations: [CREATE, UPDATE, DELETE]
+      resources: [configmaps, daemonsets, deployments, horizontalpodautoscalers, poddisruptionbudgets, serviceaccounts, services]
+  matchConditions:
+  - name: by-fleetgate
+    expression: request.userInfo.username == 'system:serviceaccount:fleetgate-system:fleetgate'
+  - name: not-of-its-own-install # which the Roles fleetgate-home and fleetgate-hold are about
+    expression: "!(request.namespace == 'fleetgate-system' && (object != null ? object : oldObject).metadata.name in ['fleetgate', 'fleetgate-ca', 'fleetgate-group'])"
+  variables:
+  - name: workload
+    expression: object != null && request.resource.resource in ['daemonsets', 'deployments']
+  - name: pod
+    expression: "variables.workload ? object.spec.template.spec : null"
+  - name: containers
+    expression: "variables.workload ? variables.pod.containers + variables.pod.?initContainers.orValue([]) : []"
+  # Each of the next three lists the fields that are refused. Mutating policies run first, so what is harmless passes.
+  - name: node
+    expression: >-
+      !variables.workload ? [] :
+      (variables.pod.?hostNetwork.orValue(false) ? ['hostNetwork'] : [])
+      + (variables.pod.?hostPID.orValue(false) ? ['hostPID'] : [])
+      + (variables.pod.?hostIPC.orValue(false) ? ['hostIPC'] : [])
+      + (variables.pod.?securityContext.runAsNonRoot.orValue(false) ? [] : ['securityContext.runAsNonRoot'])
+      + variables.containers.map(c, c.?securityContext.allowPrivilegeEscalation.orValue(true),
+      'securityContext.allowPrivilegeEscalation of ' + c.name)
+      + variables.containers.map(c, c.?securityContext.privileged.orValue(false),
+      'securityContext.privileged of ' + c.name)
+      + variables.containers.map(c, c.?securityContext.capabilities.add.orValue([]).exists(a, a != 'NET_BIND_SERVICE'),
+      'securityContext.capabilities.add of ' + c.name)
+      + variables.containers.map(c, !c.?securityContext.runAsNonRoot.orValue(true),
+      'securityContext.runAsNonRoot of ' + c.name)
+      + variables.containers.map(c, c.?securityContext.runAsUser.orValue(1) == 0,
+      'securityContext.runAsUser of ' + c.name)
+  - name: secrets # ConfigMaps pass: Fleetgate may read them anyway
+    expression: >-
+      !variables.workload ? [] :
+      variables.pod.?volumes.orValue([]).map(v, !(has(v.emptyDir) || has(v.configMap) || has(v.downwardAPI) ||
+      has(v.projected) && v.projected.?sources.orValue([]).all(s, has(s.serviceAccountToken) || has(s.configMap) ||
+      has(s.downwardAPI) || has(s.clusterTrustBundle))), 'volume ' + v.name)
+      + variables.containers.map(c, !c.?envFrom.orValue([]).all(e, has(e.configMapRef)), 'envFrom of ' + c.name)
+      + variables.containers.map(c, !c.?env.orValue([]).all(e, !has(e.valueFrom) || has(e.valueFrom.fieldRef) ||
+      has(e.valueFrom.resourceFieldRef) || has(e.valueFrom.configMapKeyRef)), 'env of ' + c.name)
+  - name: tokens
+    expression: >-
+      !variables.workload ? [] :
+      (variables.pod.?automountServiceAccountToken.orValue(true) ? ['automountServiceAccountToken'] : [])
+      + variables.pod.?volumes.orValue([]).map(v, v.?projected.sources.orValue([]).exists(s,
+      has(s.serviceAccountToken) && !s.serviceAccountToken.?audience.orValue('').startsWith('fleetgate/')),
+      'volume ' + v.name)
+  validations:
+  - message: Fleetgate changes only what it has made
+    expression: "[object, oldObject].all(o, o == null || o.metadata.?labels['app.kubernetes.io/managed-by'].orValue('') == 'fleetgate')"
+  - message: pods of fleets do not get at their node
+    messageExpression: "'pods of fleets do not get at their node: ' + variables.node.join(', ')"
+    expression: size(variables.node) == 0
+  - message: pods of fleets read no Secret and no storage
+    messageExpression: "'pods of fleets read no Secret and no storage: ' + variables.secrets.join(', ')"
+    expression: size(variables.secrets) == 0
+  - message: tokens of fleets are worth nothing to the Kubernetes API
+    messageExpression: "'tokens of fleets are worth nothing to the Kubernetes API: ' + variables.tokens.join(', ')"
+    expression: size(variables.tokens) == 0
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: fleetgate-fleets
+spec:
+  policyName: fleetgate-fleets
+  validationActions: [Deny]
+---
+# What Fleetgate may do where it runs fleets or XBackends select pods, for which it makes headless Services.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-fleets
+rules:
+# What the Envoys of a Gateway need, and how clients reach them.
+- apiGroups: [""]
+  resources: [configmaps, serviceaccounts, services]
+  verbs: [get, list, watch, create, patch, delete]
+# Which of them are ready.
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [get, list, watch]
+# Why a Service gets no load balancer, or a DaemonSet no pods. Without this, a Gateway's status does not tell.
+- apiGroups: [""]
+  resources: [events]
+  verbs: [list, watch]
+# The Envoys themselves.
+- apiGroups: [apps]
+  resources: [daemonsets, deployments]
+  verbs: [get, list, watch, create, patch, delete]
+# How many of them a drain of nodes may take at once.
+- apiGroups: [policy]
+  resources: [poddisruptionbudgets]
+  verbs: [get, list, watch, create, patch, delete]
+# How many of them there are, if an EnvoyFleet asks for autoscaling.
+- apiGroups: [autoscaling]
+  resources: [horizontalpodautoscalers]
+  verbs: [get, list, watch, create, patch, delete]
+# To which Gateway a pod belongs that asks for a certificate.
+- apiGroups: [apps]
+  resources: [replicasets]
+  verbs: [get]
+# Whose token a pod shows.
+- apiGroups: [authentication.k8s.io]
+  resources: [tokenreviews]
+  verbs: [create]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-fleets
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-fleets
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# A share of the API server that other service accounts cannot use up, so that Fleetgate sees changes while the cluster is busy; and a bound on what it can use up itself.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: PriorityLevelConfiguration
+metadata:
+  name: fleetgate
+spec:
+  type: Limited
+  limited:
+    nominalConcurrencyShares: 20
+    lendablePercent: 50
+    limitResponse:
+      type: Queue
+      queuing:
+        queues: 16
+        handSize: 4
+        queueLengthLimit: 100
+---
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: fleetgate
+spec:
+  matchingPrecedence: 1000 # before service-accounts, which has 9000
+  priorityLevelConfiguration:
+    name: fleetgate
+  distinguisherMethod:
+    type: ByUser
+  rules:
+  - subjects:
+    - kind: ServiceAccount
+      serviceAccount:
+        name: fleetgate
+        namespace: fleetgate-system
+    resourceRules:
+    - verbs: ["*"]
+      apiGroups: ["*"]
+      resources: ["*"]
+      namespaces: ["*"]
+      clusterScope: true
+    nonResourceRules:
+    - verbs: ["*"]
+      nonResourceURLs: ["*"]
+---
+# What Fleetgate may do in the namespace in which it runs itself.
+# The group's keys and its marker: made once, by the replica that comes first. A create cannot be limited to a name.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: fleetgate-home
+  namespace: fleetgate-system
+rules:
+- apiGroups: [""]
+  resources: [secrets, configmaps]
+  verbs: [create]
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames: [fleetgate-keys]
+  verbs: [get, update] # a rotation changes them
+# Secrets with the label fleetgate.io/cluster register member clusters.
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [list, watch]
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [fleetgate-group]
+  verbs: [get]
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [fleetgate-ca]
+  verbs: [update]
+# The address at which replicas in other clusters reach this one.
+- apiGroups: [""]
+  resources: [services]
+  resourceNames: [fleetgate-voter]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: fleetgate-home
+  namespace: fleetgate-system
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: fleetgate-home
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# What Fleetgate may do in a cluster whose Gateways it serves. It may write status, events and the finalizer of GatewayClasses, nothing else; fleets, and the Services by which pods of XBackends are found, are made with rights of their own.
+# A test holds this against what the code asks, both ways.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-member
+rules:
+# Which of the CRDs below there are, and of which release: metadata only.
+- apiGroups: [apiextensions.k8s.io]
+  resources: [customresourcedefinitions]
+  verbs: [get, list, watch]
+# Which namespaces may attach to a Gateway, where the pods of its fleet run, and the Services that routes send requests to.
+- apiGroups: [""]
+  resources: [namespaces, pods, services]
+  verbs: [get, list, watch]
+# The addresses of the pods behind those Services.
+- apiGroups: [discovery.k8s.io]
+  resources: [endpointslices]
+  verbs: [get, list, watch]
+# Authorities for the whole cluster, by name like the references below; system:cluster-trust-bundle-discovery lets everybody read them, unless it was taken away.
+- apiGroups: [certificates.k8s.io]
+  resources: [clustertrustbundles]
+  verbs: [list, watch]
+# What is to be served.
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [backendtlspolicies, gatewayclasses, gateways, grpcroutes, httproutes, listenersets, referencegrants, tcproutes, tlsroutes, udproutes]
+  verbs: [get, list, watch]
+# What became of it.
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [backendtlspolicies/status, gatewayclasses/status, gateways/status, grpcroutes/status, httproutes/status, listenersets/status, tcproutes/status, tlsroutes/status, udproutes/status]
+  verbs: [update]
+# The finalizer that keeps a class while Gateways use it.
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [gatewayclasses]
+  verbs: [patch]
+# What has gone wrong with an object, and that it is right again; patch is for what is said again within minutes.
+- apiGroups: [events.k8s.io]
+  resources: [events]
+  verbs: [create, patch]
+# How the Envoys of a Gateway are to run.
+- apiGroups: [fleetgate.io]
+  resources: [envoyfleets]
+  verbs: [get, list, watch]
+# Who may enter, and how requests are treated. If AccessPolicies cannot be read, new routes answer 500.
+- apiGroups: [fleetgate.io]
+  resources: [accesspolicies, routefilters, trafficpolicies]
+  verbs: [get, list, watch]
+# Whether a policy is valid, and whether it is enforced.
+- apiGroups: [fleetgate.io]
+  resources: [accesspolicies/status, trafficpolicies/status]
+  verbs: [update]
+# What the experimental channel adds.
+- apiGroups: [gateway.networking.x-k8s.io]
+  resources: [xbackends, xbackendtrafficpolicies, xtelemetrypolicies]
+  verbs: [get, list, watch]
+# What became of that.
+- apiGroups: [gateway.networking.x-k8s.io]
+  resources: [xbackends/status, xbackendtrafficpolicies/status, xtelemetrypolicies/status]
+  verbs: [update]
+# Services that several clusters export, where a cluster has the CRDs of the Multi-Cluster Services API.
+- apiGroups: [multicluster.x-k8s.io]
+  resources: [serviceexports, serviceimports]
+  verbs: [get, list, watch]
+# Whether an export is valid, and whether it conflicts with that of another cluster.
+- apiGroups: [multicluster.x-k8s.io]
+  resources: [serviceexports/status]
+  verbs: [update]
+---
+# What Gateways and policies refer to is read by name, one object at a time, and only while something refers to it. RBAC cannot say so: this is the right to read all of them.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-references
+rules:
+- apiGroups: [""]
+  resources: [configmaps, secrets]
+  verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-member
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-member
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# To let it read references in some namespaces only, put a RoleBinding to fleetgate-references into each of them in place of this.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-references
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-references
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# What an install needs to be deleted whole, in whatever order: before its rights are gone, it has to take its finalizer off the GatewayClasses that are in use. So while a class is held, the
+# service account and the binding below are held too, by a finalizer that replicas put on them and take away. The role of the binding stands in no file: the leader makes it, owned by the
+# binding, which outlives by it every other right. A test holds this against the code.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-release
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-release
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+# To make that role, and no other. An API server lets nobody grant what he may not do himself, so its rules are here too.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: fleetgate-hold
+rules:
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterroles]
+  resourceNames: [fleetgate-release]
+  verbs: [create, patch]
+- apiGroups: [gateway.networking.k8s.io]
+  resources: [gatewayclasses]
+  verbs: [list, patch]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [fleetgate-release]
+  verbs: [get, patch]
+- apiGroups: [""]
+  resources: [serviceaccounts]
+  resourceNames: [fleetgate]
+  verbs: [get, patch]
+- apiGroups: [""]
+  resources: [namespaces]
+  resourceNames: [fleetgate-system]
+  verbs: [get]
+- apiGroups: [apps]
+  resources: [statefulsets]
+  resourceNames: [fleetgate]
+  verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: fleetgate-hold
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: fleetgate-hold
+subjects:
+- kind: ServiceAccount
+  name: fleetgate
+  namespace: fleetgate-system
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  labels:
+    gateway.networking.k8s.io/policy: inherited
+  name: accesspolicies.fleetgate.io
+spec:
+  group: fleetgate.io
+  names:
+    categories:
+    - gateway-api
+    kind: AccessPolicy
+    listKind: AccessPolicyList
+    plural: accesspolicies
+    singular: accesspolicy
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.ancestors[*].conditions[?(@.type=="Accepted")].status
+      name: Accepted
+      type: string
+    - jsonPath: .status.ancestors[*].conditions[?(@.type=="Programmed")].status
+      name: Programmed
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          AccessPolicy says who may send requests, and how often. A request must pass the policy of its Gateway, that of its
+          ListenerSet and that of its route. If a policy is invalid, its targets answer 500.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: AccessPolicySpec is what a request must pass.
+            properties:
+              addresses:
+                description: addresses restricts the addresses of clients.
+                minProperties: 1
+                properties:
+                  allow:
+                    description: allow lists the only addresses and ranges that may
+                      enter. If it is left out, all may.
+                    items:
+                      maxLength: 49
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an address or a range, such as 192.0.2.0/24
+                        rule: isCIDR(self) || isIP(self)
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  deny:
+                    description: deny lists addresses and ranges that may not enter,
+                      whatever allow says.
+                    items:
+                      maxLength: 49
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be an address or a range, such as 192.0.2.0/24
+                        rule: isCIDR(self) || isIP(self)
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+              authentication:
+                description: authentication says how clients prove who they are.
+                maxProperties: 1
+                minProperties: 1
+                properties:
+                  apiKey:
+                    description: apiKey requires one of the keys in a Secret.
+                    type: object
+                  basic:
+                    description: basic requires a user and password of an htpasswd
+                      file.
+                    properties:
+                      secretRef:
+                        description: secretRef names an htpasswd file.
+                        properties:
+                          key:
+                            description: key is the key in its data. It can be left
+                              out if there is only one.
+                            maxLength: 253
+                            type: string
+                          name:
+                            description: name is the name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
+                    type: object
+                  forward:
+                    description: forward asks a server about each request.
+                    properties:
+                      backendRef:
+                        description: backendRef is the server.
+                        properties:
+                          group:
+                            default: ""
+                            description: |-
+                              Group is the group of the referent. For example, "gateway.networking.k8s.io".
+                              When unspecified or empty string, core API group is inferred.
+                            maxLength: 253
+                            pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                          kind:
+                            default: Service
+                            description: |-
+                              Kind is the Kubernetes resource kind of the referent. For example
+                              "Service".
+
+                              Defaults to "Service" when not specified.
+
+                              ExternalName services can refer to CNAME DNS records that may live
+                              outside of the cluster and as such are difficult to reason about in
+                              terms of conformance. They also may not be safe to forward to (see
+                              CVE-2021-25740 for more information). Implementations SHOULD NOT
+                              support ExternalName Services.
+
+                              Support: Core (Services with a type other than ExternalName)
+
+                              Support: Implementation-specific (Services with type ExternalName)
+                            maxLength: 63
+                            minLength: 1
+                            pattern: ^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$
+                            type: string
+                          name:
+                            description: Name is the name of the referent.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          namespace:
+                            description: |-
+                              Namespace is the namespace of the backend. When unspecified, the local
+                              namespace is inferred.
+
+                              Note that when a namespace different than the local namespace is specified,
+                              a ReferenceGrant object is required in the referent namespace to allow that
+                              namespace's owner to accept the reference. See the ReferenceGrant
+                              documentation for details.
+
+                              Support: Core
+                            maxLength: 63
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            type: string
+                          port:
+                            description: |-
+                              Port specifies the destination port number to use for this resource.
+                              Port is required when the referent is a Kubernetes Service. In this
+                              case, the port number is the service port number, not the target port.
+                              For other resources, destination port might be derived from the referent
+                              resource or this field.
+                            format: int32
+                            maximum: 65535
+                            minimum: 1
+                            type: integer
+                        required:
+                        - name
+                        type: object
+                        x-kubernetes-validations:
+                        - message: Must have port for Service reference
+                          rule: '(size(self.group) == 0 && self.kind == ''Service'')
+                            ? has(self.port) : true'
+                    required:
+                    - backendRef
+                    type: object
+                  jwt:
+                    description: jwt requires a bearer token.
+                    properties:
+                      issuer:
+                        description: issuer is the value that the claim iss must have.
+                        type: string
+                    required:
+                    - issuer
+                    type: object
+                  oidc:
+                    description: oidc sends browsers to an OpenID Connect provider
+                      to log in.
+                    properties:
+                      issuer:
+                        description: issuer is the URL of the provider.
+                        type: string
+                    required:
+                    - issuer
+                    type: object
+                type: object
+              claims:
+                description: claims must all hold for the client's token.
+                items:
+                  description: Claim is a condition on a claim of a token.
+                  properties:
+                    anyOf:
+                      description: anyOf lists values, one of which the claim must
+                        be or contain.
+                      items:
+                        type: string
+                      type: array
+                    name:
+                      description: name is the name of the claim.
+                      type: string
+                  required:
+                  - anyOf
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+              rateLimits:
+                description: rateLimits must all have room for a request, or it is
+                  answered with 429.
+                items:
+                  description: RateLimit limits the number of requests in a period.
+                  properties:
+                    requests:
+                      description: requests is the number of requests.
+                      format: int32
+                      type: integer
+                  required:
+                  - requests
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
+              targetRefs:
+                description: |-
+                  targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
+                  listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
+                  filter of type ExtensionRef, and then answers 500 while the policy is missing.
+                items:
+                  description: |-
+                    LocalPolicyTargetReferenceWithSectionName identifies an API object to apply a
+                    direct policy to. This should be used as part of Policy resources that can
+                    target single resources. For more information on how this policy attachment
+                    mode works, and a sample Policy resource, refer to the policy attachment
+                    documentation for Gateway API.
+
+                    Note: This should only be used for direct policy attachment when references
+                    to SectionName are actually needed. In all other cases,
+                    LocalPolicyTargetReference should be used.
+                  properties:
+                    group:
+                      description: Group is the group of the target resource.
+                      maxLength: 253
+                      pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                    kind:
+                      description: Kind is kind of the target resource.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$
+                      type: string
+                    name:
+                      description: Name is the name of the target resource.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    sectionName:
+                      description: |-
+                        SectionName is the name of a section within the target resource. When
+                        unspecified, this targetRef targets the entire resource. In the following
+                        resources, SectionName is interpreted as the following:
+
+                        * Gateway: Listener name
+                        * ListenerSet: Listener name
+                        * HTTPRoute: HTTPRouteRule name
+                        * Service: Port name
+
+                        If a SectionName is specified, but does not exist on the targeted object,
+                        the Policy must fail to attach, and the policy implementation should record
+                        a `ResolvedRefs` or similar Condition in the Policy's status.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                  required:
+                  - group
+                  - kind
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: a target is a Gateway, a ListenerSet or a route, of the
+                    group gateway.networking.k8s.io
+                  rule: self.all(t, t.group == 'gateway.networking.k8s.io' && t.kind
+                    in ['Gateway', 'ListenerSet', 'HTTPRoute', 'GRPCRoute', 'TLSRoute',
+                    'TCPRoute', 'UDPRoute'])
+            type: object
+            x-kubernetes-validations:
+            - message: claims need authentication.jwt or authentication.oidc
+              rule: '!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt)
+                || has(self.authentication.oidc))'
+          status:
+            description: |-
+              PolicyStatus defines the common attributes that all Policies should include within
+              their status.
+            properties:
+              ancestors:
+                description: |-
+                  Ancestors is a list of ancestor resources (usually Gateways) that are
+                  associated with the policy, and the status of the policy with respect to
+                  each ancestor. When this policy attaches to a parent, the controller that
+                  manages the parent and the ancestors MUST add an entry to this list when
+                  the controller first sees the policy and SHOULD update the entry as
+                  appropriate when the relevant ancestor is modified.
+
+                  Note that choosing the relevant ancestor is left to the Policy designers;
+                  an important part of Policy design is designing the right object level at
+                  which to namespace this status.
+
+                  Note also that implementations MUST ONLY populate ancestor status for
+                  the Ancestor resources they are responsible for. Implementations MUST
+                  use the ControllerName field to uniquely identify the entries in this list
+                  that they are responsible for.
+
+                  Note that to achieve this, the list of PolicyAncestorStatus structs
+                  MUST be treated as a map with a composite key, made up of the AncestorRef
+                  and ControllerName fields combined.
+
+                  A maximum of 16 ancestors will be represented in this list. An empty list
+                  means the Policy is not relevant for any ancestors.
+
+                  If this slice is full, implementations MUST NOT add further entries.
+                  Instead they MUST consider the policy unimplementable and signal that
+                  on any related resources such as the ancestor that would be referenced
+                  here. For example, if this list was full on BackendTLSPolicy, no
+                  additional Gateways would be able to reference the Service targeted by
+                  the BackendTLSPolicy.
+                items:
+                  description: |-
+                    PolicyAncestorStatus describes the status of a route with respect to an
+                    associated Ancestor.
+
+                    Ancestors refer to objects that are either the Target of a policy or above it
+                    in terms of object hierarchy. For example, if a policy targets a Service, the
+                    Policy's Ancestors are, in order, the Service, the HTTPRoute, the Gateway, and
+                    the GatewayClass. Almost always, in this hierarchy, the Gateway will be the most
+                    useful object to place Policy status on, so we recommend that implementations
+                    SHOULD use Gateway as the PolicyAncestorStatus object unless the designers
+                    have a _very_ good reason otherwise.
+
+                    In the context of policy attachment, the Ancestor is used to distinguish which
+                    resource results in a distinct application of this policy. For example, if a policy
+                    targets a Service, it may have a distinct result per attached Gateway.
+
+                    Policies targeting the same resource may have different effects depending on the
+                    ancestors of those resources. For example, different Gateways targeting the same
+                    Service may have different capabilities, especially if they have different underlying
+                    implementations.
+
+                    For example, in BackendTLSPolicy, the Policy attaches to a Service that is
+                    used as a backend in a HTTPRoute that is itself attached to a Gateway.
+                    In this case, the relevant object for status is the Gateway, and that is the
+                    ancestor object referred to in this status.
+
+                    Note that a parent is also an ancestor, so for objects where the parent is the
+                    relevant object for status, this struct SHOULD still be used.
+
+                    This struct is intended to be used in a slice that's effectively a map,
+                    with a composite key made up of the AncestorRef and the ControllerName.
+                  properties:
+                    ancestorRef:
+                      description: |-
+                        AncestorRef corresponds with a ParentRef in the spec that this
+                        PolicyAncestorStatus struct describes the status of.
+                      properties:
+                        group:
+                          default: gateway.networking.k8s.io
+                          description: |-
+                            Group is the group of the referent.
+                            When unspecified, "gateway.networking.k8s.io" is inferred.
+                            To set the core API group (such as for a "Service" kind referent),
+                            Group must be explicitly set to "" (empty string).
+
+                            Support: Core
+                          maxLength: 253
+                          pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          type: string
+                        kind:
+                          default: Gateway
+                          description: |-
+                            Kind is kind of the referent.
+
+                            There are two kinds of parent resources with "Core" support:
+
+                            * Gateway (Gateway conformance profile)
+                            * Service (Mesh conformance profile, ClusterIP Services only)
+
+                            Support for other resources is Implementation-Specific.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$
+                          type: string
+                        name:
+                          description: |-
+                            Name is the name of the referent.
+
+                            Support: Core
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        namespace:
+                          description: |-
+                            Namespace is the namespace of the referent. When unspecified, this refers
+                            to the local namespace of the Route.
+
+                            Note that there are specific rules for ParentRefs which cross namespace
+                            boundaries. Cross-namespace references are only valid if they are explicitly
+                            allowed by something in the namespace they are referring to. For example:
+                            Gateway has the AllowedRoutes field, and ReferenceGrant provides a
+                            generic way to enable any other kind of cross-namespace reference.
+
+                            <gateway:experimental:description>
+                            ParentRefs from a Route to a Service in the same namespace are "producer"
+                            routes, which apply default routing rules to inbound connections from
+                            any namespace to the Service.
+
+                            ParentRefs from a Route to a Service in a different namespace are
+                            "consumer" routes, and these routing rules are only applied to outbound
+                            connections originating from the same namespace as the Route, for which
+                            the intended destination of the connections are a Service targeted as a
+                            ParentRef of the Route.
+                            </gateway:experimental:description>
+
+                            Support: Core
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        port:
+                          description: |-
+                            Port is the network port this Route targets. It can be interpreted
+                            differently based on the type of parent resource.
+
+                            When the parent resource is a Gateway, this targets all listeners
+                            listening on the specified port that also support this kind of Route(and
+                            select this Route). It's not recommended to set `Port` unless the
+                            networking behaviors specified in a Route must apply to a specific port
+                            as opposed to a listener(s) whose port(s) may be changed. When both Port
+                            and SectionName are specified, the name and port of the selected listener
+                            must match both specified values.
+
+                            <gateway:experimental:description>
+                            When the parent resource is a Service, this targets a specific port in the
+                            Service spec. When both Port (experimental) and SectionName are specified,
+                            the name and port of the selected port must match both specified values.
+                            </gateway:experimental:description>
+
+                            Implementations MAY choose to support other parent resources.
+                            Implementations supporting other types of parent resources MUST clearly
+                            document how/if Port is interpreted.
+
+                            For the purpose of status, an attachment is considered successful as
+                            long as the parent resource accepts it partially. For example, Gateway
+                            listeners can restrict which Routes can attach to them by Route kind,
+                            namespace, or hostname. If 1 of 2 Gateway listeners accept attachment
+                            from the referencing Route, the Route MUST be considered successfully
+                            attached. If no Gateway listeners accept attachment from this Route,
+                            the Route MUST be considered detached from the Gateway.
+
+                            Support: Extended
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        sectionName:
+                          description: |-
+                            SectionName is the name of a section within the target resource. In the
+                            following resources, SectionName is interpreted as the following:
+
+                            * Gateway: Listener name. When both Port (experimental) and SectionName
+                            are specified, the name and port of the selected listener must match
+                            both specified values.
+                            * Service: Port name. When both Port (experimental) and SectionName
+                            are specified, the name and port of the selected listener must match
+                            both specified values.
+
+                            Implementations MAY choose to support attaching Routes to other resources.
+                            If that is the case, they MUST clearly document how SectionName is
+                            interpreted.
+
+                            When unspecified (empty string), this will reference the entire resource.
+                            For the purpose of status, an attachment is considered successful if at
+                            least one section in the parent resource accepts it. For example, Gateway
+                            listeners can restrict which Routes can attach to them by Route kind,
+                            namespace, or hostname. If 1 of 2 Gateway listeners accept attachment from
+                            the referencing Route, the Route MUST be considered successfully
+                            attached. If no Gateway listeners accept attachment from this Route, the
+                            Route MUST be considered detached from the Gateway.
+
+                            Support: Core
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    conditions:
+                      description: |-
+                        Conditions describes the status of the Policy with respect to the given Ancestor.
+
+                        <gateway:util:excludeFromCRD>
+
+                        Notes for implementors:
+
+                        Conditions are a listType `map`, which means that they function like a
+                        map with a key of the `type` field _in the k8s apiserver_.
+
+                        This means that implementations must obey some rules when updating this
+                        section.
+
+                        * Implementations MUST perform a read-modify-write cycle on this field
+                          before modifying it. That is, when modifying this field, implementations
+                          must be confident they have fetched the most recent version of this field,
+                          and ensure that changes they make are on that recent version.
+                        * Implementations MUST NOT remove or reorder Conditions that they are not
+                          directly responsible for. For example, if an implementation sees a Condition
+                          with type `special.io/SomeField`, it MUST NOT remove, change or update that
+                          Condition.
+                        * Implementations MUST always _merge_ changes into Conditions of the same Type,
+                          rather than creating more than one Condition of the same Type.
+                        * Implementations MUST always update the `observedGeneration` field of the
+                          Condition to the `metadata.generation` of the Gateway at the time of update creation.
+                        * If the `observedGeneration` of a Condition is _greater than_ the value the
+                          implementation knows about, then it MUST NOT perform the update on that Condition,
+                          but must wait for a future reconciliation and status update. (The assumption is that
+                          the implementation's copy of the object is stale and an update will be re-triggered
+                          if relevant.)
+
+                        </gateway:util:excludeFromCRD>
+                      items:
+                        description: Condition contains details for one aspect of
+                          the current state of this API Resource.
+                        properties:
+                          lastTransitionTime:
+                            description: |-
+                              lastTransitionTime is the last time the condition transitioned from one status to another.
+                              This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                            format: date-time
+                            type: string
+                          message:
+                            description: |-
+                              message is a human readable message indicating details about the transition.
+                              This may be an empty string.
+                            maxLength: 32768
+                            type: string
+                          observedGeneration:
+                            description: |-
+                              observedGeneration represents the .metadata.generation that the condition was set based upon.
+                              For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                              with respect to the current state of the instance.
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          reason:
+                            description: |-
+                              reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                              Producers of specific condition types may define expected values and meanings for this field,
+                              and whether the values are considered a guaranteed API.
+                              The value should be a CamelCase string.
+                              This field may not be empty.
+                            maxLength: 1024
+                            minLength: 1
+                            pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                            type: string
+                          status:
+                            description: status of the condition, one of True, False,
+                              Unknown.
+                            enum:
+                            - "True"
+                            - "False"
+                            - Unknown
+                            type: string
+                          type:
+                            description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                            maxLength: 316
+                            pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                            type: string
+                        required:
+                        - lastTransitionTime
+                        - message
+                        - reason
+                        - status
+                        - type
+                        type: object
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-map-keys:
+                      - type
+                      x-kubernetes-list-type: map
+                    controllerName:
+                      description: |-
+                        ControllerName is a domain/path string that indicates the name of the
+                        controller that wrote this status. This corresponds with the
+                        controllerName field on GatewayClass.
+
+                        Example: "example.net/gateway-controller".
+
+                        The format of this field is DOMAIN "/" PATH, where DOMAIN and PATH are
+                        valid Kubernetes names
+                        (https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names).
+
+                        Controllers MUST populate this field when writing status. Controllers should ensure that
+                        entries to status populated with their ControllerName are cleaned up when they are no
+                        longer necessary.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*\/[A-Za-z0-9\/\-._~%!$&'()*+,;=:]+$
+                      type: string
+                  required:
+                  - ancestorRef
+                  - conditions
+                  - controllerName
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+            required:
+            - ancestors
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -385,6 +1542,538 @@ spec:
                       app.kubernetes.io/*, ...).
                     type: array
                     items: {type: string, pattern: "^([^/*]+/)?[^/]+$"}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: routefilters.fleetgate.io
+spec:
+  group: fleetgate.io
+  names:
+    categories:
+    - gateway-api
+    kind: RouteFilter
+    listKind: RouteFilterList
+    plural: routefilters
+    singular: routefilter
+  scope: Namespaced
+  versions:
+  - name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          RouteFilter is a filter that a rule names with the type ExtensionRef. The rule answers 500 while it is missing or
+          invalid, and the status of the route says why.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: RouteFilterSpec is exactly one filter.
+            maxProperties: 1
+            minProperties: 1
+            properties:
+              regexRewrite:
+                description: regexRewrite changes the path of requests.
+                properties:
+                  pattern:
+                    description: pattern is an RE2 expression.
+                    type: string
+                  replacement:
+                    description: replacement may refer to the groups of the pattern
+                      as $1 to $9.
+                    type: string
+                required:
+                - pattern
+                - replacement
+                type: object
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  labels:
+    gateway.networking.k8s.io/policy: inherited
+  name: trafficpolicies.fleetgate.io
+spec:
+  group: fleetgate.io
+  names:
+    categories:
+    - gateway-api
+    kind: TrafficPolicy
+    listKind: TrafficPolicyList
+    plural: trafficpolicies
+    singular: trafficpolicy
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .status.ancestors[*].conditions[?(@.type=="Accepted")].status
+      name: Accepted
+      type: string
+    - jsonPath: .status.ancestors[*].conditions[?(@.type=="Programmed")].status
+      name: Programmed
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: |-
+          TrafficPolicy says how requests, responses and backends are treated. For each field of the spec, the most specific
+          policy that sets it wins.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: TrafficPolicySpec holds independent settings.
+            properties:
+              maxRequestBody:
+                anyOf:
+                - type: integer
+                - type: string
+                description: |-
+                  maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
+                  lifts the limit of a less specific policy.
+                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                x-kubernetes-int-or-string: true
+              targetRefs:
+                description: |-
+                  targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes and Services of this namespace. With sectionName,
+                  the policy applies to one listener, named rule or named port.
+                items:
+                  description: |-
+                    LocalPolicyTargetReferenceWithSectionName identifies an API object to apply a
+                    direct policy to. This should be used as part of Policy resources that can
+                    target single resources. For more information on how this policy attachment
+                    mode works, and a sample Policy resource, refer to the policy attachment
+                    documentation for Gateway API.
+
+                    Note: This should only be used for direct policy attachment when references
+                    to SectionName are actually needed. In all other cases,
+                    LocalPolicyTargetReference should be used.
+                  properties:
+                    group:
+                      description: Group is the group of the target resource.
+                      maxLength: 253
+                      pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                    kind:
+                      description: Kind is kind of the target resource.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$
+                      type: string
+                    name:
+                      description: Name is the name of the target resource.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    sectionName:
+                      description: |-
+                        SectionName is the name of a section within the target resource. When
+                        unspecified, this targetRef targets the entire resource. In the following
+                        resources, SectionName is interpreted as the following:
+
+                        * Gateway: Listener name
+                        * ListenerSet: Listener name
+                        * HTTPRoute: HTTPRouteRule name
+                        * Service: Port name
+
+                        If a SectionName is specified, but does not exist on the targeted object,
+                        the Policy must fail to attach, and the policy implementation should record
+                        a `ResolvedRefs` or similar Condition in the Policy's status.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      type: string
+                  required:
+                  - group
+                  - kind
+                  - name
+                  type: object
+                maxItems: 16
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: atomic
+            required:
+            - targetRefs
+            type: object
+          status:
+            description: |-
+              PolicyStatus defines the common attributes that all Policies should include within
+              their status.
+            properties:
+              ancestors:
+                description: |-
+                  Ancestors is a list of ancestor resources (usually Gateways) that are
+                  associated with the policy, and the status of the policy with respect to
+                  each ancestor. When this policy attaches to a parent, the controller that
+                  manages the parent and the ancestors MUST add an entry to this list when
+                  the controller first sees the policy and SHOULD update the entry as
+                  appropriate when the relevant ancestor is modified.
+
+                  Note that choosing the relevant ancestor is left to the Policy designers;
+                  an important part of Policy design is designing the right object level at
+                  which to namespace this status.
+
+                  Note also that implementations MUST ONLY populate ancestor status for
+                  the Ancestor resources they are responsible for. Implementations MUST
+                  use the ControllerName field to uniquely identify the entries in this list
+                  that they are responsible for.
+
+                  Note that to achieve this, the list of PolicyAncestorStatus structs
+                  MUST be treated as a map with a composite key, made up of the AncestorRef
+                  and ControllerName fields combined.
+
+                  A maximum of 16 ancestors will be represented in this list. An empty list
+                  means the Policy is not relevant for any ancestors.
+
+                  If this slice is full, implementations MUST NOT add further entries.
+                  Instead they MUST consider the policy unimplementable and signal that
+                  on any related resources such as the ancestor that would be referenced
+                  here. For example, if this list was full on BackendTLSPolicy, no
+                  additional Gateways would be able to reference the Service targeted by
+                  the BackendTLSPolicy.
+                items:
+                  description: |-
+                    PolicyAncestorStatus describes the status of a route with respect to an
+                    associated Ancestor.
+
+                    Ancestors refer to objects that are either the Target of a policy or above it
+                    in terms of object hierarchy. For example, if a policy targets a Service, the
+                    Policy's Ancestors are, in order, the Service, the HTTPRoute, the Gateway, and
+                    the GatewayClass. Almost always, in this hierarchy, the Gateway will be the most
+                    useful object to place Policy status on, so we recommend that implementations
+                    SHOULD use Gateway as the PolicyAncestorStatus object unless the designers
+                    have a _very_ good reason otherwise.
+
+                    In the context of policy attachment, the Ancestor is used to distinguish which
+                    resource results in a distinct application of this policy. For example, if a policy
+                    targets a Service, it may have a distinct result per attached Gateway.
+
+                    Policies targeting the same resource may have different effects depending on the
+                    ancestors of those resources. For example, different Gateways targeting the same
+                    Service may have different capabilities, especially if they have different underlying
+                    implementations.
+
+                    For example, in BackendTLSPolicy, the Policy attaches to a Service that is
+                    used as a backend in a HTTPRoute that is itself attached to a Gateway.
+                    In this case, the relevant object for status is the Gateway, and that is the
+                    ancestor object referred to in this status.
+
+                    Note that a parent is also an ancestor, so for objects where the parent is the
+                    relevant object for status, this struct SHOULD still be used.
+
+                    This struct is intended to be used in a slice that's effectively a map,
+                    with a composite key made up of the AncestorRef and the ControllerName.
+                  properties:
+                    ancestorRef:
+                      description: |-
+                        AncestorRef corresponds with a ParentRef in the spec that this
+                        PolicyAncestorStatus struct describes the status of.
+                      properties:
+                        group:
+                          default: gateway.networking.k8s.io
+                          description: |-
+                            Group is the group of the referent.
+                            When unspecified, "gateway.networking.k8s.io" is inferred.
+                            To set the core API group (such as for a "Service" kind referent),
+                            Group must be explicitly set to "" (empty string).
+
+                            Support: Core
+                          maxLength: 253
+                          pattern: ^$|^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          type: string
+                        kind:
+                          default: Gateway
+                          description: |-
+                            Kind is kind of the referent.
+
+                            There are two kinds of parent resources with "Core" support:
+
+                            * Gateway (Gateway conformance profile)
+                            * Service (Mesh conformance profile, ClusterIP Services only)
+
+                            Support for other resources is Implementation-Specific.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-zA-Z]([-a-zA-Z0-9]*[a-zA-Z0-9])?$
+                          type: string
+                        name:
+                          description: |-
+                            Name is the name of the referent.
+
+                            Support: Core
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        namespace:
+                          description: |-
+                            Namespace is the namespace of the referent. When unspecified, this refers
+                            to the local namespace of the Route.
+
+                            Note that there are specific rules for ParentRefs which cross namespace
+                            boundaries. Cross-namespace references are only valid if they are explicitly
+                            allowed by something in the namespace they are referring to. For example:
+                            Gateway has the AllowedRoutes field, and ReferenceGrant provides a
+                            generic way to enable any other kind of cross-namespace reference.
+
+                            <gateway:experimental:description>
+                            ParentRefs from a Route to a Service in the same namespace are "producer"
+                            routes, which apply default routing rules to inbound connections from
+                            any namespace to the Service.
+
+                            ParentRefs from a Route to a Service in a different namespace are
+                            "consumer" routes, and these routing rules are only applied to outbound
+                            connections originating from the same namespace as the Route, for which
+                            the intended destination of the connections are a Service targeted as a
+                            ParentRef of the Route.
+                            </gateway:experimental:description>
+
+                            Support: Core
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        port:
+                          description: |-
+                            Port is the network port this Route targets. It can be interpreted
+                            differently based on the type of parent resource.
+
+                            When the parent resource is a Gateway, this targets all listeners
+                            listening on the specified port that also support this kind of Route(and
+                            select this Route). It's not recommended to set `Port` unless the
+                            networking behaviors specified in a Route must apply to a specific port
+                            as opposed to a listener(s) whose port(s) may be changed. When both Port
+                            and SectionName are specified, the name and port of the selected listener
+                            must match both specified values.
+
+                            <gateway:experimental:description>
+                            When the parent resource is a Service, this targets a specific port in the
+                            Service spec. When both Port (experimental) and SectionName are specified,
+                            the name and port of the selected port must match both specified values.
+                            </gateway:experimental:description>
+
+                            Implementations MAY choose to support other parent resources.
+                            Implementations supporting other types of parent resources MUST clearly
+                            document how/if Port is interpreted.
+
+                            For the purpose of status, an attachment is considered successful as
+                            long as the parent resource accepts it partially. For example, Gateway
+                            listeners can restrict which Routes can attach to them by Route kind,
+                            namespace, or hostname. If 1 of 2 Gateway listeners accept attachment
+                            from the referencing Route, the Route MUST be considered successfully
+                            attached. If no Gateway listeners accept attachment from this Route,
+                            the Route MUST be considered detached from the Gateway.
+
+                            Support: Extended
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        sectionName:
+                          description: |-
+                            SectionName is the name of a section within the target resource. In the
+                            following resources, SectionName is interpreted as the following:
+
+                            * Gateway: Listener name. When both Port (experimental) and SectionName
+                            are specified, the name and port of the selected listener must match
+                            both specified values.
+                            * Service: Port name. When both Port (experimental) and SectionName
+                            are specified, the name and port of the selected listener must match
+                            both specified values.
+
+                            Implementations MAY choose to support attaching Routes to other resources.
+                            If that is the case, they MUST clearly document how SectionName is
+                            interpreted.
+
+                            When unspecified (empty string), this will reference the entire resource.
+                            For the purpose of status, an attachment is considered successful if at
+                            least one section in the parent resource accepts it. For example, Gateway
+                            listeners can restrict which Routes can attach to them by Route kind,
+                            namespace, or hostname. If 1 of 2 Gateway listeners accept attachment from
+                            the referencing Route, the Route MUST be considered successfully
+                            attached. If no Gateway listeners accept attachment from this Route, the
+                            Route MUST be considered detached from the Gateway.
+
+                            Support: Core
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    conditions:
+                      description: |-
+                        Conditions describes the status of the Policy with respect to the given Ancestor.
+
+                        <gateway:util:excludeFromCRD>
+
+                        Notes for implementors:
+
+                        Conditions are a listType `map`, which means that they function like a
+                        map with a key of the `type` field _in the k8s apiserver_.
+
+                        This means that implementations must obey some rules when updating this
+                        section.
+
+                        * Implementations MUST perform a read-modify-write cycle on this field
+                          before modifying it. That is, when modifying this field, implementations
+                          must be confident they have fetched the most recent version of this field,
+                          and ensure that changes they make are on that recent version.
+                        * Implementations MUST NOT remove or reorder Conditions that they are not
+                          directly responsible for. For example, if an implementation sees a Condition
+                          with type `special.io/SomeField`, it MUST NOT remove, change or update that
+                          Condition.
+                        * Implementations MUST always _merge_ changes into Conditions of the same Type,
+                          rather than creating more than one Condition of the same Type.
+                        * Implementations MUST always update the `observedGeneration` field of the
+                          Condition to the `metadata.generation` of the Gateway at the time of update creation.
+                        * If the `observedGeneration` of a Condition is _greater than_ the value the
+                          implementation knows about, then it MUST NOT perform the update on that Condition,
+                          but must wait for a future reconciliation and status update. (The assumption is that
+                          the implementation's copy of the object is stale and an update will be re-triggered
+                          if relevant.)
+
+                        </gateway:util:excludeFromCRD>
+                      items:
+                        description: Condition contains details for one aspect of
+                          the current state of this API Resource.
+                        properties:
+                          lastTransitionTime:
+                            description: |-
+                              lastTransitionTime is the last time the condition transitioned from one status to another.
+                              This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                            format: date-time
+                            type: string
+                          message:
+                            description: |-
+                              message is a human readable message indicating details about the transition.
+                              This may be an empty string.
+                            maxLength: 32768
+                            type: string
+                          observedGeneration:
+                            description: |-
+                              observedGeneration represents the .metadata.generation that the condition was set based upon.
+                              For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                              with respect to the current state of the instance.
+                            format: int64
+                            minimum: 0
+                            type: integer
+                          reason:
+                            description: |-
+                              reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                              Producers of specific condition types may define expected values and meanings for this field,
+                              and whether the values are considered a guaranteed API.
+                              The value should be a CamelCase string.
+                              This field may not be empty.
+                            maxLength: 1024
+                            minLength: 1
+                            pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                            type: string
+                          status:
+                            description: status of the condition, one of True, False,
+                              Unknown.
+                            enum:
+                            - "True"
+                            - "False"
+                            - Unknown
+                            type: string
+                          type:
+                            description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                            maxLength: 316
+                            pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                            type: string
+                        required:
+                        - lastTransitionTime
+                        - message
+                        - reason
+                        - status
+                        - type
+                        type: object
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-map-keys:
+                      - type
+                      x-kubernetes-list-type: map
+                    controllerName:
+                      description: |-
+                        ControllerName is a domain/path string that indicates the name of the
+                        controller that wrote this status. This corresponds with the
+                        controllerName field on GatewayClass.
+
+                        Example: "example.net/gateway-controller".
+
+                        The format of this field is DOMAIN "/" PATH, where DOMAIN and PATH are
+                        valid Kubernetes names
+                        (https://kubernetes.io/docs/concepts/overview/working-with-objects/names/#names).
+
+                        Controllers MUST populate this field when writing status. Controllers should ensure that
+                        entries to status populated with their ControllerName are cleaned up when they are no
+                        longer necessary.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*\/[A-Za-z0-9\/\-._~%!$&'()*+,;=:]+$
+                      type: string
+                  required:
+                  - ancestorRef
+                  - conditions
+                  - controllerName
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+            required:
+            - ancestors
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -20679,496 +22368,6 @@ spec:
     storage: false
     subresources:
       status: {}
----
-# Where replicas run.
-apiVersion: v1
-kind: Namespace
-metadata:
-  name: fleetgate-system
-  labels:
-    pod-security.kubernetes.io/enforce: restricted
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: fleetgate
-  namespace: fleetgate-system
----
-# Who may use the admin port of the replicas: status, lists, metrics. Probes are open, everything else wants a bearer token of this cluster, whose user
-# has these rights. Bind monitoring to fleetgate-view, and people who release or remove things, or profile replicas with
-# go tool pprof, to fleetgate-operate.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fleetgate-view
-rules:
-- nonResourceURLs: [/v1/view, /v1/hash, /metrics] # the history also shows what routes contain
-  verbs: [get]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fleetgate-operate
-rules:
-- nonResourceURLs: [/v1/*, /metrics, /debug/pprof/*]
-  verbs: [get]
-- nonResourceURLs: [/v1/*]
-  verbs: [post]
----
-# For people whose kubeconfig holds a client certificate and no token: who may create tokens for it is asked by the cluster.
-# Those who may exec into a replica ask as the replica itself.
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: fleetgate-cli
-  namespace: fleetgate-system
-automountServiceAccountToken: false
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: fleetgate-cli
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: fleetgate-operate
-subjects:
-- kind: ServiceAccount
-  name: fleetgate-cli
-  namespace: fleetgate-system
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
----
-# What the replicas ask to find out who calls them. Reviews are created, and change nothing.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fleetgate-access
-rules:
-- apiGroups: [authentication.k8s.io]
-  resources: [tokenreviews]
-  verbs: [create]
-- apiGroups: [authorization.k8s.io]
-  resources: [subjectaccessreviews]
-  verbs: [create]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: fleetgate-access
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: fleetgate-access
-subjects:
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
----
-# Raft and calls among replicas are for replicas; proxies come from every namespace, and from other clusters. The admin port is for monitoring: label the
-# namespace from which it comes. Probes and kubectl port-forward come from the node, which no policy keeps out.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: fleetgate
-  namespace: fleetgate-system
-spec:
-  podSelector:
-    matchLabels: {app.kubernetes.io/name: fleetgate}
-  policyTypes: [Ingress]
-  ingress:
-  - ports: [{port: 17000}]
-    from:
-    - podSelector:
-        matchLabels: {app.kubernetes.io/name: fleetgate}
-  - ports: [{port: 18000}, {port: 18001}]
-  - ports: [{port: 9901}]
-    from:
-    - podSelector:
-        matchLabels: {app.kubernetes.io/name: fleetgate}
-    - namespaceSelector:
-        matchLabels: {fleetgate.io/monitoring: allowed}
----
-# What RBAC cannot say. Whoever may create Deployments in every namespace can run a pod as any service account and read any Secret there, and so has all rights of the cluster. Fleetgate
-# needs to create Deployments, so the API server holds it to those of its fleets: it changes only what it has made, and its pods have no access to the node, to Secrets or to the Kubernetes API.
-# Needs Kubernetes 1.30. A test holds this against what Fleetgate makes.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: fleetgate-fleets
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    resourceRules:
-    - apiGroups: ["", apps, autoscaling, policy]
-      apiVersions: ["*"]
-      operations: [CREATE, UPDATE, DELETE]
-      resources: [configmaps, daemonsets, deployments, horizontalpodautoscalers, poddisruptionbudgets, serviceaccounts, services]
-  matchConditions:
-  - name: by-fleetgate
-    expression: request.userInfo.username == 'system:serviceaccount:fleetgate-system:fleetgate'
-  - name: not-of-its-own-install # which the Roles fleetgate-home and fleetgate-hold are about
-    expression: "!(request.namespace == 'fleetgate-system' && (object != null ? object : oldObject).metadata.name in ['fleetgate', 'fleetgate-ca', 'fleetgate-group'])"
-  variables:
-  - name: workload
-    expression: object != null && request.resource.resource in ['daemonsets', 'deployments']
-  - name: pod
-    expression: "variables.workload ? object.spec.template.spec : null"
-  - name: containers
-    expression: "variables.workload ? variables.pod.containers + variables.pod.?initContainers.orValue([]) : []"
-  # Each of the next three lists the fields that are refused. Mutating policies run first, so what is harmless passes.
-  - name: node
-    expression: >-
-      !variables.workload ? [] :
-      (variables.pod.?hostNetwork.orValue(false) ? ['hostNetwork'] : [])
-      + (variables.pod.?hostPID.orValue(false) ? ['hostPID'] : [])
-      + (variables.pod.?hostIPC.orValue(false) ? ['hostIPC'] : [])
-      + (variables.pod.?securityContext.runAsNonRoot.orValue(false) ? [] : ['securityContext.runAsNonRoot'])
-      + variables.containers.map(c, c.?securityContext.allowPrivilegeEscalation.orValue(true),
-      'securityContext.allowPrivilegeEscalation of ' + c.name)
-      + variables.containers.map(c, c.?securityContext.privileged.orValue(false),
-      'securityContext.privileged of ' + c.name)
-      + variables.containers.map(c, c.?securityContext.capabilities.add.orValue([]).exists(a, a != 'NET_BIND_SERVICE'),
-      'securityContext.capabilities.add of ' + c.name)
-      + variables.containers.map(c, !c.?securityContext.runAsNonRoot.orValue(true),
-      'securityContext.runAsNonRoot of ' + c.name)
-      + variables.containers.map(c, c.?securityContext.runAsUser.orValue(1) == 0,
-      'securityContext.runAsUser of ' + c.name)
-  - name: secrets # ConfigMaps pass: Fleetgate may read them anyway
-    expression: >-
-      !variables.workload ? [] :
-      variables.pod.?volumes.orValue([]).map(v, !(has(v.emptyDir) || has(v.configMap) || has(v.downwardAPI) ||
-      has(v.projected) && v.projected.?sources.orValue([]).all(s, has(s.serviceAccountToken) || has(s.configMap) ||
-      has(s.downwardAPI) || has(s.clusterTrustBundle))), 'volume ' + v.name)
-      + variables.containers.map(c, !c.?envFrom.orValue([]).all(e, has(e.configMapRef)), 'envFrom of ' + c.name)
-      + variables.containers.map(c, !c.?env.orValue([]).all(e, !has(e.valueFrom) || has(e.valueFrom.fieldRef) ||
-      has(e.valueFrom.resourceFieldRef) || has(e.valueFrom.configMapKeyRef)), 'env of ' + c.name)
-  - name: tokens
-    expression: >-
-      !variables.workload ? [] :
-      (variables.pod.?automountServiceAccountToken.orValue(true) ? ['automountServiceAccountToken'] : [])
-      + variables.pod.?volumes.orValue([]).map(v, v.?projected.sources.orValue([]).exists(s,
-      has(s.serviceAccountToken) && !s.serviceAccountToken.?audience.orValue('').startsWith('fleetgate/')),
-      'volume ' + v.name)
-  validations:
-  - message: Fleetgate changes only what it has made
-    expression: "[object, oldObject].all(o, o == null || o.metadata.?labels['app.kubernetes.io/managed-by'].orValue('') == 'fleetgate')"
-  - message: pods of fleets do not get at their node
-    messageExpression: "'pods of fleets do not get at their node: ' + variables.node.join(', ')"
-    expression: size(variables.node) == 0
-  - message: pods of fleets read no Secret and no storage
-    messageExpression: "'pods of fleets read no Secret and no storage: ' + variables.secrets.join(', ')"
-    expression: size(variables.secrets) == 0
-  - message: tokens of fleets are worth nothing to the Kubernetes API
-    messageExpression: "'tokens of fleets are worth nothing to the Kubernetes API: ' + variables.tokens.join(', ')"
-    expression: size(variables.tokens) == 0
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: fleetgate-fleets
-spec:
-  policyName: fleetgate-fleets
-  validationActions: [Deny]
----
-# What Fleetgate may do where it runs fleets or XBackends select pods, for which it makes headless Services.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fleetgate-fleets
-rules:
-# What the Envoys of a Gateway need, and how clients reach them.
-- apiGroups: [""]
-  resources: [configmaps, serviceaccounts, services]
-  verbs: [get, list, watch, create, patch, delete]
-# Which of them are ready.
-- apiGroups: [""]
-  resources: [pods]
-  verbs: [get, list, watch]
-# Why a Service gets no load balancer, or a DaemonSet no pods. Without this, a Gateway's status does not tell.
-- apiGroups: [""]
-  resources: [events]
-  verbs: [list, watch]
-# The Envoys themselves.
-- apiGroups: [apps]
-  resources: [daemonsets, deployments]
-  verbs: [get, list, watch, create, patch, delete]
-# How many of them a drain of nodes may take at once.
-- apiGroups: [policy]
-  resources: [poddisruptionbudgets]
-  verbs: [get, list, watch, create, patch, delete]
-# How many of them there are, if an EnvoyFleet asks for autoscaling.
-- apiGroups: [autoscaling]
-  resources: [horizontalpodautoscalers]
-  verbs: [get, list, watch, create, patch, delete]
-# To which Gateway a pod belongs that asks for a certificate.
-- apiGroups: [apps]
-  resources: [replicasets]
-  verbs: [get]
-# Whose token a pod shows.
-- apiGroups: [authentication.k8s.io]
-  resources: [tokenreviews]
-  verbs: [create]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: fleetgate-fleets
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: fleetgate-fleets
-subjects:
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
----
-# A share of the API server that other service accounts cannot use up, so that Fleetgate sees changes while the cluster is busy; and a bound on what it can use up itself.
-apiVersion: flowcontrol.apiserver.k8s.io/v1
-kind: PriorityLevelConfiguration
-metadata:
-  name: fleetgate
-spec:
-  type: Limited
-  limited:
-    nominalConcurrencyShares: 20
-    lendablePercent: 50
-    limitResponse:
-      type: Queue
-      queuing:
-        queues: 16
-        handSize: 4
-        queueLengthLimit: 100
----
-apiVersion: flowcontrol.apiserver.k8s.io/v1
-kind: FlowSchema
-metadata:
-  name: fleetgate
-spec:
-  matchingPrecedence: 1000 # before service-accounts, which has 9000
-  priorityLevelConfiguration:
-    name: fleetgate
-  distinguisherMethod:
-    type: ByUser
-  rules:
-  - subjects:
-    - kind: ServiceAccount
-      serviceAccount:
-        name: fleetgate
-        namespace: fleetgate-system
-    resourceRules:
-    - verbs: ["*"]
-      apiGroups: ["*"]
-      resources: ["*"]
-      namespaces: ["*"]
-      clusterScope: true
-    nonResourceRules:
-    - verbs: ["*"]
-      nonResourceURLs: ["*"]
----
-# What Fleetgate may do in the namespace in which it runs itself.
-# The group's keys and its marker: made once, by the replica that comes first. A create cannot be limited to a name.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: fleetgate-home
-  namespace: fleetgate-system
-rules:
-- apiGroups: [""]
-  resources: [secrets, configmaps]
-  verbs: [create]
-- apiGroups: [""]
-  resources: [secrets]
-  resourceNames: [fleetgate-keys]
-  verbs: [get, update] # a rotation changes them
-# Secrets with the label fleetgate.io/cluster register member clusters.
-- apiGroups: [""]
-  resources: [secrets]
-  verbs: [list, watch]
-- apiGroups: [""]
-  resources: [configmaps]
-  resourceNames: [fleetgate-group]
-  verbs: [get]
-- apiGroups: [""]
-  resources: [configmaps]
-  resourceNames: [fleetgate-ca]
-  verbs: [update]
-# The address at which replicas in other clusters reach this one.
-- apiGroups: [""]
-  resources: [services]
-  resourceNames: [fleetgate-voter]
-  verbs: [get]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: fleetgate-home
-  namespace: fleetgate-system
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: fleetgate-home
-subjects:
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
----
-# What Fleetgate may do in a cluster whose Gateways it serves. It may write status, events and the finalizer of GatewayClasses, nothing else; fleets, and the Services by which pods of XBackends are found, are made with rights of their own.
-# A test holds this against what the code asks, both ways.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fleetgate-member
-rules:
-# Which of the CRDs below there are, and of which release: metadata only.
-- apiGroups: [apiextensions.k8s.io]
-  resources: [customresourcedefinitions]
-  verbs: [get, list, watch]
-# Which namespaces may attach to a Gateway, where the pods of its fleet run, and the Services that routes send requests to.
-- apiGroups: [""]
-  resources: [namespaces, pods, services]
-  verbs: [get, list, watch]
-# The addresses of the pods behind those Services.
-- apiGroups: [discovery.k8s.io]
-  resources: [endpointslices]
-  verbs: [get, list, watch]
-# Authorities for the whole cluster, by name like the references below; system:cluster-trust-bundle-discovery lets everybody read them, unless it was taken away.
-- apiGroups: [certificates.k8s.io]
-  resources: [clustertrustbundles]
-  verbs: [list, watch]
-# What is to be served.
-- apiGroups: [gateway.networking.k8s.io]
-  resources: [backendtlspolicies, gatewayclasses, gateways, grpcroutes, httproutes, listenersets, referencegrants, tcproutes, tlsroutes, udproutes]
-  verbs: [get, list, watch]
-# What became of it.
-- apiGroups: [gateway.networking.k8s.io]
-  resources: [backendtlspolicies/status, gatewayclasses/status, gateways/status, grpcroutes/status, httproutes/status, listenersets/status, tcproutes/status, tlsroutes/status, udproutes/status]
-  verbs: [update]
-# The finalizer that keeps a class while Gateways use it.
-- apiGroups: [gateway.networking.k8s.io]
-  resources: [gatewayclasses]
-  verbs: [patch]
-# What has gone wrong with an object, and that it is right again; patch is for what is said again within minutes.
-- apiGroups: [events.k8s.io]
-  resources: [events]
-  verbs: [create, patch]
-# How the Envoys of a Gateway are to run.
-- apiGroups: [fleetgate.io]
-  resources: [envoyfleets]
-  verbs: [get, list, watch]
-# What the experimental channel adds.
-- apiGroups: [gateway.networking.x-k8s.io]
-  resources: [xbackends, xbackendtrafficpolicies, xtelemetrypolicies]
-  verbs: [get, list, watch]
-# What became of that.
-- apiGroups: [gateway.networking.x-k8s.io]
-  resources: [xbackends/status, xbackendtrafficpolicies/status, xtelemetrypolicies/status]
-  verbs: [update]
-# Services that several clusters export, where a cluster has the CRDs of the Multi-Cluster Services API.
-- apiGroups: [multicluster.x-k8s.io]
-  resources: [serviceexports, serviceimports]
-  verbs: [get, list, watch]
-# Whether an export is valid, and whether it conflicts with that of another cluster.
-- apiGroups: [multicluster.x-k8s.io]
-  resources: [serviceexports/status]
-  verbs: [update]
----
-# What Gateways and policies refer to is read by name, one object at a time, and only while something refers to it. RBAC cannot say so: this is the right to read all of them.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fleetgate-references
-rules:
-- apiGroups: [""]
-  resources: [configmaps, secrets]
-  verbs: [list, watch]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: fleetgate-member
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: fleetgate-member
-subjects:
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
----
-# To let it read references in some namespaces only, put a RoleBinding to fleetgate-references into each of them in place of this.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: fleetgate-references
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: fleetgate-references
-subjects:
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
----
-# What an install needs to be deleted whole, in whatever order: before its rights are gone, it has to take its finalizer off the GatewayClasses that are in use. So while a class is held, the
-# service account and the binding below are held too, by a finalizer that replicas put on them and take away. The role of the binding stands in no file: the leader makes it, owned by the
-# binding, which outlives by it every other right. A test holds this against the code.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: fleetgate-release
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: fleetgate-release
-subjects:
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
----
-# To make that role, and no other. An API server lets nobody grant what he may not do himself, so its rules are here too.
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: fleetgate-hold
-rules:
-- apiGroups: [rbac.authorization.k8s.io]
-  resources: [clusterroles]
-  resourceNames: [fleetgate-release]
-  verbs: [create, patch]
-- apiGroups: [gateway.networking.k8s.io]
-  resources: [gatewayclasses]
-  verbs: [list, patch]
-- apiGroups: [rbac.authorization.k8s.io]
-  resources: [clusterrolebindings]
-  resourceNames: [fleetgate-release]
-  verbs: [get, patch]
-- apiGroups: [""]
-  resources: [serviceaccounts]
-  resourceNames: [fleetgate]
-  verbs: [get, patch]
-- apiGroups: [""]
-  resources: [namespaces]
-  resourceNames: [fleetgate-system]
-  verbs: [get]
-- apiGroups: [apps]
-  resources: [statefulsets]
-  resourceNames: [fleetgate]
-  verbs: [get]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: fleetgate-hold
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
-  name: fleetgate-hold
-subjects:
-- kind: ServiceAccount
-  name: fleetgate
-  namespace: fleetgate-system
 ---
 # The replicas: a StatefulSet of three, which make the group's keys and found it by themselves, and serve the cluster that they run in.
 # Replicas know each other by these names; they must before they are ready.

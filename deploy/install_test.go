@@ -18,8 +18,9 @@ import (
 var update = flag.Bool("update", false, "write the files to install from anew")
 
 // TestInstallContainsAllManifests checks that install.yaml, which kubectl, kustomize and the chart install, consists of
-// our own CRD and of every manifest beside it, the namespace first and the replicas last. It leaves the Gateway API's
-// CRDs to whoever runs the cluster; install-with-gateway-api.yaml has those of the standard channel.
+// our own CRDs and of every manifest beside it, the namespace first and the replicas last. RBAC comes before the CRDs,
+// so that AccessPolicies are never served but forbidden. It leaves the Gateway API's CRDs to whoever runs the cluster;
+// install-with-gateway-api.yaml has those of the standard channel.
 // install-without-gateway-api.yaml is the former name of install.yaml.
 func TestInstallContainsAllManifests(t *testing.T) {
 	manifests, err := filepath.Glob("*.yaml")
@@ -37,7 +38,7 @@ func TestInstallContainsAllManifests(t *testing.T) {
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no CRDs: %v", err)
 		}
-		together(t, name, slices.Concat(files, []string{"namespace.yaml"}, manifests, []string{"replicas.yaml"}))
+		together(t, name, slices.Concat([]string{"namespace.yaml"}, manifests, files, []string{"replicas.yaml"}))
 	}
 }
 

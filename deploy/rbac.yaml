@@ -41,6 +41,14 @@ rules:
 - apiGroups: [fleetgate.io]
   resources: [envoyfleets]
   verbs: [get, list, watch]
+# Who may enter, and how requests are treated. If AccessPolicies cannot be read, new routes answer 500.
+- apiGroups: [fleetgate.io]
+  resources: [accesspolicies, routefilters, trafficpolicies]
+  verbs: [get, list, watch]
+# Whether a policy is valid, and whether it is enforced.
+- apiGroups: [fleetgate.io]
+  resources: [accesspolicies/status, trafficpolicies/status]
+  verbs: [update]
 # What the experimental channel adds.
 - apiGroups: [gateway.networking.x-k8s.io]
   resources: [xbackends, xbackendtrafficpolicies, xtelemetrypolicies]

@@ -42,7 +42,7 @@ func loadNamespace(id event.Ref) (namespace string, ok bool) {
 	case "Namespace":
 		return id.Name, true
 	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "Gateway", "ListenerSet", "BackendTLSPolicy",
-		"XBackend", "XBackendTrafficPolicy", "XTelemetryPolicy", "ServiceExport":
+		"XBackend", "XBackendTrafficPolicy", "XTelemetryPolicy", "ServiceExport", "AccessPolicy", "TrafficPolicy":
 		return id.Namespace, true
 	}
 	return "", false

@@ -8,6 +8,7 @@ package registration
 import (
 	"bytes"
 	"fmt"
+	"io/fs"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,9 +21,13 @@ import (
 	"github.com/fleetgate/fleetgate/deploy"
 )
 
-// files are the manifests of a member cluster, in the order in which they are applied.
-var files = []string{"namespace.yaml", "crds/fleetgate.io_envoyfleets.yaml", "rbac.yaml", "fleets-rbac.yaml",
-	"fleets-policy.yaml", "flowschema.yaml", "member/token-rbac.yaml"}
+// files are the manifests of a member cluster, in the order in which they are applied. The CRDs come last, because
+// new routes are closed while a cluster serves AccessPolicies that Fleetgate may not read.
+var files = func() []string {
+	crds, _ := fs.Glob(deploy.Member, "crds/*.yaml") // only a malformed pattern fails
+	return append([]string{"namespace.yaml", "rbac.yaml", "fleets-rbac.yaml", "fleets-policy.yaml", "flowschema.yaml",
+		"member/token-rbac.yaml"}, crds...)
+}()
 
 // Namespace and account are those of Fleetgate in a member cluster, as in deploy/namespace.yaml.
 const (

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -292,9 +293,10 @@ func (p *Person) remove(ctx context.Context, o *unstructured.Unstructured) error
 	if err != nil || old.GetLabels()[addedBy] == "" {
 		return err
 	}
-	if o.GetKind() == "CustomResourceDefinition" { // deleting it would delete all EnvoyFleets
-		used, err := p.client.Resource(schema.GroupVersionResource{Group: "fleetgate.io", Version: "v1alpha1",
-			Resource: "envoyfleets"}).List(ctx, metav1.ListOptions{Limit: 1})
+	if o.GetKind() == "CustomResourceDefinition" { // deleting it would delete all its objects
+		resource, group, _ := strings.Cut(o.GetName(), ".")
+		used, err := p.client.Resource(schema.GroupVersionResource{Group: group, Version: "v1alpha1",
+			Resource: resource}).List(ctx, metav1.ListOptions{Limit: 1})
 		if err != nil || len(used.Items) > 0 {
 			return err
 		}

@@ -35,7 +35,7 @@ func (p *Person) PlanManifests(ctx context.Context, u *Upgrade, of scope.Scope) 
 		return err
 	}
 	if installed != "" {
-		u.Notes = append(u.Notes, "Fleetgate is installed there, so its permissions and CRD come with its own manifests")
+		u.Notes = append(u.Notes, "Fleetgate is installed there, so its permissions and CRDs come with its own manifests")
 		return nil
 	}
 	all, err := objects(of)

@@ -93,6 +93,10 @@ func (c upgraded) fromFirstRelease() {
 			c.Errorf("the plan lacks %q: %q", want, u.Changes)
 		}
 	}
+	if slices.Index(u.Changes, "create CustomResourceDefinition accesspolicies.fleetgate.io") <
+		slices.Index(u.Changes, "update ClusterRole fleetgate-member") {
+		c.Errorf("the CRD of AccessPolicies does not follow the permission to read them: %q", u.Changes)
+	}
 	c.must(c.p.ApplyUpgrade(c.Context(), u))
 	c.s.WaitFor("a check without findings", func() bool { return c.failed() == "[]" })
 	if again := c.plan(scope.Scope{}); len(again.Changes)+len(again.Notes) > 0 {

@@ -50,7 +50,7 @@ var internal = map[string][]string{
 	"cluster/status": {"cluster/member", "translate/assemble", "translate/record"},
 	"cluster/group":  {"cluster/atomicfile", "cluster/handshake", "cluster/pki", "cluster/store", "translate/format"},
 	"cluster/member/kube": {"cluster/fleet/v1alpha1", "cluster/kubeclient", "cluster/member", "cluster/scope",
-		"translate/event"},
+		"cluster/policy/v1alpha1", "translate/event"},
 	"translate": {"cluster/fleet/v1alpha1", "translate/address", "translate/envoy", "translate/event",
 		"cluster/policy/v1alpha1", "translate/format", "translate/internal/attach", "translate/internal/feature",
 		"translate/record", "translate/smallset"},

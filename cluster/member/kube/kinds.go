@@ -16,6 +16,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
 // API groups of CRDs, and of the kinds that they define.
@@ -58,7 +59,7 @@ var kinds = []*kind{
 	{name: kindCRD, resource: "customresourcedefinitions", group: crdGroup, versions: []string{"v1"}, metadata: true,
 		trim: trimDefinition},
 	{name: kindNamespace, resource: "namespaces", versions: []string{"v1"}, metadata: true, guarded: true},
-	envoyFleet(),
+	own(v1alpha1.Kind, v1alpha1.Resource, &v1alpha1.EnvoyFleet{}, &v1alpha1.EnvoyFleetList{}),
 	custom("GatewayClass", "gatewayclasses", &gatewayv1.GatewayClass{}, &gatewayv1.GatewayClassList{},
 		"v1beta1").clusterScoped().withStatus(),
 	custom("ReferenceGrant", "referencegrants", &gatewayv1.ReferenceGrant{}, &gatewayv1.ReferenceGrantList{},
@@ -80,6 +81,11 @@ var kinds = []*kind{
 		&gatewayxv1alpha1.XBackendTrafficPolicyList{}),
 	experimental("XTelemetryPolicy", "xtelemetrypolicies", &gatewayxv1alpha1.XTelemetryPolicy{},
 		&gatewayxv1alpha1.XTelemetryPolicyList{}),
+	own(policyv1.KindAccess, "accesspolicies", &policyv1.AccessPolicy{},
+		&policyv1.AccessPolicyList{}).addedLater().withStatus(),
+	own(policyv1.KindTraffic, "trafficpolicies", &policyv1.TrafficPolicy{},
+		&policyv1.TrafficPolicyList{}).addedLater().withStatus(),
+	own(policyv1.KindRouteFilter, "routefilters", &policyv1.RouteFilter{}, &policyv1.RouteFilterList{}).addedLater(),
 	mcs(mcsv1beta1.ServiceImportKindName, mcsv1beta1.ServiceImportPluralName, &mcsv1beta1.ServiceImport{},
 		&mcsv1beta1.ServiceImportList{}).trimmed(trimImport),
 	mcs(mcsv1beta1.ServiceExportKindName, mcsv1beta1.ServiceExportPluralName, &mcsv1beta1.ServiceExport{},
@@ -124,9 +130,9 @@ func custom(name, resource string, object member.Object, list runtime.Object, ol
 	return k
 }
 
-// envoyFleet returns the only kind that Fleetgate itself defines.
-func envoyFleet() *kind {
-	k := custom(v1alpha1.Kind, v1alpha1.Resource, &v1alpha1.EnvoyFleet{}, &v1alpha1.EnvoyFleetList{})
+// own returns a kind that Fleetgate itself defines.
+func own(name, resource string, object member.Object, list runtime.Object) *kind {
+	k := custom(name, resource, object, list)
 	k.group, k.versions = v1alpha1.Group, []string{v1alpha1.Version}
 	return k
 }

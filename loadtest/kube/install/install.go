@@ -51,7 +51,7 @@ func (k Kubectl) join(ctx context.Context) error {
 	}
 	crds := filepath.Join(root, "deploy", "crds")
 	if k.Rig.State().Channel != "none" { // these clusters already have the Gateway API's CRDs
-		crds = filepath.Join(crds, "fleetgate.io_envoyfleets.yaml")
+		crds = filepath.Join(crds, "fleetgate.io_*.yaml")
 	}
 	for _, c := range k.Rig.State().Clusters[1:] {
 		of := k
