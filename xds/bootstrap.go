@@ -31,6 +31,9 @@ type BootstrapConfig struct {
 	// Collector is the host:port of the OTLP collector for access logs, "" = none, and CollectorCluster the name of its
 	// cluster. The author of a Gateway may have chosen the address, so NameServer resolves it like that of a backend.
 	Collector, CollectorCluster string
+	// Agent is the Unix socket of the program that checks credentials for this Envoy, "" = none, and AgentCluster the
+	// name of its cluster.
+	Agent, AgentCluster string
 	// RE2Program is the size of the largest compiled regular expression that this Envoy accepts; 0 = the constant
 	// RE2Program.
 	RE2Program int
@@ -86,6 +89,9 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 		// Unlike the xDS stream, a report is not sent again to another address. So use one family, as backends do.
 		collector["dns_lookup_family"] = "V4_PREFERRED"
 		clusters = append(clusters, collector)
+	}
+	if c.Agent != "" {
+		clusters = append(clusters, agentCluster(c))
 	}
 	out := object{
 		"layered_runtime": object{"layers": []any{object{"name": "fleetgate",
@@ -234,6 +240,21 @@ func xdsCluster(c BootstrapConfig) (object, error) {
 		out["transport_socket"] = tlsSocket(c)
 	}
 	return out, nil
+}
+
+// agentCluster has no limit of requests: all tenants share the cluster, and the agent bounds the work of each.
+func agentCluster(c BootstrapConfig) object {
+	const unlimited = 1 << 30
+	endpoint := object{"endpoint": object{"address": object{"pipe": object{"path": c.Agent}}}}
+	return object{
+		"name": c.AgentCluster, "type": "STATIC", "connect_timeout": "5s",
+		"load_assignment": object{"cluster_name": c.AgentCluster,
+			"endpoints": []any{object{"lb_endpoints": []any{endpoint}}}},
+		"circuit_breakers": object{"thresholds": []any{
+			object{"max_requests": unlimited, "max_pending_requests": unlimited}}},
+		"typed_extension_protocol_options": object{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": object{
+			"@type": typeHTTPOptions, "explicit_http_config": object{"http2_protocol_options": object{}}}},
+	}
 }
 
 // grpcCluster returns a cluster of gRPC servers.

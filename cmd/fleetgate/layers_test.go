@@ -23,6 +23,7 @@ var internal = map[string][]string{
 		"cmd/replica", "cmd/rollout", "cmd/table", "cmd/translation", "translate/record", "xds"},
 	"cmd/internal/backup": {"cluster/atomicfile", "cluster/store"},
 	"cmd/internal/escape": {},
+	"cmd/internal/agent":  {"translate/envoy"},
 	"cmd/dev": {"cluster/atomicfile", "cluster/fleet/v1alpha1", "cluster/member", "cluster/member/directory",
 		"cluster/pki", "cluster/seal", "cluster/store", "cmd/api", "cmd/client", "cmd/supervisor", "cmd/table",
 		"cmd/internal/escape", "deploy", "translate/record", "xds"},

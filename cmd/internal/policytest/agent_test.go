@@ -1,0 +1,19 @@
+package policytest
+
+import (
+	"log/slog"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/agent"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// withAgent is the option of a rig whose Envoy has an agent.
+var withAgent = options{bootstrap: func(r *rig, c *xds.BootstrapConfig) { startAgent(r, c) }}
+
+func startAgent(r *rig, c *xds.BootstrapConfig) *agent.Agent {
+	a, err := agent.Start(agent.Config{Dir: r.t.TempDir(), Log: slog.New(slog.DiscardHandler)})
+	r.must(err)
+	r.t.Cleanup(func() { _ = a.Close() })
+	c.Agent, c.AgentCluster = a.Socket, agent.Cluster
+	return a
+}

@@ -1,0 +1,58 @@
+package envoy
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// AgentCluster is the static cluster that leads to the agent, the program beside Envoy. It speaks HTTP/2.
+const AgentCluster = "fleetgate_agent"
+
+// QuestionHeader is the gRPC metadata that holds a Question. A slot cannot carry context extensions, because ext_authz
+// reads them from the route's configuration of the slot itself.
+const QuestionHeader = "fleetgate-question"
+
+// Question is what the agent is asked about each request. It is not secret.
+type Question struct {
+	Check       string          `json:"check"`                 // the name of one of the agent's checkers
+	Credentials string          `json:"credentials,omitempty"` // the name of a secret in SDS
+	Settings    json.RawMessage `json:"settings,omitempty"`    // their type depends on Check
+}
+
+// AskAgent returns a filter that lets a request pass if the agent allows it. It pauses the request. Without an answer,
+// Envoy answers 503. The agent sees only the named headers, beside the method, the host and the path.
+func AskAgent(q Question, headers ...string) (*authzv3.ExtAuthz, error) {
+	text, err := json.Marshal(q)
+	if err != nil {
+		return nil, fmt.Errorf("envoy: question for the agent: %w", err)
+	}
+	// Envoy would expand a % in the value.
+	question := &corev3.HeaderValue{Key: QuestionHeader, Value: base64.RawURLEncoding.EncodeToString(text)}
+	return &authzv3.ExtAuthz{
+		TransportApiVersion: corev3.ApiVersion_V3,
+		StatusOnError:       &typev3.HttpStatus{Code: typev3.StatusCode_ServiceUnavailable},
+		AllowedHeaders:      anyOf(append([]string{":path"}, headers...)), // an empty list would mean all
+		EncodeRawHeaders:    true,                                         // else Envoy replaces bytes that are no UTF-8
+		Services: &authzv3.ExtAuthz_GrpcService{GrpcService: &corev3.GrpcService{
+			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{
+				EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: AgentCluster}},
+			Timeout:         durationpb.New(authorizationTimeout),
+			InitialMetadata: []*corev3.HeaderValue{question},
+		}},
+	}, nil
+}
+
+// ParseQuestion reads the value of QuestionHeader.
+func ParseQuestion(header string) (q Question, _ error) {
+	text, err := base64.RawURLEncoding.DecodeString(header)
+	if err == nil {
+		err = json.Unmarshal(text, &q)
+	}
+	return q, err
+}
