@@ -55,7 +55,7 @@ var internal = map[string][]string{
 	"translate": {"cluster/fleet/v1alpha1", "translate/address", "translate/envoy", "translate/event",
 		"cluster/policy/v1alpha1", "translate/format", "translate/internal/attach", "translate/internal/feature",
 		"translate/record", "translate/smallset"},
-	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/envoy", "translate/record"},
+	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/envoy", "translate/jwks", "translate/record"},
 	"cluster/policy/v1alpha1":    {},
 	"cmd/internal/policytest":    {}, // it contains only tests
 	"translate/internal/attach":  {"translate/record"},
@@ -100,6 +100,7 @@ var internal = map[string][]string{
 	"cluster/kubeclient":     {"cluster/scope", "translate/address"},
 	"cluster/scope":          {},
 	"translate/address":      {},
+	"translate/jwks":         {},
 	"xds/resource":           {},
 	"translate/event":        {},
 }
