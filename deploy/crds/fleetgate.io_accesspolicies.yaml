@@ -196,36 +196,298 @@ spec:
                   jwt:
                     description: jwt requires a bearer token.
                     properties:
+                      allowNoExpiry:
+                        description: allowNoExpiry accepts tokens without the claim
+                          exp, which are valid for as long as their key is.
+                        type: boolean
+                      audiences:
+                        description: |-
+                          audiences lists values, one of which the claim aud must be or contain. If it is left out, tokens that the issuer
+                          made for other applications are valid too.
+                        items:
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      claimHeaders:
+                        description: claimHeaders pass claims on to the backend.
+                        items:
+                          description: ClaimHeader copies a claim into a request header.
+                            A header of that name from the client is always removed.
+                          properties:
+                            claim:
+                              description: claim is the name of the claim, as in claims.
+                                A list or an object is sent as JSON in base64.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            header:
+                              description: header is the name of the header.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9-]+$
+                              type: string
+                          required:
+                          - claim
+                          - header
+                          type: object
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - header
+                        x-kubernetes-list-type: map
+                      forwardToken:
+                        description: forwardToken says whether the backend, and any
+                          later policy, gets the token. The default is true.
+                        type: boolean
+                      from:
+                        description: |-
+                          from lists where a token may be. The default is the header Authorization, after "Bearer ". If a request has
+                          several tokens, all must be valid.
+                        items:
+                          description: TokenSource is one place in a request.
+                          properties:
+                            cookie:
+                              description: cookie is the name of a cookie.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._-]+$
+                              type: string
+                            header:
+                              description: header is the name of a header.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9_-]+$
+                              type: string
+                            prefix:
+                              description: prefix is what precedes the token in the
+                                header, such as "Bearer ".
+                              maxLength: 64
+                              pattern: ^[ -~]+$
+                              type: string
+                            query:
+                              description: query is the name of a query parameter.
+                                Access logs show its value.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._-]+$
+                              type: string
+                          type: object
+                          x-kubernetes-validations:
+                          - message: set one of header, cookie and query
+                            rule: '[has(self.header), has(self.cookie), has(self.query)].filter(x,
+                              x).size() == 1'
+                          - message: prefix needs header
+                            rule: '!has(self.prefix) || has(self.header)'
+                        maxItems: 4
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                       issuer:
                         description: issuer is the value that the claim iss must have.
+                        maxLength: 1024
+                        minLength: 1
                         type: string
+                      keys:
+                        description: keys are the issuer's public keys.
+                        properties:
+                          caConfigMapRef:
+                            description: caConfigMapRef names PEM certificates that
+                              replace the system's authorities for url. The default
+                              key is ca.crt.
+                            properties:
+                              key:
+                                description: key is the key in its data. It can be
+                                  left out if there is only one.
+                                maxLength: 253
+                                type: string
+                              name:
+                                description: name is the name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          configMapRef:
+                            description: configMapRef names a JSON Web Key Set, or
+                              public keys in PEM. The default key is jwks.
+                            properties:
+                              key:
+                                description: key is the key in its data. It can be
+                                  left out if there is only one.
+                                maxLength: 253
+                                type: string
+                              name:
+                                description: name is the name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          url:
+                            description: url is the https URL of a JSON Web Key Set,
+                              which the proxies fetch.
+                            maxLength: 1024
+                            pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set either url or configMapRef
+                          rule: has(self.url) != has(self.configMapRef)
+                        - message: caConfigMapRef needs url
+                          rule: '!has(self.caConfigMapRef) || has(self.url)'
                     required:
                     - issuer
+                    - keys
                     type: object
+                    x-kubernetes-validations:
+                    - message: a token in a cookie is always forwarded
+                      rule: '!has(self.forwardToken) || self.forwardToken || !has(self.from)
+                        || self.from.all(f, !has(f.cookie))'
                   oidc:
                     description: oidc sends browsers to an OpenID Connect provider
                       to log in.
                     properties:
-                      issuer:
-                        description: issuer is the URL of the provider.
+                      afterLogoutPath:
+                        description: afterLogoutPath is where browsers go after a
+                          logout. The provider must know it. By default, they stay
+                          there.
+                        maxLength: 256
+                        pattern: ^/([A-Za-z0-9._~-]+/?)*$
                         type: string
+                      caConfigMapRef:
+                        description: |-
+                          caConfigMapRef names PEM certificates that replace the system's authorities for the provider. The default key is
+                          ca.crt.
+                        properties:
+                          key:
+                            description: key is the key in its data. It can be left
+                              out if there is only one.
+                            maxLength: 253
+                            type: string
+                          name:
+                            description: name is the name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      callbackPath:
+                        description: |-
+                          callbackPath is where the provider sends browsers back to, on the host that they asked for. The default is
+                          /oauth2/NAMESPACE/NAME/callback, with the namespace and name of the policy.
+                        maxLength: 256
+                        pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
+                        type: string
+                      claimHeaders:
+                        description: claimHeaders pass claims of the user on to the
+                          backend.
+                        items:
+                          description: ClaimHeader copies a claim into a request header.
+                            A header of that name from the client is always removed.
+                          properties:
+                            claim:
+                              description: claim is the name of the claim, as in claims.
+                                A list or an object is sent as JSON in base64.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            header:
+                              description: header is the name of the header.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9-]+$
+                              type: string
+                          required:
+                          - claim
+                          - header
+                          type: object
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - header
+                        x-kubernetes-list-type: map
+                      clientID:
+                        description: clientID is the name of the application at the
+                          provider.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      forwardAccessToken:
+                        description: forwardAccessToken sends the user's access token
+                          to the backend, in the header Authorization.
+                        type: boolean
+                      issuer:
+                        description: issuer is the https URL of the provider, exactly
+                          as its tokens have it. The proxies discover its endpoints.
+                        maxLength: 1024
+                        pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
+                        type: string
+                      logoutPath:
+                        description: logoutPath ends the session, also at the provider.
+                          The default is /oauth2/NAMESPACE/NAME/logout.
+                        maxLength: 256
+                        pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
+                        type: string
+                      scopes:
+                        description: |-
+                          scopes are requested in addition to openid. The default is profile and email. Many providers issue refresh tokens
+                          only for offline_access.
+                        items:
+                          maxLength: 256
+                          pattern: ^[!#-\[\]-~]+$
+                          type: string
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      secretRef:
+                        description: secretRef names the client secret in a Secret.
+                          The default key is client-secret. A new value ends all sessions.
+                        properties:
+                          key:
+                            description: key is the key in its data. It can be left
+                              out if there is only one.
+                            maxLength: 253
+                            type: string
+                          name:
+                            description: name is the name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
                     required:
+                    - clientID
                     - issuer
+                    - secretRef
                     type: object
                 type: object
               claims:
                 description: claims must all hold for the client's token.
                 items:
-                  description: Claim is a condition on a claim of a token.
+                  description: Claim is a condition on a claim of a token. If it does
+                    not hold, the request is answered with 403.
                   properties:
                     anyOf:
                       description: anyOf lists values, one of which the claim must
-                        be or contain.
+                        be or contain. The claims scope and scp are split at spaces.
                       items:
+                        maxLength: 256
+                        minLength: 1
                         type: string
+                      maxItems: 64
+                      minItems: 1
                       type: array
+                      x-kubernetes-list-type: atomic
                     name:
-                      description: name is the name of the claim.
+                      description: |-
+                        name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
+                        in https://example.com/roles. Write \. for another dot that belongs to a name.
+                      maxLength: 256
+                      minLength: 1
                       type: string
                   required:
                   - anyOf

@@ -1,0 +1,128 @@
+package feature
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	rbacv3 "github.com/envoyproxy/go-control-plane/envoy/config/rbac/v3"
+	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+)
+
+// payloadNamespace is the namespace of dynamic metadata in which JWT and OIDC leave the claims of a request.
+const payloadNamespace = "envoy.filters.http.jwt_authn"
+
+// payloadKey returns the key of the policy's claims in payloadNamespace.
+func (g *Guard) payloadKey() string { return g.Policy.Namespace + "/" + g.Policy.Name }
+
+// scopeClaims hold words with spaces between them (RFC 8693, 4.2).
+var scopeClaims = []string{"scope", "scp"}
+
+// addClaims answers 403 unless all conditions on claims hold.
+func addClaims(g *Guard) error {
+	if len(g.Spec.Claims) == 0 {
+		return nil
+	}
+	if a := g.Spec.Authentication; a == nil || a.JWT == nil && a.OIDC == nil {
+		return errors.New("only a token has claims: add authentication.jwt or authentication.oidc")
+	}
+	var all []*rbacv3.Principal
+	for _, c := range g.Spec.Claims {
+		path, err := splitClaim(c.Name)
+		if err != nil {
+			return err
+		}
+		m := &matcherv3.MetadataMatcher{Filter: payloadNamespace, Value: isOrContains(c.AnyOf)}
+		for _, key := range append([]string{g.payloadKey()}, path...) {
+			m.Path = append(m.Path, &matcherv3.MetadataMatcher_PathSegment{
+				Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: key}})
+		}
+		all = append(all, &rbacv3.Principal{Identifier: &rbacv3.Principal_SourcedMetadata{
+			SourcedMetadata: &rbacv3.SourcedMetadata{MetadataMatcher: m}}})
+		g.describe("claims."+c.Name, strings.Join(c.AnyOf, ", "))
+	}
+	g.run(require("claims", all))
+	return nil
+}
+
+// splitClaim returns the keys that lead from a token's payload to a claim: see v1alpha1.Claim.
+func splitClaim(name string) ([]string, error) {
+	const dot = "\x00"
+	path := []string{strings.ReplaceAll(name, `\.`, dot)}
+	if !strings.Contains(name, "/") {
+		path = strings.Split(path[0], ".")
+	}
+	if slices.Contains(path, "") || strings.Contains(name, dot) {
+		return nil, fmt.Errorf(`%q is no name of a claim: write it like groups or realm_access.roles`, name)
+	}
+	for i := range path {
+		path[i] = strings.ReplaceAll(path[i], dot, ".")
+	}
+	return path, nil
+}
+
+// isOrContains matches one of some values, or a list with one. Values also match the boolean or integer they spell.
+func isOrContains(values []string) *matcherv3.ValueMatcher {
+	var each []*matcherv3.ValueMatcher
+	for _, v := range values {
+		each = append(each, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_StringMatch{
+			StringMatch: &matcherv3.StringMatcher{MatchPattern: &matcherv3.StringMatcher_Exact{Exact: v}}}})
+		if v == "true" || v == "false" {
+			each = append(each,
+				&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: v == "true"}})
+		}
+		// Envoy reads numbers as doubles, in which larger integers equal their neighbours.
+		if n, err := strconv.ParseInt(v, 10, 53); err == nil && strconv.FormatInt(n, 10) == v {
+			each = append(each, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_DoubleMatch{
+				DoubleMatch: &matcherv3.DoubleMatcher{MatchPattern: &matcherv3.DoubleMatcher_Exact{Exact: float64(n)}}}})
+		}
+	}
+	inList := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_ListMatch{
+		ListMatch: &matcherv3.ListMatcher{MatchPattern: &matcherv3.ListMatcher_OneOf{OneOf: anyValue(each)}}}}
+	return anyValue(append(slices.Clip(each), inList))
+}
+
+// anyValue matches what one of some matchers does. Envoy rejects an alternative of one.
+func anyValue(each []*matcherv3.ValueMatcher) *matcherv3.ValueMatcher {
+	if len(each) == 1 {
+		return each[0]
+	}
+	return &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_OrMatch{
+		OrMatch: &matcherv3.OrMatcher{ValueMatchers: each}}}
+}
+
+// notForClaims lists the headers that frame or route a request, or that other checks read.
+var notForClaims = []string{"host", "connection", "content-length", "transfer-encoding", "te", "upgrade", "keep-alive",
+	"proxy-connection", "expect", "cookie", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
+	"x-forwarded-client-cert"}
+
+// checkClaimHeaders returns the path of each claim. Headers that are taken, in lower case, cannot hold one.
+func checkClaimHeaders(in []v1alpha1.ClaimHeader, taken []string) (paths [][]string, _ error) {
+	for i, h := range in {
+		name := strings.ToLower(h.Header)
+		if slices.Contains(taken, name) || slices.Contains(notForClaims, name) ||
+			strings.HasPrefix(name, "x-envoy-") || strings.HasPrefix(name, "x-fleetgate-") {
+			return nil, fmt.Errorf("claimHeaders[%d]: the header %s has another use: choose one like X-User", i, h.Header)
+		}
+		path, err := splitClaim(h.Claim)
+		if err != nil {
+			return nil, fmt.Errorf("claimHeaders[%d]: %w", i, err)
+		}
+		paths, taken = append(paths, path), append(taken, name)
+	}
+	return paths, nil
+}
+
+func describeClaimHeaders(g *Guard, field string, in []v1alpha1.ClaimHeader) {
+	var each []string
+	for _, h := range in {
+		each = append(each, h.Header+" from "+h.Claim)
+	}
+	if len(each) > 0 {
+		g.describe(field, strings.Join(each, ", "))
+	}
+}
