@@ -80,7 +80,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	if c.RE2Program == 0 {
 		c.RE2Program = RE2Program
 	}
-	clusters := []any{cluster}
+	clusters, listeners := []any{cluster}, []any{limiterListener()}
 	if c.Collector != "" {
 		collector, err := grpcCluster(c.CollectorCluster, []string{c.Collector})
 		if err != nil {
@@ -100,7 +100,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 			"typed_config": object{"@type": typeInternal}}},
 		"node":                  object{"id": c.ProxyID, "cluster": c.FleetCluster},
 		"dynamic_resources":     dynamicResources(c.Families),
-		"static_resources":      object{"clusters": clusters},
+		"static_resources":      object{"clusters": append(clusters, limiterCluster()), "listeners": listeners},
 		"stats_config":          statsConfig(),
 		"deferred_stat_options": object{"enable_deferred_creation_stats": true},
 		"cluster_manager":       object{"enable_deferred_cluster_creation": true}, // in each worker, at its first use
@@ -201,7 +201,7 @@ func overloadManager(c BootstrapConfig) object {
 // reads them for a single Service. Those about requests, connections and members remain. It also excludes those about
 // fetching each tenant's connection manager, which never changes.
 func statsConfig() object {
-	patterns := []any{object{"prefix": "extension_config_discovery."}}
+	patterns := append(limiterStats(), object{"prefix": "extension_config_discovery."})
 	for _, part := range []string{".circuit_breakers.", ".lb_", ".assignment_", ".upstream_flow_control_",
 		".upstream_cx_http", ".upstream_internal_", ".retry_or_shadow_", ".bind_errors", ".original_dst_",
 		".max_host_weight"} {

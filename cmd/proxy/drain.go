@@ -99,14 +99,15 @@ func (w *watch) post(path string, log *slog.Logger) {
 	_ = resp.Body.Close()
 }
 
-// listeners returns the number of active and warming listeners (Envoy: "Listener manager statistics").
+// listeners returns the number of active and warming listeners (Envoy: "Listener manager statistics"), without the
+// limiter, which every bootstrap has.
 func (w *watch) listeners() (int64, error) {
 	stats, err := w.stats(`^listener_manager\.total_listeners_(active|warming)$`)
 	var n int64
 	for _, s := range stats {
 		n += s.Value
 	}
-	return n, err
+	return max(0, n-1), err
 }
 
 // underway returns the number of requests, upgraded connections and non-HTTP connections that clients wait for.
