@@ -55,10 +55,11 @@ var internal = map[string][]string{
 	"translate": {"cluster/fleet/v1alpha1", "translate/address", "translate/envoy", "translate/event",
 		"cluster/policy/v1alpha1", "translate/format", "translate/internal/attach", "translate/internal/feature",
 		"translate/record", "translate/smallset"},
-	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/envoy", "translate/jwks", "translate/record"},
-	"cluster/policy/v1alpha1":    {},
-	"cmd/internal/policytest":    {}, // it contains only tests
-	"translate/internal/attach":  {"translate/record"},
+	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/envoy", "translate/jwks", "translate/record",
+		"xds/resource"},
+	"cluster/policy/v1alpha1":   {},
+	"cmd/internal/policytest":   {}, // it contains only tests
+	"translate/internal/attach": {"translate/record"},
 	"translate/assemble": {"translate/envoy", "translate/parallel", "translate/record", "translate/smallset",
 		"xds/resource"},
 	"translate/envoy":      {},

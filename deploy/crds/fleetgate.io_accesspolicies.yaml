@@ -502,11 +502,61 @@ spec:
                 items:
                   description: RateLimit limits the number of requests in a period.
                   properties:
+                    by:
+                      description: by gives each client a limit of its own. Without
+                        it, all requests count together.
+                      properties:
+                        name:
+                          description: name is the name of the header or claim.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9_.:/@#~+-]+$
+                          type: string
+                        type:
+                          description: |-
+                            type is Address for the client's IPv4 address or IPv6 /64 network, Header for a header of the request, or Claim
+                            for a claim of the token that this policy has validated.
+                          enum:
+                          - Address
+                          - Header
+                          - Claim
+                          type: string
+                      required:
+                      - type
+                      type: object
+                      x-kubernetes-validations:
+                      - message: the types Header and Claim need a name, and Address
+                          has none
+                        rule: has(self.name) == (self.type != 'Address')
+                      - message: the name of a header consists of letters, digits,
+                          '-', '_' and '.'
+                        rule: self.type != 'Header' || !has(self.name) || self.name.matches('^[A-Za-z0-9_.-]+$')
+                    per:
+                      description: per is the period.
+                      enum:
+                      - Second
+                      - Minute
+                      - Hour
+                      - Day
+                      type: string
                     requests:
-                      description: requests is the number of requests.
+                      description: requests is the number of requests in a period.
+                        All of them may arrive at once.
                       format: int32
+                      maximum: 10000000
+                      minimum: 1
                       type: integer
+                    scope:
+                      description: |-
+                        scope says where requests count together. Proxy, the default, means that each Envoy counts on its own. Global
+                        means all Envoys of all clusters, for policies of this namespace and name. That needs a rate limit service;
+                        without one, or while it does not answer, each Envoy counts on its own.
+                      enum:
+                      - Proxy
+                      - Global
+                      type: string
                   required:
+                  - per
                   - requests
                   type: object
                 maxItems: 8
@@ -581,6 +631,10 @@ spec:
             x-kubernetes-validations:
             - message: claims need authentication.jwt or authentication.oidc
               rule: '!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt)
+                || has(self.authentication.oidc))'
+            - message: a rate limit by Claim needs authentication.jwt or authentication.oidc
+              rule: '!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) ||
+                l.by.type != ''Claim'') || has(self.authentication) && (has(self.authentication.jwt)
                 || has(self.authentication.oidc))'
           status:
             description: |-

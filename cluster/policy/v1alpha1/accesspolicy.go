@@ -34,6 +34,7 @@ type AccessPolicyList struct {
 
 // AccessPolicySpec is what a request must pass.
 // +kubebuilder:validation:XValidation:rule="!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="claims need authentication.jwt or authentication.oidc"
+// +kubebuilder:validation:XValidation:rule="!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) || l.by.type != 'Claim') || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="a rate limit by Claim needs authentication.jwt or authentication.oidc"
 type AccessPolicySpec struct {
 	// targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
 	// listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
