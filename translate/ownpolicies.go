@@ -27,7 +27,11 @@ func (v *view) ownPolicies(kind string, of record.Object) (out attach.Candidates
 	if kind != kindAccess && !v.c.cfg.Allows(format.Policies) {
 		return nil
 	}
-	members := v.c.sets[candidatesOf(kind, of.Namespace, targetOfObject(of))]
+	in := candidatesOf(kind, of.Namespace, targetOfObject(of))
+	members := v.c.sets[in]
+	if len(members) == 0 && kind != kindAccess { // for those, see inDoubt
+		v.missingInSet(in)
+	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		out = append(out, members[name].(*attach.Policy))
 	}
