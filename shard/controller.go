@@ -151,7 +151,8 @@ func (c *Controller) isRelevant(id event.Ref) bool {
 	if id.Kind == "Namespace" && id.Name != "" {
 		return Contains(c.shard, id.Name)
 	}
-	return !translate.Local(id.Kind) || id.Name == "" || Contains(c.shard, id.Namespace)
+	return !translate.Local(id.Kind) || id.Name == "" || id.Namespace == "" && id.Name == event.Any ||
+		Contains(c.shard, id.Namespace)
 }
 
 // deliver queues events; it never blocks.

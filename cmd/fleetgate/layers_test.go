@@ -69,7 +69,7 @@ var internal = map[string][]string{
 	"cluster/installation": {"cluster/fleet", "cluster/kubeclient", "cluster/scope"},
 	"cluster/registration": {"cluster/kubeclient", "cluster/scope", "deploy"},
 	"cluster/member/directory": {"cluster/atomicfile", "cluster/member", "cluster/member/manifest",
-		"cluster/store", "translate/event"},
+		"cluster/policy/v1alpha1", "cluster/store", "translate/event"},
 	"cluster/store": {"cluster/atomicfile", "cluster/scope", "translate/format", "translate/parallel", "translate/record",
 		"translate/smallset"},
 	"translate/changes":  {"translate/record"},

@@ -24,14 +24,18 @@ type Event struct {
 	Packed *Compact
 	// Unknown is set, with a nil Object, if it is unknown whether the object exists: for instance, a file that was already
 	// malformed when it was first read may contain it. An empty Kind stands for all objects that have not been delivered,
-	// and an empty Name for all objects of a kind that the cluster does not serve. A later event with the same name ends
-	// this state.
+	// and an empty Name for all objects of a kind that the cluster does not serve. See also Any. A later event with the
+	// same name ends this state.
 	Unknown bool
 	// By names who made the change: the field manager of a Kubernetes object, or a file; "" = unknown.
 	By string
 	// Denied is set for an unknown object that was requested by name if the cluster forbids reading it.
 	Denied bool
 }
+
+// Any is the Name of an unknown event that stands for the objects of a kind that the cluster serves, but that cannot be
+// listed: those of the event's namespace, or of all if it has none.
+const Any = "*"
 
 // Ref names an object.
 type Ref struct{ Kind, Namespace, Name string }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
 // tree tracks the files of all directories: the last known state of each file, and whether and when to read it again.
@@ -238,6 +239,13 @@ func (t *tree) unknown() map[member.Ref]bool {
 			out[key] = true
 			if key.Namespace != "" {
 				out[member.Ref{Kind: "Namespace", Name: key.Namespace}] = true
+			}
+		}
+	}
+	for at := range t.inventory.faulty {
+		for key := range t.inventory.files[at].Refused {
+			if key.Kind == policyv1.KindAccess { // even in a file that was valid: its routes must not be served without it
+				out[key] = true
 			}
 		}
 	}

@@ -49,6 +49,27 @@ func TestFileBrokenFromTheFirstIsUnknown(t *testing.T) {
 	})
 }
 
+// TestInvalidAccessPolicyIsUnknown: a policy that has never been valid is unknown, whether or not its file was valid
+// before.
+func TestInvalidAccessPolicyIsUnknown(t *testing.T) {
+	t.Parallel()
+	policy := func(name, address string) string {
+		return "\n---\n{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {namespace: shop, name: " + name +
+			"}, spec: {addresses: {allow: [" + address + "]}}}\n"
+	}
+	p := member.Ref{Kind: "AccessPolicy", Namespace: "shop", Name: "p"}
+	q := member.Ref{Kind: "AccessPolicy", Namespace: "shop", Name: "q"}
+	w := start(t, map[string]string{"a.yaml": service("a", 1), "p.yaml": policy("p", "office")}, newWatcher)
+	w.awaitSynced()
+	w.write("a.yaml", service("a", 2)+policy("q", "office"))
+	w.awaitPort("a", 2)
+	if !w.doubted(p) || !w.doubted(q) {
+		t.Fatalf("unknown are: in a new file %v, in a file that was valid %v", w.doubted(p), w.doubted(q))
+	}
+	w.write("a.yaml", service("a", 2)+policy("q", "192.0.2.1"))
+	w.await("the corrected policy", func() bool { return !w.doubted(q) })
+}
+
 // TestBrokenFileThatIsDeletedIsAbsent: once a broken file is deleted, its objects are absent, no longer unknown.
 func TestBrokenFileThatIsDeletedIsAbsent(t *testing.T) {
 	bothWatchers(t, func(t *testing.T, watch func(*eventQueue) (watcher, error)) {

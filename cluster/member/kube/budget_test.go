@@ -39,7 +39,7 @@ func TestClusterBeyondItsBudget(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		r := &runner{Source: s, ctx: ctx, unknown: map[*kind]bool{}, followed: map[place]*follower{},
+		r := &runner{Source: s, ctx: ctx, followed: map[place]*follower{},
 			crowded: map[*follower]bool{}}
 		f := &follower{kind: kindOf("HTTPRoute"), version: "v1", stop: func() {}}
 		r.followed[place{kind: f.kind}] = f

@@ -107,7 +107,8 @@ func (r *runner) setMissing(k *kind, missing bool) {
 	before, known := r.missing[k]
 	r.missing[k] = missing
 	r.mu.Unlock()
-	if k.group == gatewayGroup && missing && !(known && before) {
+	r.accessLost = r.accessLost || k == access && missing
+	if (k.group == gatewayGroup || k.group == access.group && k.newer) && missing && !(known && before) {
 		r.events = append(r.events, member.Event{Kind: k.name, Unknown: true})
 		r.unknown[k] = true
 	}

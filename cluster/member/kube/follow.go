@@ -48,6 +48,10 @@ type follower struct {
 	synced  bool // a complete list was processed; only the loop uses it
 	denied  bool // an event has reported that its objects may not be read; only the loop uses it
 
+	// Only the loop uses these.
+	failures int  // of requests, since it last worked
+	awaited  bool // it was started for events that wait for its list
+
 	reading
 
 	arriving *kubeclient.Reservation

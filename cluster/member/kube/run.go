@@ -30,7 +30,6 @@ type runner struct {
 	running       sync.WaitGroup
 	id            types.UID // of the cluster
 	followed      map[place]*follower
-	unknown       map[*kind]bool // kinds that were reported as unknown
 	single        map[member.Ref]*follower
 	indexes       map[place]*index
 	reads         int  // in flight, of members of indexes
@@ -49,9 +48,11 @@ type runner struct {
 // Run implements member.Source.
 func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synced bool)) error {
 	ctx, stop := context.WithCancel(ctx)
-	r := &runner{Source: s, ctx: ctx, sink: sink, followed: map[place]*follower{}, unknown: map[*kind]bool{},
+	r := &runner{Source: s, ctx: ctx, sink: sink, followed: map[place]*follower{},
 		single: map[member.Ref]*follower{}, indexes: map[place]*index{},
 		crowded: map[*follower]bool{}, flooding: map[*follower]bool{}}
+	r.events = s.postponed
+	defer func() { s.postponed = r.events }()
 	defer r.running.Wait()
 	defer stop()
 	defer r.stopSingles() // the next Run follows them again
@@ -176,6 +177,7 @@ func (r *runner) current(f *follower) bool {
 // handleResult processes the outcome of a follower's request.
 func (r *runner) handleResult(f *follower, err error) {
 	what := f.what()
+	f.recordOutcome(err)
 	if needsNoReport(err) {
 		return
 	}
@@ -183,7 +185,7 @@ func (r *runner) handleResult(f *follower, err error) {
 		if !f.synced || r.keeps(f) {
 			r.list(delta{from: f, whole: true})
 		}
-		err = nil
+		err, f.failures = nil, 0
 	}
 	r.note(what, err)
 	r.reportDenied(f, err)
@@ -205,7 +207,7 @@ func needsNoReport(err error) bool {
 // handleDelta processes what a follower observed.
 func (r *runner) handleDelta(d delta) {
 	k := d.from.kind
-	d.from.denied = false
+	d.from.denied, d.from.failures = false, 0
 	switch {
 	case d.whole && d.from.only != nil:
 		r.applySingle(*d.from.only, d.objects, d.by)
@@ -259,6 +261,7 @@ func (r *runner) list(d delta) {
 	}
 	r.reportMissing(d.from)
 	d.from.synced = true
+	r.holdLostAccess(d.from)
 	if r.unknown[k] && r.listed(k) {
 		delete(r.unknown, k)
 		r.events = append(r.events, member.Event{Kind: k.name})
@@ -292,6 +295,7 @@ func (r *runner) confirm() {
 				continue
 			}
 		}
+		r.accessLost = r.accessLost || k == access && !defined
 		r.mu.Lock()
 		gone = r.kept[k].resolve(defined)
 		r.mu.Unlock()
@@ -311,7 +315,9 @@ func (r *runner) emitDeleted(k *kind, gone []key) {
 
 // deliver passes the collected events to the sink, and reports whether every kind has been listed.
 func (r *runner) deliver() {
-	synced := r.complete()
+	later := r.checkAccess()
+	defer func() { r.events = later }()
+	synced := r.complete() && (r.announced || len(later) == 0)
 	if len(r.events) == 0 && (!synced || r.announced) {
 		return
 	}
@@ -324,7 +330,7 @@ func (r *runner) deliver() {
 	}
 	r.mu.Unlock()
 	r.sink(r.events, synced)
-	r.events, r.announced = nil, synced
+	r.announced = synced
 }
 
 // packed returns the kept form of an event's object, or nil if another version is kept. The caller holds mu.
@@ -366,7 +372,7 @@ func (r *runner) complete() bool {
 		return false
 	}
 	for _, f := range r.followed {
-		if !f.synced && !f.denied {
+		if !f.synced && !f.denied && (f.kind != access || !r.hidden[f.in]) {
 			return false
 		}
 	}

@@ -26,6 +26,7 @@ func TestOneAPIServer(t *testing.T) {
 		apiserver.Part{Name: "Tells", Run: tells},
 		apiserver.Part{Name: "ServiceExports", Run: serviceExports},
 		apiserver.Part{Name: "EarlierRights", Run: earlierRights},
+		apiserver.Part{Name: "UnreadableAccess", Run: unreadableAccess},
 		apiserver.Part{Name: "ScopeChanges", Run: scopeChanges},
 		apiserver.Part{Name: "RightsSuffice", Run: rightsSuffice},
 	)

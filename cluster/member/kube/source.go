@@ -40,11 +40,17 @@ type Source struct {
 
 	identified chan struct{} // closed when uid is set
 
-	mu       sync.Mutex // guards the fields below; only the loop writes versions, missing and synced
+	// Only the loop uses these. They outlast a Run, as its events do.
+	unknown    map[*kind]bool // kinds that were reported as unknown
+	postponed  []member.Event // not delivered by the last Run
+	accessLost bool           // the CRD of AccessPolicies was missing, and they have not been listed since
+
+	mu       sync.Mutex // guards the fields below; only the loop writes versions, missing, hidden and synced
 	uid      types.UID  // of the cluster; once set, it never changes
 	kept     map[*kind]*kept
 	versions map[*kind]string // API version in which each kind is followed
 	missing  map[*kind]bool   // kinds that discovery did not find
+	hidden   map[string]bool  // namespaces whose AccessPolicies cannot be listed, "" = all
 	synced   bool
 	requests
 	expected    map[*kind]map[key]bool   // see Expect; removed by the first list of their kind
@@ -80,6 +86,7 @@ func New(c kubeclient.Cluster, hold func(context.Context) (bool, error)) (*Sourc
 		budget: kubeclient.NewBudget(c.MaxObjects, c.MaxBytes),
 		writes: flowcontrol.NewTokenBucketRateLimiter(writesPerSecond, writesAtOnce),
 		kept:   map[*kind]*kept{}, versions: map[*kind]string{}, missing: map[*kind]bool{},
+		unknown: map[*kind]bool{}, hidden: map[string]bool{},
 		requests: newRequests(), problems: map[string]string{},
 		ownStatuses: map[member.Ref]ownStatus{},
 	}
@@ -130,6 +137,9 @@ func (s *Source) kindProblems() []member.Problem {
 		out = append(out, member.Problem{File: "cluster " + s.name, Object: gateways.name,
 			Message: "the cluster does not serve the Gateway API. " +
 				"Install its CRDs; no restart is needed"})
+	}
+	if len(s.hidden) > 0 {
+		out = append(out, member.Problem{File: "cluster " + s.name, Object: access.name, Message: hiddenProblem})
 	}
 	for _, k := range kinds {
 		report := func(message string) {
