@@ -4,6 +4,7 @@
     python3 deploy/fetch.py image amd64|arm64 DIRECTORY    what the image contains besides Fleetgate
     python3 deploy/fetch.py helm DIRECTORY                 helm, with which a test renders the chart
     python3 deploy/fetch.py syft DIRECTORY                 syft, which writes the SBOMs of a release
+    python3 deploy/fetch.py oauth2-proxy DIRECTORY         oauth2-proxy, for the test of forward authentication
     python3 deploy/fetch.py kubernetes DIRECTORY           the control plane of the oldest supported Kubernetes
 
 Wheels are pinned in deploy/tools.txt, packages of conda-forge here. The latter stay available after a newer one is out.
@@ -25,6 +26,7 @@ GLIBC = {
 }
 HELM = ("kubernetes-helm ==4.1.3 h519d9b9_0", "8c8fbc224bbff34cfebed75cb06fc79695bc86d19fb9d6e751e6878068666edf")
 SYFT = ("syft ==1.44.0 hfc2019e_0", "52dd0df33a38f6c4d226431bba6da36e6af9a7ed85d1f30c6909bb307bca5f90")
+OAUTH2_PROXY = ("oauth2-proxy ==7.15.1 ha8f183a_0", "8783036839c1f9ea9bf7225aa0c2ac33243628e574385eea63865077d99835f5")
 KUBERNETES = ("kubernetes-server ==1.30.3 haa56f51_0",
               "f56586392571c56af013cdf364167ae8dc7d7ab93acc06bab90d5133f62a60f6")
 
@@ -98,6 +100,8 @@ if sys.argv[1] == "image":
     image(sys.argv[2], pathlib.Path(sys.argv[3]))
 elif sys.argv[1] == "syft":
     from_conda_forge(SYFT, "linux-64", {"bin/syft": pathlib.Path(sys.argv[2]) / "syft"})
+elif sys.argv[1] == "oauth2-proxy":
+    from_conda_forge(OAUTH2_PROXY, "linux-64", {"bin/oauth2-proxy": pathlib.Path(sys.argv[2]) / "oauth2-proxy"})
 elif sys.argv[1] == "kubernetes":
     programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"]
     from_conda_forge(KUBERNETES, "linux-64", {f"bin/{name}": pathlib.Path(sys.argv[2]) / name for name in programs})

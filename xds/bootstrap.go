@@ -80,7 +80,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	if c.RE2Program == 0 {
 		c.RE2Program = RE2Program
 	}
-	clusters, listeners := []any{cluster}, []any{limiterListener()}
+	clusters, listeners := []any{cluster}, []any{limiterListener(), askerListener()}
 	if c.Collector != "" {
 		collector, err := grpcCluster(c.CollectorCluster, []string{c.Collector})
 		if err != nil {
@@ -93,6 +93,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	if c.Agent != "" {
 		clusters = append(clusters, agentCluster(c))
 	}
+	own := []any{ownCluster(resource.Limiter), ownCluster(resource.Asker)}
 	out := object{
 		"layered_runtime": object{"layers": []any{object{"name": "fleetgate",
 			"static_layer": object{"re2.max_program_size.error_level": c.RE2Program, resource.DirectoryKey: 100}}}},
@@ -100,7 +101,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 			"typed_config": object{"@type": typeInternal}}},
 		"node":                  object{"id": c.ProxyID, "cluster": c.FleetCluster},
 		"dynamic_resources":     dynamicResources(c.Families),
-		"static_resources":      object{"clusters": append(clusters, limiterCluster()), "listeners": listeners},
+		"static_resources":      object{"clusters": append(clusters, own...), "listeners": listeners},
 		"stats_config":          statsConfig(),
 		"deferred_stat_options": object{"enable_deferred_creation_stats": true},
 		"cluster_manager":       object{"enable_deferred_cluster_creation": true}, // in each worker, at its first use

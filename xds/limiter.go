@@ -3,7 +3,6 @@ package xds
 import (
 	_ "embed"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -18,21 +17,6 @@ const limiterBuckets = 50_000
 var hashKeys string
 
 const typeExtensions = "type.googleapis.com/envoy.extensions."
-
-// limiterCluster uses HTTP/2, so that one connection serves a worker, and no value can break out of its header.
-func limiterCluster() object {
-	address := object{"envoy_internal_address": object{"server_listener_name": resource.Limiter}}
-	const unlimited = math.MaxUint32 // a client's request has at most one request here
-	return object{
-		"name": resource.Limiter, "type": "STATIC", "connect_timeout": "10s",
-		"load_assignment": object{"cluster_name": resource.Limiter,
-			"endpoints": []any{object{"lb_endpoints": []any{object{"endpoint": object{"address": address}}}}}},
-		"circuit_breakers": object{"thresholds": []any{object{"max_connections": uint32(unlimited),
-			"max_pending_requests": uint32(unlimited), "max_requests": uint32(unlimited)}}},
-		"typed_extension_protocol_options": object{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": object{
-			"@type": typeHTTPOptions, "explicit_http_config": object{"http2_protocol_options": object{}}}},
-	}
-}
 
 func limiterListener() object {
 	const lua = "envoy.filters.http.lua"
@@ -51,23 +35,7 @@ func limiterListener() object {
 				"@type": "type.googleapis.com/envoy.config.route.v3.FilterConfig", "config": object{}}}},
 		object{"direct_response": admit, "match": object{"prefix": ""}},
 	}
-	manager := object{
-		"@type":       typeExtensions + "filters.network.http_connection_manager.v3.HttpConnectionManager",
-		"stat_prefix": resource.Limiter, "codec_type": "HTTP2", "http_filters": filters,
-		"generate_request_id": false, "max_request_headers_kb": 256,
-		// The connection is shared by all clients of a worker. Only the cluster closes it, when it is idle.
-		"common_http_protocol_options": object{"idle_timeout": "0s"},
-		"http2_protocol_options":       object{"override_stream_error_on_invalid_http_message": true},
-		"route_config": object{"virtual_hosts": []any{
-			object{"name": resource.Limiter, "domains": []any{"*"}, "routes": routes}}},
-	}
-	return object{
-		"name": resource.Limiter, "internal_listener": object{}, "stat_prefix": resource.Limiter,
-		// Its requests belong to those that another listener has accepted already.
-		"drain_type": "MODIFY_ONLY", "bypass_overload_manager": true, "ignore_global_conn_limit": true,
-		"filter_chains": []any{object{"filters": []any{
-			object{"name": "envoy.filters.network.http_connection_manager", "typed_config": manager}}}},
-	}
+	return ownListener(resource.Limiter, filters, routes)
 }
 
 // bucketFilter holds the buckets of one class. One filter for all classes would charge the longest period first.
@@ -99,7 +67,7 @@ func bucketFilter(class resource.BucketClass) object {
 // twice, or count requests that a class has nothing to do with.
 func limiterStats() (out []any) {
 	for _, prefix := range []string{"http.", "listener.", "cluster."} {
-		out = append(out, object{"prefix": prefix + resource.Limiter + "."})
+		out = append(out, object{"prefix": prefix + resource.Limiter + "."}, object{"prefix": prefix + resource.Asker + "."})
 	}
 	for _, name := range []string{"enabled", "enforced", "ok"} {
 		out = append(out, object{"suffix": ".http_local_rate_limit." + name})

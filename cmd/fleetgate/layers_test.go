@@ -40,7 +40,7 @@ var internal = map[string][]string{
 		"translate/explain", "translate/format", "translate/record", "xds", "xds/resource"},
 	"cmd/replica/internal/keyset": {"cluster/pki", "cluster/seal"},
 	"cmd/proxy": {"cluster/atomicfile", "cluster/enroll", "cluster/pki", "cmd/loopback", "cmd/supervisor",
-		"translate/address", "translate/envoy", "xds"},
+		"translate/address", "translate/envoy", "xds/resource", "xds"},
 	"cmd/client":     {"cmd/api"},
 	"cmd/loopback":   {},
 	"cmd/supervisor": {},
@@ -62,7 +62,7 @@ var internal = map[string][]string{
 	"translate/internal/attach": {"translate/record"},
 	"translate/assemble": {"translate/envoy", "translate/parallel", "translate/record", "translate/smallset",
 		"xds/resource"},
-	"translate/envoy":      {},
+	"translate/envoy":      {"xds/resource"},
 	"cluster/sim":          {}, // a simulation, which contains only tests
 	"cluster/pki":          {"cluster/atomicfile"},
 	"cluster/seal":         {"cluster/atomicfile"},

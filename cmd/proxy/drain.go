@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // watch serves the health endpoints of an Envoy, and drains it.
@@ -99,15 +101,15 @@ func (w *watch) post(path string, log *slog.Logger) {
 	_ = resp.Body.Close()
 }
 
-// listeners returns the number of active and warming listeners (Envoy: "Listener manager statistics"), without the
-// limiter, which every bootstrap has.
+// listeners returns the number of active and warming listeners (Envoy: "Listener manager statistics"), without those
+// that every bootstrap has.
 func (w *watch) listeners() (int64, error) {
 	stats, err := w.stats(`^listener_manager\.total_listeners_(active|warming)$`)
 	var n int64
 	for _, s := range stats {
 		n += s.Value
 	}
-	return max(0, n-1), err
+	return max(0, n-resource.OwnListeners), err
 }
 
 // underway returns the number of requests, upgraded connections and non-HTTP connections that clients wait for.

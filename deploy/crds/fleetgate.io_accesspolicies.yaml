@@ -121,7 +121,8 @@ spec:
                     description: forward asks a server about each request.
                     properties:
                       backendRef:
-                        description: backendRef is the server.
+                        description: backendRef is the server. In another namespace,
+                          it needs a ReferenceGrant from AccessPolicy.
                         properties:
                           group:
                             default: ""
@@ -190,6 +191,51 @@ spec:
                         - message: Must have port for Service reference
                           rule: '(size(self.group) == 0 && self.kind == ''Service'')
                             ? has(self.port) : true'
+                      path:
+                        description: path is what the proxy asks for with GET, such
+                          as /oauth2/auth. It may have a query. The default is /.
+                        maxLength: 1024
+                        pattern: ^/
+                        type: string
+                      requestHeaders:
+                        description: requestHeaders are sent to the server besides
+                          Authorization, Cookie, Accept and the other usual ones.
+                        items:
+                          maxLength: 256
+                          pattern: ^[-A-Za-z0-9_.]+$
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: set
+                      responseHeaders:
+                        description: |-
+                          responseHeaders of the server are passed to the backend. Those of a client with these names are removed, except for
+                          Authorization and Cookie.
+                        items:
+                          maxLength: 256
+                          pattern: ^[-A-Za-z0-9_.]+$
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: set
+                      signIn:
+                        description: signIn redirects browsers if the server answers
+                          401.
+                        properties:
+                          returnParameter:
+                            description: returnParameter is the query parameter that
+                              gets the URL of the request. The default is rd.
+                            maxLength: 64
+                            type: string
+                          url:
+                            description: url is a URL, or a path on the host of the
+                              request, such as /oauth2/start.
+                            maxLength: 2048
+                            pattern: ^(https?://[^/]|/[^/]|/$)
+                            type: string
+                        required:
+                        - url
+                        type: object
                     required:
                     - backendRef
                     type: object

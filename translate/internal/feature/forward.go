@@ -1,10 +1,90 @@
 package feature
 
-import "errors"
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
 
-func addForward(g *Guard) error {
-	if a := g.Spec.Authentication; a != nil && a.Forward != nil {
-		return errors.New("it is not supported: remove it")
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// usualRequestHeaders are those that every server gets, besides Authorization.
+var usualRequestHeaders = []string{"accept", "accept-language", "cookie", "origin", "user-agent", "x-forwarded-for",
+	"x-forwarded-proto", "x-request-id", "x-requested-with"}
+
+// addForward lets a server decide about each request.
+func addForward(g *Guard) (err error) {
+	a := g.Spec.Authentication
+	if a == nil || a.Forward == nil {
+		return nil
 	}
+	in := a.Forward
+	out := envoy.ForwardAuth{Path: cmp.Or(in.Path, "/")}
+	if !requestURI.MatchString(out.Path) {
+		return fmt.Errorf("path %q is not valid: begin it with a slash, and escape special characters", in.Path)
+	}
+	if out.Sent, err = forwardedHeaders("requestHeaders", in.RequestHeaders, false); err != nil {
+		return err
+	}
+	if out.Copied, err = forwardedHeaders("responseHeaders", in.ResponseHeaders, true); err != nil {
+		return err
+	}
+	if in.SignIn != nil {
+		if out.SignIn, err = signInPrefix(in.SignIn.URL, cmp.Or(in.SignIn.ReturnParameter, "rd")); err != nil {
+			return err
+		}
+	}
+	server, err := g.Objects.Server(in.BackendRef, false)
+	if err != nil {
+		return err
+	}
+	out.Cluster, out.Sent = server.Cluster, append(out.Sent, usualRequestHeaders...)
+	if kind, _ := server.Key.BackendObject(); kind == "XBackend" { // it may be one of many sites at its address
+		out.Host = server.Authority
+	}
+	g.Refs = append(g.Refs, server.Key)
+	g.describe("authentication.forward", server.Authority+out.Path)
+	g.await(out.Filters()...)
 	return nil
+}
+
+var (
+	requestURI = regexp.MustCompile(`^/(?:[-A-Za-z0-9/._~!$&'()*+,;=:@?]|%[0-9a-fA-F]{2})*$`)
+	headerName = regexp.MustCompile("^[-A-Za-z0-9!#$%&'*+.^_`|~]+$")
+)
+
+// forwardedHeaders validates names of headers, and returns them in lower case.
+func forwardedHeaders(field string, names []string, written bool) (out []string, _ error) {
+	for i, name := range names {
+		name = strings.ToLower(name)
+		err := envoy.CheckHeader(name)
+		switch {
+		case !headerName.MatchString(name):
+			err = errors.New("it is not the name of a header: correct it")
+		case !written:
+			err = nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s[%d] %q: %w", field, i, name, err)
+		}
+		out = append(out, name)
+	}
+	return out, nil
+}
+
+// signInPrefix returns the URL to which the escaped URL of a request is appended.
+func signInPrefix(signIn, parameter string) (string, error) {
+	u, err := url.Parse(signIn)
+	if err != nil || u.Fragment != "" || u.User != nil || !requestURI.MatchString(u.RequestURI()) ||
+		u.Host == "" && !strings.HasPrefix(signIn, "/") || u.Host != "" && u.Scheme != "https" && u.Scheme != "http" {
+		return "", errors.New("signIn.url is not valid: write a path, or an http or https URL without a fragment")
+	}
+	if u.RawQuery != "" {
+		u.RawQuery += "&"
+	}
+	u.RawQuery += url.QueryEscape(parameter) + "="
+	return u.String(), nil
 }

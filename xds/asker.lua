@@ -1,0 +1,27 @@
+-- Asks with GET, takes any 2xx for consent, and sends browsers to the sign-in page. See resource.Asker.
+local function escape(text)
+  return (text:gsub("[^%w._~-]", function(c) return ("%%%02X"):format(c:byte()) end))
+end
+
+function envoy_on_request(request)
+  local headers = request:headers()
+  local host, page = headers:get("x-envoy-fleetgate-host"), headers:get("x-envoy-fleetgate-sign-in")
+  local method = headers:get(":method")
+  if page ~= "-" and (method == "GET" or method == "HEAD") and (headers:get("accept") or ""):find("text/html", 1, true) then
+    request:streamInfo():dynamicMetadata():set("asker", "location", page .. escape(headers:get("x-original-url")))
+  end
+  if host ~= "-" then headers:replace(":authority", host) end
+  if method ~= "HEAD" then headers:replace(":method", "GET") end
+end
+
+function envoy_on_response(response)
+  local headers, kept = response:headers(), response:streamInfo():dynamicMetadata():get("asker")
+  local status = headers:get(":status")
+  if status:sub(1, 1) == "2" then
+    headers:replace(":status", "200")
+  elseif status == "401" and kept then
+    headers:replace(":status", "302")
+    headers:replace("location", kept.location)
+    headers:replace("cache-control", "no-store")
+  end
+end
