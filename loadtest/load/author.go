@@ -18,6 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/rest"
@@ -41,6 +42,8 @@ type Client struct {
 	API    gatewayclient.Interface
 	Meta   metadata.Interface
 
+	any dynamic.Interface
+
 	mu     sync.Mutex
 	routes []Route // the existing routes, in the order of creation
 	count  int     // number of objects named so far
@@ -63,7 +66,8 @@ func NewAuthor(config *rest.Config, target Target, mark Mark) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{Target: target, Mark: mark, Core: core, API: api, Meta: meta}, nil
+	untyped, err := dynamic.NewForConfig(config)
+	return &Client{Target: target, Mark: mark, Core: core, API: api, Meta: meta, any: untyped}, err
 }
 
 // NewRoute returns a new route to the target's backend, with a unique hostname. It does not create the object.
@@ -156,6 +160,8 @@ var kinds = []schema.GroupVersionResource{
 	{Version: "v1", Resource: "services"},
 	{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"},
 	{Version: "v1", Resource: "secrets"},
+	accessPolicies, securityPolicies, backendPolicies,
+	{Version: "v1", Resource: "configmaps"},
 }
 
 var namespaces = schema.GroupVersionResource{Version: "v1", Resource: "namespaces"}

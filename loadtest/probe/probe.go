@@ -8,6 +8,9 @@ package probe
 
 import (
 	"context"
+	"errors"
+	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -18,6 +21,8 @@ import (
 
 // Client sends requests to one Gateway.
 type Client struct {
+	Header http.Header // of the requests of Status
+
 	url  string
 	http *http.Client
 }
@@ -49,6 +54,22 @@ func New(address string, dial func(ctx context.Context, network, address string)
 
 // Close ends the client's connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
+
+// Status sends one request to a host, and returns the status of the response.
+func (c *Client) Status(ctx context.Context, host string) (int, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, http.NoBody)
+	if err != nil {
+		return 0, err
+	}
+	req.Host = host
+	maps.Copy(req.Header, c.Header)
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return 0, err
+	}
+	_, err = io.Copy(io.Discard, resp.Body)
+	return resp.StatusCode, errors.Join(err, resp.Body.Close())
+}
 
 // Probe sends one request per interval to the host that next returns. It passes each answer to handle, one at a time,
 // until handle returns false or ctx is cancelled. It returns when all requests that were sent are answered.

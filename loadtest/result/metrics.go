@@ -28,6 +28,7 @@ type Metric struct {
 // Metrics lists the known metrics, in the order in which reports show them.
 var Metrics = []Metric{
 	{Name: "route-ready", Title: "New route: write returned to first 200", Unit: Seconds},
+	{Name: "policy-enforced", Title: "Changed policy: write returned to first response that follows it", Unit: Seconds},
 	{Name: "change-visible", Title: "Changed route: write returned to first response with the change", Unit: Seconds},
 	{Name: "tenant-ready", Title: "New tenant: write of its certificate returned to first 200", Unit: Seconds},
 	{Name: "cpu-per-tenant", Title: "CPU of the control plane for each new tenant", Unit: CPUSeconds},

@@ -19,6 +19,8 @@ var Kinds = study.Kinds{
 		New: func() study.Step { return &newRoutes{Count: 1000, Every: 5 * time.Millisecond} }},
 	"change-route": {Needs: study.Gateway,
 		New: func() study.Step { return &changeRoute{Count: 20, Every: 200 * time.Millisecond} }},
+	"change-policy": {Needs: study.Gateway,
+		New: func() study.Step { return &changePolicy{Count: 20, Every: 500 * time.Millisecond} }},
 	"requests": {Needs: study.Gateway,
 		New: func() study.Step { return &requests{For: 30 * time.Second, Every: time.Millisecond} }},
 	"rest":  {Needs: study.Gateway, New: func() study.Step { return &rest{For: time.Minute} }},

@@ -44,17 +44,18 @@ const (
 // were handed out earlier keep the old ones, and share all others with the new resource. The version is a hash over the
 // hashes of the pieces.
 type config struct {
-	name      string
-	scoped    bool   // it belongs to a scope
-	variant   string // the listener variant that its routes use
-	hosts     map[string]*host
-	wildcards map[string]*host // those of hosts that are in all scopes
-	members   map[record.Key]*member
-	pieces    []piece
-	shares    []share
-	backends  map[record.Key]int // number of routes and listener filters that use each
-	gateway   *gateway
-	directory string // the cluster of the directory that it leads to, "" = none
+	name         string
+	scoped       bool   // it belongs to a scope
+	variant      string // the listener variant that its routes use
+	hosts        map[string]*host
+	wildcards    map[string]*host // those of hosts that are in all scopes
+	members      map[record.Key]*member
+	pieces       []piece
+	shares       []share
+	backends     map[record.Key]int // number of routes and listener filters that use each
+	withPolicies int                // number of members that have any
+	gateway      *gateway
+	directory    string // the cluster of the directory that it leads to, "" = none
 	// owners holds, by part ID, the content of the Gateway and of the ListenerSets whose listeners have filters.
 	owners   map[string]live
 	resource resource.Resource // as of the last flush
@@ -216,7 +217,7 @@ func (c *config) add(s *served, bindings []binding) (touched []record.Key) {
 		in.members = map[*member]struct{}{}
 	}
 	in.members[m] = struct{}{}
-	c.gateway.countCredentials(s.live.Refs, 1)
+	c.countPolicies(s, 1)
 	for _, b := range s.backends() {
 		if c.use(b) {
 			touched = append(touched, b)
@@ -237,7 +238,7 @@ func (c *config) use(backend record.Key) bool {
 }
 
 func (c *config) release(s *served) (touched []record.Key) {
-	c.gateway.countCredentials(s.live.Refs, -1)
+	c.countPolicies(s, -1)
 	for _, b := range s.backends() {
 		if c.backends[b]--; c.backends[b] == 0 {
 			delete(c.backends, b)
@@ -267,7 +268,7 @@ func (g *gateway) dropConfig(c *config) (touched []record.Key) {
 		touched = append(touched, b)
 	}
 	for _, m := range c.members {
-		g.countCredentials(m.live.Refs, -1)
+		c.countPolicies(m.served, -1)
 	}
 	delete(g.configs, c.name)
 	delete(g.dirtyConfigs, c)

@@ -153,3 +153,11 @@ func (g *gateway) countCredentials(refs []record.Key, more int) {
 		}
 	}
 }
+
+// countPolicies counts a route that enters or leaves a configuration.
+func (c *config) countPolicies(s *served, more int) {
+	if len(s.route.Policies) > 0 {
+		c.withPolicies += more
+		c.gateway.countCredentials(s.live.Refs, more)
+	}
+}

@@ -39,6 +39,8 @@ const (
 	// scopedFrom is the number of exact hosts of a listener from which starting proxies get scoped listeners. When fewer
 	// than half as many are left, proxies with scoped listeners get plain ones, which drains their connections.
 	scopedFrom = 1000
+	// policyWeight is the number of further hosts that one with policies counts as: Envoy takes ten times as long for it.
+	policyWeight = 9
 	// maxCopied is the number of matches in wildcard hosts up to which scoped listeners are worthwhile, because each scope
 	// has a copy of these matches. Proxies that already have scoped listeners keep them up to twice this number.
 	maxCopied = 100
@@ -73,7 +75,8 @@ func (g *gateway) formsFor(scopedFrom int) forms {
 	measure := func(configs []*config) {
 		if len(configs) > 0 {
 			c := configs[0]
-			exact, copied = max(exact, len(c.hosts)-len(c.wildcards)), max(copied, c.copied())
+			hosts := len(c.hosts) - len(c.wildcards)
+			exact, copied = max(exact, hosts+policyWeight*min(hosts, c.withPolicies)), max(copied, c.copied())
 		}
 	}
 	for p := range g.plaintext {
