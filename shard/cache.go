@@ -9,6 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -38,14 +39,13 @@ func newCache() *cache {
 
 // loadNamespace returns the namespace whose load an object counts towards; ok is false if it counts towards none.
 func loadNamespace(id event.Ref) (namespace string, ok bool) {
-	switch id.Kind {
-	case "Namespace":
+	switch kinds.Named(id.Kind).Record {
+	case "", record.KindClass:
+		return "", false
+	case record.KindNamespace:
 		return id.Name, true
-	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "Gateway", "ListenerSet", "BackendTLSPolicy",
-		"XBackend", "XBackendTrafficPolicy", "XTelemetryPolicy", "ServiceExport", "AccessPolicy", "TrafficPolicy":
-		return id.Namespace, true
 	}
-	return "", false
+	return id.Namespace, true
 }
 
 // set stores an object, or deletes it if o is nil. The caller holds mu.

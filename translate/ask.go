@@ -5,25 +5,17 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // ByName reports whether objects of a kind are read only if another object refers to them. A control plane that read
 // every Secret would be a valuable target for attackers.
-func ByName(kind string) bool {
-	return kind == "Secret" || kind == "ConfigMap" || kind == kindTrustBundle
-}
+func ByName(kind string) bool { return kinds.Named(kind).Is(kinds.ByName) }
 
 // Local reports whether objects of a kind affect only records of their own namespace, so that the compilers of other
 // shards do not need them. These kinds are the most numerous.
-func Local(kind string) bool {
-	switch kind {
-	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "EndpointSlice", kindExport, kindImport,
-		"Secret", "ConfigMap", "BackendTLSPolicy", kindTraffic, kindTelemetry, kindAccess, "RouteFilter":
-		return true
-	}
-	return false
-}
+func Local(kind string) bool { return kinds.Named(kind).Is(kinds.Local) }
 
 // setRequested records that units started or stopped reading an object.
 func (c *Compiler) setRequested(in input, read bool) {

@@ -20,17 +20,10 @@ import (
 	"golang.org/x/tools/txtar"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
-	certificatesv1 "k8s.io/api/certificates/v1"
-	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
-	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
-	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
-	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -126,34 +119,6 @@ func testConfig() Config {
 	}
 }
 
-var kinds = map[string]func() event.Object{
-	"EnvoyFleet":            func() event.Object { return &v1alpha1.EnvoyFleet{} },
-	"AccessPolicy":          func() event.Object { return &policyv1.AccessPolicy{} },
-	"TrafficPolicy":         func() event.Object { return &policyv1.TrafficPolicy{} },
-	"RouteFilter":           func() event.Object { return &policyv1.RouteFilter{} },
-	"GatewayClass":          func() event.Object { return &gatewayv1.GatewayClass{} },
-	"Gateway":               func() event.Object { return &gatewayv1.Gateway{} },
-	"ListenerSet":           func() event.Object { return &gatewayv1.ListenerSet{} },
-	"XBackend":              func() event.Object { return &gatewayxv1alpha1.XBackend{} },
-	"XBackendTrafficPolicy": func() event.Object { return &gatewayxv1alpha1.XBackendTrafficPolicy{} },
-	"XTelemetryPolicy":      func() event.Object { return &gatewayxv1alpha1.XTelemetryPolicy{} },
-	"BackendTLSPolicy":      func() event.Object { return &gatewayv1.BackendTLSPolicy{} },
-	"ClusterTrustBundle":    func() event.Object { return &certificatesv1.ClusterTrustBundle{} },
-	"ConfigMap":             func() event.Object { return &corev1.ConfigMap{} },
-	"HTTPRoute":             func() event.Object { return &gatewayv1.HTTPRoute{} },
-	"GRPCRoute":             func() event.Object { return &gatewayv1.GRPCRoute{} },
-	"TLSRoute":              func() event.Object { return &gatewayv1.TLSRoute{} },
-	"TCPRoute":              func() event.Object { return &gatewayv1.TCPRoute{} },
-	"UDPRoute":              func() event.Object { return &gatewayv1.UDPRoute{} },
-	"Namespace":             func() event.Object { return &corev1.Namespace{} },
-	"Service":               func() event.Object { return &corev1.Service{} },
-	"EndpointSlice":         func() event.Object { return &discoveryv1.EndpointSlice{} },
-	"Secret":                func() event.Object { return &corev1.Secret{} },
-	"ReferenceGrant":        func() event.Object { return &gatewayv1.ReferenceGrant{} },
-	"ServiceExport":         func() event.Object { return &mcsv1beta1.ServiceExport{} },
-	"ServiceImport":         func() event.Object { return &mcsv1beta1.ServiceImport{} },
-}
-
 func parseObjects(t testing.TB, text string) []event.Event {
 	t.Helper()
 	var out []event.Event
@@ -162,10 +127,10 @@ func parseObjects(t testing.TB, text string) []event.Event {
 		if err := yaml.Unmarshal([]byte(doc), &head); err != nil {
 			t.Fatalf("%v in:\n%s", err, doc)
 		}
-		if kinds[head.Kind] == nil {
+		if kinds.Named(head.Kind).Name == "" {
 			t.Fatalf("kind %q in:\n%s", head.Kind, doc)
 		}
-		o := kinds[head.Kind]()
+		o := kinds.Named(head.Kind).New()
 		if err := yaml.UnmarshalStrict([]byte(doc), o); err != nil {
 			t.Fatalf("%v in:\n%s", err, doc)
 		}

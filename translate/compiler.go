@@ -18,6 +18,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/translate/smallset"
 )
@@ -296,26 +297,16 @@ func (c *Compiler) unitOf(e event.Event) (record.Key, bool) {
 // RecordOf returns the record that corresponds to an object of a cluster. It returns false for objects that only
 // contribute to records of other objects.
 func RecordOf(cluster string, e event.Event) (record.Key, bool) {
-	k := record.Key{Cluster: cluster, Namespace: e.Namespace, Name: e.Name}
-	switch e.Kind {
-	case "GatewayClass":
-		k.Kind, k.Namespace = record.KindClass, ""
-	case "Gateway":
-		k.Kind = record.KindGateway
-	case "ListenerSet":
-		k.Kind = record.KindListenerSet
-	case "Namespace":
-		k.Kind, k.Namespace = record.KindNamespace, e.Name
-	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute":
-		k.Kind, k.Name = record.KindRoute, record.Join(e.Kind, e.Name)
-	case "BackendTLSPolicy", kindTraffic, kindTelemetry, kindXBackend, kindAccess, kindTrafficPolicy:
-		k.Kind, k.Name = record.KindPolicy, record.Join(e.Kind, e.Name)
-	case kindExport:
-		k.Kind = record.KindExport
-	default:
-		return k, false
+	k := record.Key{Cluster: cluster, Namespace: e.Namespace, Kind: kinds.Named(e.Kind).Record, Name: e.Name}
+	switch k.Kind {
+	case record.KindClass:
+		k.Namespace = ""
+	case record.KindNamespace:
+		k.Namespace = e.Name
+	case record.KindRoute, record.KindPolicy:
+		k.Name = record.Join(e.Kind, e.Name)
 	}
-	return k, true
+	return k, k.Kind != ""
 }
 
 // compileAll compiles the dirty units, and those that become dirty as a result.
@@ -435,20 +426,22 @@ func compiledOnDemand(k record.Kind) bool {
 	return k == record.KindBackend || k == record.KindEndpoints || k == record.KindSecret || k == record.KindTrust
 }
 
+// kindOfRecord maps the kind of a record to that of its object, unless the record's name has it.
+var kindOfRecord = func() map[record.Kind]string {
+	out := map[record.Kind]string{}
+	for _, k := range kinds.All() {
+		out[k.Record] = k.Name
+	}
+	return out
+}()
+
 // objectOf returns the object that a record is compiled from.
 func objectOf(k record.Key) input {
 	switch k.Kind {
-	case record.KindClass:
-		return input{"GatewayClass", "", k.Name}
-	case record.KindGateway:
-		return input{"Gateway", k.Namespace, k.Name}
-	case record.KindListenerSet:
-		return input{"ListenerSet", k.Namespace, k.Name}
-	case record.KindNamespace:
-		return input{"Namespace", "", k.Name}
-	case record.KindRoute:
-		kind, name := splitRoute(k.Name)
-		return input{kind, k.Namespace, name}
+	case record.KindClass, record.KindNamespace:
+		return input{kindOfRecord[k.Kind], "", k.Name}
+	case record.KindGateway, record.KindListenerSet, record.KindExport:
+		return input{kindOfRecord[k.Kind], k.Namespace, k.Name}
 	case record.KindEarlier:
 		return input{inputEarlier, k.Namespace, k.Name}
 	case record.KindSecret:
@@ -456,9 +449,7 @@ func objectOf(k record.Key) input {
 			return input{kindAccess, k.Namespace, policy}
 		}
 		return input{"Secret", k.Namespace, k.Name}
-	case record.KindExport:
-		return input{kindExport, k.Namespace, k.Name}
-	case record.KindPolicy, record.KindTrust:
+	case record.KindRoute, record.KindPolicy, record.KindTrust:
 		kind, name := splitRoute(k.Name)
 		return input{kind, k.Namespace, name}
 	}

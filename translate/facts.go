@@ -16,8 +16,8 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -128,6 +128,9 @@ type secretFact struct {
 // factOf returns the fact of an object, or nil if its kind is not used. A fact has a copy of the spec, so that it does
 // not keep the rest of the object in memory.
 func factOf(kind string, o event.Object) any {
+	if kinds.Named(kind).Is(kinds.Policy) {
+		return policyFact(identityOf(kind, o), o)
+	}
 	switch o := o.(type) {
 	case *gatewayv1.GatewayClass:
 		return &classFact{identityOf(kind, o), string(o.Spec.ControllerName), classParameters(o)}
@@ -155,20 +158,8 @@ func factOf(kind string, o event.Object) any {
 		return serviceOf(o)
 	case *discoveryv1.EndpointSlice:
 		return sliceOf(o)
-	case *gatewayv1.BackendTLSPolicy:
-		return policyFact(identityOf(kind, o), new(o.Spec), sectionTargets(o.Spec.TargetRefs))
-	case *gatewayxv1alpha1.XBackendTrafficPolicy:
-		return policyFact(identityOf(kind, o), new(o.Spec), wholeTargets(o.Spec.TargetRefs))
 	case *gatewayxv1alpha1.XBackend:
 		return &xbackendFact{identityOf(kind, o), new(o.Spec)}
-	case *gatewayxv1alpha1.XTelemetryPolicy:
-		return policyFact(identityOf(kind, o), new(o.Spec), wholeTargets(o.Spec.TargetRefs))
-	case *policyv1.AccessPolicy:
-		return policyFact(identityOf(kind, o), new(o.Spec), sectionTargets(o.Spec.TargetRefs))
-	case *policyv1.TrafficPolicy:
-		return policyFact(identityOf(kind, o), new(o.Spec), sectionTargets(o.Spec.TargetRefs))
-	case *policyv1.RouteFilter:
-		return policyFact(identityOf(kind, o), new(o.Spec), nil)
 	case *mcsv1beta1.ServiceExport:
 		return &exportFact{identityOf(kind, o)}
 	case *mcsv1beta1.ServiceImport:

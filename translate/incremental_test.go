@@ -22,6 +22,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -291,7 +292,7 @@ func some[T any](r *rand.Rand, most int, one func() T) []T {
 
 // make returns an object of a kind, with random values in all fields that are read.
 func (w *world) make(kind string) event.Object {
-	o := kinds[kind]()
+	o := kinds.Named(kind).New()
 	r := w.r
 	o.SetName(pick(r, "x", "y"))
 	o.SetNamespace(pick(r, "a", "b"))

@@ -1,10 +1,12 @@
 package translate
 
 import (
+	"reflect"
 	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -28,9 +30,26 @@ var policyKinds = map[string]policyKind{
 	kindTrafficPolicy: {refuseTrafficTarget, describeTraffic},
 }
 
-// policyFact returns the fact of a policy.
-func policyFact(id identity, spec any, targets []attach.Target) *attach.Policy {
-	return &attach.Policy{Object: id.object, Created: id.created, Targets: targets, Spec: spec}
+// policyFact returns the fact of a policy. The types of policies have no common methods, but all have the field Spec.
+func policyFact(id identity, o event.Object) *attach.Policy {
+	spec := reflect.ValueOf(o).Elem().FieldByName("Spec")
+	copied := reflect.New(spec.Type())
+	copied.Elem().Set(spec)
+	p := &attach.Policy{Object: id.object, Created: id.created, Spec: copied.Interface()}
+	if refs := spec.FieldByName("TargetRefs"); refs.IsValid() {
+		p.Targets = targetsOf(refs.Interface())
+	}
+	return p
+}
+
+func targetsOf(refs any) []attach.Target {
+	switch refs := refs.(type) {
+	case []gatewayv1.LocalPolicyTargetReference:
+		return wholeTargets(refs)
+	case []gatewayv1.LocalObjectReference:
+		return wholeTargets(refs)
+	}
+	return sectionTargets(refs.([]gatewayv1.LocalPolicyTargetReferenceWithSectionName))
 }
 
 // specOf returns the spec of a policy, whose type follows from its kind.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -22,13 +23,13 @@ type quota struct{ namespace, of string }
 
 // of returns the limit that applies to a kind (0 = none), and the name of that limit.
 func (l Limits) of(kind string) (limit int, what string) {
-	switch kind {
-	case "Gateway":
-		return l.Gateways, "gateways"
-	case "ListenerSet":
-		return l.ListenerSets, "listener-sets"
-	case "HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute":
-		return l.Routes, "routes"
+	switch what = kinds.Named(kind).Quota; what {
+	case "gateways":
+		return l.Gateways, what
+	case "listener-sets":
+		return l.ListenerSets, what
+	case "routes":
+		return l.Routes, what
 	}
 	return 0, ""
 }

@@ -5,12 +5,10 @@ import (
 	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
-	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
-	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/translate/smallset"
 )
@@ -114,20 +112,10 @@ func (v *view) granted(fromKind, fromNamespace, toKind, toNamespace, toName stri
 }
 
 func (g *grantFact) allows(fromKind, fromNamespace, toKind, toName string) bool {
-	group := gatewayv1.Group(gatewayv1.GroupName)
-	if fromKind == kindTelemetry || fromKind == kindXBackend {
-		group = gatewayxv1alpha1.GroupName
-	}
-	if fromKind == kindAccess {
-		group = policyv1.Group
-	}
+	group, toGroup := gatewayv1.Group(kinds.Named(fromKind).Group), gatewayv1.Group(kinds.Named(toKind).Group)
 	from := slices.ContainsFunc(g.from, func(f gatewayv1.ReferenceGrantFrom) bool {
 		return f.Group == group && string(f.Kind) == fromKind && string(f.Namespace) == fromNamespace
 	})
-	toGroup := gatewayv1.Group("")
-	if toKind == kindImport {
-		toGroup = mcsv1beta1.GroupName
-	}
 	return from && slices.ContainsFunc(g.to, func(t gatewayv1.ReferenceGrantTo) bool {
 		return t.Group == toGroup && string(t.Kind) == toKind && (t.Name == nil || *t.Name == "" ||
 			string(*t.Name) == toName)

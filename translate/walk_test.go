@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // walkedCRDs maps the kinds whose fields are all tested to their CRD files. The experimental channel contains all
@@ -199,10 +200,10 @@ func others(v any) []any {
 // parse parses one document. It returns false if a changed field no longer fits its type.
 func parse(doc []byte) (event.Event, bool) {
 	var head struct{ Kind string }
-	if yaml.Unmarshal(doc, &head) != nil || kinds[head.Kind] == nil {
+	if yaml.Unmarshal(doc, &head) != nil || !compiles(head.Kind) {
 		return event.Event{}, false
 	}
-	o := kinds[head.Kind]()
+	o := kinds.Named(head.Kind).New()
 	if yaml.Unmarshal(doc, o) != nil {
 		return event.Event{}, false
 	}
@@ -273,4 +274,10 @@ func moduleDir(t *testing.T) string {
 		t.Fatal(fmt.Errorf("finding the gateway-api module: %w", err))
 	}
 	return strings.TrimSpace(string(out))
+}
+
+// compiles reports whether the compiler makes use of the manifests of a kind.
+func compiles(kind string) bool {
+	k := kinds.Named(kind)
+	return k.Name != "" && kind != "CustomResourceDefinition" && factOf(kind, k.New()) != nil
 }

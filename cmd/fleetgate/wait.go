@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 	"github.com/fleetgate/fleetgate/cmd/rollout"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // errNotYet means that the expected state was not reached within the timeout.
@@ -53,13 +54,15 @@ func poll(ctx context.Context, timeout time.Duration, ask func(context.Context) 
 }
 
 // waitKinds maps the names that users may type to the kinds that proxies run.
-var waitKinds = map[string]string{
-	"gateway": "Gateway", "gateways": "Gateway", "gtw": "Gateway", "listenerset": "ListenerSet",
-	"listenersets": "ListenerSet", "lset": "ListenerSet",
-	"httproute": "HTTPRoute", "httproutes": "HTTPRoute", "grpcroute": "GRPCRoute", "grpcroutes": "GRPCRoute",
-	"tlsroute": "TLSRoute", "tlsroutes": "TLSRoute",
-	"tcproute": "TCPRoute", "tcproutes": "TCPRoute", "udproute": "UDPRoute", "udproutes": "UDPRoute",
-}
+var waitKinds = func() map[string]string {
+	out := map[string]string{"gtw": "Gateway", "lset": "ListenerSet"}
+	for _, k := range kinds.All() {
+		if k.Proxied() {
+			out[strings.ToLower(k.Name)], out[k.Resource] = k.Name, k.Name
+		}
+	}
+	return out
+}()
 
 // waitFlags are the flags of `fleetgate wait`.
 type waitFlags struct {

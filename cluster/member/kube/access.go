@@ -8,6 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
+	table "github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // A route without its AccessPolicy is open. So routes, Gateways and ListenerSets are delivered only while the policies
@@ -22,7 +23,7 @@ const hiddenProblem = "the cluster serves AccessPolicies, but Fleetgate cannot r
 
 // protectable reports whether an event delivers an object that an AccessPolicy can target.
 func protectable(e member.Event) bool {
-	return e.Object != nil && rank[e.Kind] >= rank["Gateway"] && kindOf(e.Kind).group == gatewayGroup
+	return e.Object != nil && table.Named(e.Kind).Proxied()
 }
 
 // recordOutcome counts the failed requests of a follower.

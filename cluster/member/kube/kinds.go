@@ -1,22 +1,18 @@
 package kube
 
 import (
-	"reflect"
 	"slices"
 
-	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
-	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
-	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	table "github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // API groups of CRDs, and of the kinds that they define.
@@ -55,51 +51,38 @@ type kind struct {
 }
 
 // kinds is in the order in which the events of one batch are delivered: objects come before those that refer to them.
-var kinds = []*kind{
-	{name: kindCRD, resource: "customresourcedefinitions", group: crdGroup, versions: []string{"v1"}, metadata: true,
-		trim: trimDefinition},
-	{name: kindNamespace, resource: "namespaces", versions: []string{"v1"}, metadata: true, guarded: true},
-	own(v1alpha1.Kind, v1alpha1.Resource, &v1alpha1.EnvoyFleet{}, &v1alpha1.EnvoyFleetList{}),
-	custom("GatewayClass", "gatewayclasses", &gatewayv1.GatewayClass{}, &gatewayv1.GatewayClassList{},
-		"v1beta1").clusterScoped().withStatus(),
-	custom("ReferenceGrant", "referencegrants", &gatewayv1.ReferenceGrant{}, &gatewayv1.ReferenceGrantList{},
-		"v1beta1"),
-	core("ConfigMap", "configmaps", &corev1.ConfigMap{}, &corev1.ConfigMapList{}).onDemand(),
-	{name: "ClusterTrustBundle", resource: "clustertrustbundles", group: certificatesv1.GroupName,
-		versions: []string{"v1", "v1beta1"}, optional: true, byName: true,
-		object: maker(&certificatesv1.ClusterTrustBundle{}), list: lister(&certificatesv1.ClusterTrustBundleList{})},
-	core("Secret", "secrets", &corev1.Secret{}, &corev1.SecretList{}).onDemand(),
-	core("Service", "services", &corev1.Service{}, &corev1.ServiceList{}).guard(),
-	{name: "EndpointSlice", resource: "endpointslices", group: discoveryv1.GroupName, versions: []string{"v1"},
-		namespaced: true,
-		object:     maker(&discoveryv1.EndpointSlice{}), list: lister(&discoveryv1.EndpointSliceList{}),
-		trim: trimSlice},
-	custom("BackendTLSPolicy", "backendtlspolicies", &gatewayv1.BackendTLSPolicy{}, &gatewayv1.BackendTLSPolicyList{},
-		"v1alpha3").withStatus(),
-	experimental("XBackend", "xbackends", &gatewayxv1alpha1.XBackend{}, &gatewayxv1alpha1.XBackendList{}),
-	experimental("XBackendTrafficPolicy", "xbackendtrafficpolicies", &gatewayxv1alpha1.XBackendTrafficPolicy{},
-		&gatewayxv1alpha1.XBackendTrafficPolicyList{}),
-	experimental("XTelemetryPolicy", "xtelemetrypolicies", &gatewayxv1alpha1.XTelemetryPolicy{},
-		&gatewayxv1alpha1.XTelemetryPolicyList{}),
-	own(policyv1.KindAccess, "accesspolicies", &policyv1.AccessPolicy{},
-		&policyv1.AccessPolicyList{}).addedLater().withStatus(),
-	own(policyv1.KindTraffic, "trafficpolicies", &policyv1.TrafficPolicy{},
-		&policyv1.TrafficPolicyList{}).addedLater().withStatus(),
-	own(policyv1.KindRouteFilter, "routefilters", &policyv1.RouteFilter{}, &policyv1.RouteFilterList{}).addedLater(),
-	mcs(mcsv1beta1.ServiceImportKindName, mcsv1beta1.ServiceImportPluralName, &mcsv1beta1.ServiceImport{},
-		&mcsv1beta1.ServiceImportList{}).trimmed(trimImport),
-	mcs(mcsv1beta1.ServiceExportKindName, mcsv1beta1.ServiceExportPluralName, &mcsv1beta1.ServiceExport{},
-		&mcsv1beta1.ServiceExportList{}).withStatus(),
-	custom("Gateway", "gateways", &gatewayv1.Gateway{}, &gatewayv1.GatewayList{}, "v1beta1").withStatus(),
-	custom("ListenerSet", "listenersets", &gatewayv1.ListenerSet{}, &gatewayv1.ListenerSetList{}).withStatus(),
-	custom("HTTPRoute", "httproutes", &gatewayv1.HTTPRoute{}, &gatewayv1.HTTPRouteList{}, "v1beta1").withStatus(),
-	custom("GRPCRoute", "grpcroutes", &gatewayv1.GRPCRoute{}, &gatewayv1.GRPCRouteList{}, "v1alpha2").withStatus(),
-	custom("TLSRoute", "tlsroutes", &gatewayv1.TLSRoute{}, &gatewayv1.TLSRouteList{}, "v1alpha3",
-		"v1alpha2").withStatus(),
-	custom("TCPRoute", "tcproutes", &gatewayv1.TCPRoute{}, &gatewayv1.TCPRouteList{}, "v1alpha2").withStatus(),
-	custom("UDPRoute", "udproutes", &gatewayv1.UDPRoute{}, &gatewayv1.UDPRouteList{}, "v1alpha2").withStatus(),
-	{name: "Pod", resource: "pods", versions: []string{"v1"}, namespaced: true, selector: FleetSelector,
-		object: maker(&corev1.Pod{}), list: lister(&corev1.PodList{}), trim: trimPod},
+var kinds = func() (out []*kind) {
+	for _, row := range table.All() {
+		if row.Name != "Deployment" { // only directories have them: a cluster runs them itself
+			out = append(out, newKind(row))
+		}
+	}
+	return out
+}()
+
+// newKind returns how a kind is followed.
+func newKind(row *table.Kind) *kind {
+	k := &kind{name: row.Name, resource: row.Resource, group: row.Group, versions: row.Versions,
+		namespaced: !row.Is(table.ClusterScoped), newer: row.Is(table.Later), custom: row.Is(table.Custom),
+		byName: row.Is(table.ByName), guarded: row.Is(table.Custom), status: row.Is(table.Status),
+		object: row.New, list: row.NewList}
+	switch k.name {
+	case kindCRD:
+		k.metadata, k.trim = true, trimDefinition
+	case kindNamespace:
+		k.metadata, k.guarded = true, true
+	case "ClusterTrustBundle":
+		k.optional = true
+	case "Service":
+		k.guarded = true
+	case "EndpointSlice":
+		k.trim = trimSlice
+	case mcsv1beta1.ServiceImportKindName:
+		k.trim = trimImport
+	case "Pod":
+		k.selector, k.trim = FleetSelector, trimPod
+	}
+	return k
 }
 
 // rank maps the name of a kind to its place in the order of delivery.
@@ -118,62 +101,11 @@ func kindOf(name string) *kind {
 	return nil
 }
 
-func core(name, resource string, object member.Object, list runtime.Object) *kind {
-	return &kind{name: name, resource: resource, versions: []string{"v1"}, namespaced: true, object: maker(object),
-		list: lister(list)}
-}
-
-func custom(name, resource string, object member.Object, list runtime.Object, older ...string) *kind {
-	k := core(name, resource, object, list)
-	k.group, k.custom, k.guarded = gatewayGroup, true, true
-	k.versions = append(k.versions, older...)
-	return k
-}
-
-// own returns a kind that Fleetgate itself defines.
-func own(name, resource string, object member.Object, list runtime.Object) *kind {
-	k := custom(name, resource, object, list)
-	k.group, k.versions = v1alpha1.Group, []string{v1alpha1.Version}
-	return k
-}
-
-func experimental(name, resource string, object member.Object, list runtime.Object) *kind {
-	k := custom(name, resource, object, list).withStatus()
-	k.group, k.versions = experimentalGroup, []string{"v1alpha1"}
-	return k
-}
-
-// mcs returns a kind of the Multi-Cluster Services API, whose two versions have the same fields as far as we use them.
-func mcs(name, resource string, object member.Object, list runtime.Object) *kind {
-	k := custom(name, resource, object, list)
-	k.group, k.versions = mcsv1beta1.GroupName, []string{"v1beta1", "v1alpha1"}
-	return k.addedLater()
-}
-
-func (k *kind) clusterScoped() *kind { k.namespaced = false; return k }
-func (k *kind) withStatus() *kind    { k.status = true; return k }
-func (k *kind) onDemand() *kind      { k.byName = true; return k }
-func (k *kind) addedLater() *kind    { k.newer = true; return k }
-func (k *kind) guard() *kind         { k.guarded = true; return k }
-
-func (k *kind) trimmed(trim func(member.Object)) *kind { k.trim = trim; return k }
-
 // definition returns the name of the CRD that defines a kind.
 func (k *kind) definition() string { return k.resource + "." + k.group }
 
 func (k *kind) gvk(version string) schema.GroupVersionKind {
 	return schema.GroupVersionKind{Group: k.group, Version: version, Kind: k.name}
-}
-
-// maker returns a function that creates empty objects of the given object's type.
-func maker(of member.Object) func() member.Object {
-	t := reflect.TypeOf(of).Elem()
-	return func() member.Object { return reflect.New(t).Interface().(member.Object) }
-}
-
-func lister(of runtime.Object) func() runtime.Object {
-	t := reflect.TypeOf(of).Elem()
-	return func() runtime.Object { return reflect.New(t).Interface().(runtime.Object) }
 }
 
 // scheme decodes every readable version of a kind into the one type that is delivered.

@@ -5,20 +5,15 @@ import (
 	"slices"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
-	certificatesv1 "k8s.io/api/certificates/v1"
-	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/api/validation"
 	"k8s.io/apimachinery/pkg/api/validation/path"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
-	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/suggest"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // Kind is a kind of object that a manifest may declare.
@@ -46,43 +41,14 @@ func (k *Kind) APIVersion() string {
 }
 
 // Kinds is in the order in which the events of one scan are delivered: referenced kinds come first.
-var Kinds = []*Kind{
-	builtin("Namespace", "", "v1", func() member.Object { return &corev1.Namespace{} }).named(
-		validation.NameIsDNSLabel).clusterScoped(),
-	own(v1alpha1.Kind, v1alpha1.Resource, func() member.Object { return &v1alpha1.EnvoyFleet{} }),
-	crd("GatewayClass", "gatewayclasses", func() member.Object { return &gatewayv1.GatewayClass{} }).clusterScoped(),
-	crd("ReferenceGrant", "referencegrants", func() member.Object { return &gatewayv1.ReferenceGrant{} }),
-	builtin("ConfigMap", "", "v1", func() member.Object { return &corev1.ConfigMap{} }).checked(checkConfigMap),
-	builtin("ClusterTrustBundle", certificatesv1.GroupName, "v1",
-		func() member.Object { return &certificatesv1.ClusterTrustBundle{} }).named(
-		path.ValidatePathSegmentName).clusterScoped().alsoIn("v1beta1"),
-	builtin("Secret", "", "v1", func() member.Object { return &corev1.Secret{} }).completed(completeSecret).checked(
-		checkSecret),
-	builtin("Service", "", "v1", func() member.Object { return &corev1.Service{} }).named(
-		validation.NameIsDNS1035Label).completed(completeService).checked(checkService),
-	builtin("EndpointSlice", discoveryv1.GroupName, "v1", func() member.Object { return &discoveryv1.EndpointSlice{} }).
-		completed(completeEndpointSlice).checked(checkEndpointSlice),
-	crd("BackendTLSPolicy", "backendtlspolicies", func() member.Object { return &gatewayv1.BackendTLSPolicy{} }),
-	experimental("XBackend", "xbackends", func() member.Object { return &gatewayxv1alpha1.XBackend{} }),
-	experimental("XBackendTrafficPolicy", "xbackendtrafficpolicies",
-		func() member.Object { return &gatewayxv1alpha1.XBackendTrafficPolicy{} }),
-	experimental("XTelemetryPolicy", "xtelemetrypolicies",
-		func() member.Object { return &gatewayxv1alpha1.XTelemetryPolicy{} }),
-	own(policyv1.KindAccess, "accesspolicies", func() member.Object { return &policyv1.AccessPolicy{} }),
-	own(policyv1.KindTraffic, "trafficpolicies", func() member.Object { return &policyv1.TrafficPolicy{} }),
-	own(policyv1.KindRouteFilter, "routefilters", func() member.Object { return &policyv1.RouteFilter{} }),
-	serviceExport(),
-	crd("Gateway", "gateways", func() member.Object { return &gatewayv1.Gateway{} }),
-	crd("ListenerSet", "listenersets", func() member.Object { return &gatewayv1.ListenerSet{} }),
-	crd("HTTPRoute", "httproutes", func() member.Object { return &gatewayv1.HTTPRoute{} }),
-	crd("GRPCRoute", "grpcroutes", func() member.Object { return &gatewayv1.GRPCRoute{} }),
-	crd("TLSRoute", "tlsroutes", func() member.Object { return &gatewayv1.TLSRoute{} }),
-	crd("TCPRoute", "tcproutes", func() member.Object { return &gatewayv1.TCPRoute{} }),
-	crd("UDPRoute", "udproutes", func() member.Object { return &gatewayv1.UDPRoute{} }),
-	builtin("Deployment", appsv1.GroupName, "v1", func() member.Object { return &appsv1.Deployment{} }).
-		completed(completeDeployment).checked(checkDeployment),
-	builtin("Pod", "", "v1", func() member.Object { return &corev1.Pod{} }).checked(checkPod),
-}
+var Kinds = func() (out []*Kind) {
+	for _, row := range kinds.All() {
+		if row.Name != "CustomResourceDefinition" && row.Name != "ServiceImport" { // only API servers have them
+			out = append(out, newKind(row))
+		}
+	}
+	return out
+}()
 
 // kindRank maps a kind to its position in the order of delivery.
 var kindRank = func() map[string]int {
@@ -93,44 +59,44 @@ var kindRank = func() map[string]int {
 	return rank
 }()
 
-func builtin(name, group, version string, new func() member.Object) *Kind {
-	return &Kind{Name: name, group: group, version: version, Namespaced: true, make: new,
-		nameRule: validation.NameIsDNSSubdomain}
-}
-
-func crd(name, file string, new func() member.Object) *Kind {
-	k := builtin(name, gatewayv1.GroupName, "v1", new)
-	file = gatewayv1.GroupName + "_" + file + ".yaml"
-	k.crds = []string{"crds/" + file, "experimental/" + file}
+// newKind returns how the manifests of a kind are read.
+func newKind(row *kinds.Kind) *Kind {
+	k := &Kind{Name: row.Name, group: row.Group, version: row.Versions[0], Namespaced: !row.Is(kinds.ClusterScoped),
+		make: row.New, nameRule: validation.NameIsDNSSubdomain}
+	switch file := row.Group + "_" + row.Resource + ".yaml"; {
+	case !row.Is(kinds.Custom):
+		k.setBuiltinRules()
+	case row.Group == gatewayv1.GroupName:
+		k.crds = []string{"crds/" + file, "experimental/" + file}
+	case row.Group == v1alpha1.Group:
+		k.crds = []string{"crds/" + file}
+	default:
+		k.crds = []string{"experimental/" + file}
+	}
 	return k
 }
 
-// experimental returns a kind of the Gateway API's experimental channel.
-func experimental(name, file string, new func() member.Object) *Kind {
-	k := builtin(name, gatewayxv1alpha1.GroupName, "v1alpha1", new)
-	k.crds = []string{"experimental/" + gatewayxv1alpha1.GroupName + "_" + file + ".yaml"}
-	return k
+// setBuiltinRules sets what an API server knows about a kind without a CRD.
+func (k *Kind) setBuiltinRules() {
+	switch k.Name {
+	case "Namespace":
+		k.nameRule = validation.NameIsDNSLabel
+	case "ConfigMap":
+		k.check = checkConfigMap
+	case "ClusterTrustBundle":
+		k.nameRule, k.older = path.ValidatePathSegmentName, "v1beta1"
+	case "Secret":
+		k.complete, k.check = completeSecret, checkSecret
+	case "Service":
+		k.nameRule, k.complete, k.check = validation.NameIsDNS1035Label, completeService, checkService
+	case "EndpointSlice":
+		k.complete, k.check = completeEndpointSlice, checkEndpointSlice
+	case "Deployment":
+		k.complete, k.check = completeDeployment, checkDeployment
+	case "Pod":
+		k.check = checkPod
+	}
 }
-
-func serviceExport() *Kind {
-	k := builtin(mcsv1beta1.ServiceExportKindName, mcsv1beta1.GroupName, mcsv1beta1.GroupVersion.Version,
-		func() member.Object { return &mcsv1beta1.ServiceExport{} })
-	k.crds = []string{"experimental/" + mcsv1beta1.GroupName + "_" + mcsv1beta1.ServiceExportPluralName + ".yaml"}
-	return k
-}
-
-// own returns a kind that Fleetgate defines.
-func own(name, file string, new func() member.Object) *Kind {
-	k := builtin(name, v1alpha1.Group, v1alpha1.Version, new)
-	k.crds = []string{"crds/" + v1alpha1.Group + "_" + file + ".yaml"}
-	return k
-}
-
-func (k *Kind) clusterScoped() *Kind                            { k.Namespaced = false; return k }
-func (k *Kind) named(rule validation.ValidateNameFunc) *Kind    { k.nameRule = rule; return k }
-func (k *Kind) completed(complete func(member.Object)) *Kind    { k.complete = complete; return k }
-func (k *Kind) checked(check func(member.Object) []fault) *Kind { k.check = check; return k }
-func (k *Kind) alsoIn(version string) *Kind                     { k.older = version; return k }
 
 func groupVersion(apiVersion string) (group, version string) {
 	if i := strings.IndexByte(apiVersion, '/'); i >= 0 {
