@@ -339,6 +339,9 @@ func (s *stream) report(now time.Time) {
 // deleted ones that the client still holds, do not hold it back: they are reported separately.
 func (s *stream) advance(now time.Time) {
 	mark := s.index
+	if s.agent.lags {
+		mark = min(mark, s.agent.floor)
+	}
 	for t := range s.types {
 		sub := &s.types[t]
 		if !sub.started {
@@ -367,6 +370,9 @@ func (s *stream) waiting(now time.Time) (out []Exception) {
 		if len(out) < maxExceptions {
 			out = append(out, e)
 		}
+	}
+	if e := s.lateAgent(now); e != nil {
+		add(*e)
 	}
 	for _, o := range s.overdue {
 		add(o.exception)

@@ -100,7 +100,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 		"bootstrap_extensions": []any{object{"name": "envoy.bootstrap.internal_listener",
 			"typed_config": object{"@type": typeInternal}}},
 		"node":                  object{"id": c.ProxyID, "cluster": c.FleetCluster},
-		"dynamic_resources":     dynamicResources(c.Families),
+		"dynamic_resources":     dynamicResources(c),
 		"static_resources":      object{"clusters": append(clusters, own...), "listeners": listeners},
 		"stats_config":          statsConfig(),
 		"deferred_stat_options": object{"enable_deferred_creation_stats": true},
@@ -131,10 +131,13 @@ func nameServers(f Families, addresses ...any) object {
 	return object{"name": "envoy.network.dns_resolver.cares", "typed_config": config}
 }
 
-func dynamicResources(f Families) object {
+func dynamicResources(c BootstrapConfig) object {
 	headers := []any{object{"key": levelHeader, "value": strconv.Itoa(format.Newest)},
 		object{"key": DirectoryHeader, "value": "true"}}
-	if f.IPv6 {
+	if c.Agent != "" {
+		headers = append(headers, object{"key": agentHeader, "value": "true"})
+	}
+	if c.Families.IPv6 {
 		headers = append(headers, object{"key": ipv6Header, "value": "true"})
 	}
 	source := object{"ads": object{}, "resource_api_version": "V3", "initial_fetch_timeout": "0s"}

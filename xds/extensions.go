@@ -46,8 +46,12 @@ func (s *stream) chooseExtensions(reported []nameVersion) {
 	}
 }
 
-// isHidden reports whether a resource is a listener that the client would reject, because it is internal.
+// isHidden reports whether a resource is a listener that the client would reject, because it is internal, or a
+// certificate, which an agent does not need.
 func (s *stream) isHidden(t resource.Type, it *item) bool {
+	if s.agentOf != nil {
+		return !resource.IsCredentials(it.name)
+	}
 	return t == resource.Listener && !s.directories && resource.IsDirectory(it.name)
 }
 

@@ -79,6 +79,8 @@ type table struct {
 	live    int    // items that exist
 	named   int    // ids that were given only because Uses named them, when the fleet was renumbered
 	census
+
+	credentials uint64 // seq of the last change of a resource for agents; 0 = there was none
 }
 
 // change is one entry of a table's log.
@@ -149,6 +151,9 @@ func (t *table) put(it *item, floor uint64) {
 	t.replace(old, it)
 	t.items[it.id] = it
 	t.log = append(t.log, change{it.seq, it.id, floor})
+	if resource.IsCredentials(it.name) {
+		t.credentials = it.seq
+	}
 	if limit := max(1024, 2*len(t.items)); len(t.log) > limit {
 		cut := len(t.log) - limit/2
 		t.logFrom = t.log[cut-1].seq
@@ -310,7 +315,7 @@ func (f *fleet) renumbered() *fleet {
 			table.items[fresh.id] = fresh
 			table.live++
 		}
-		table.logFrom = f.seq
+		table.logFrom, table.credentials = f.seq, f.tables[t].credentials
 	}
 	clusters := &out.tables[resource.Cluster]
 	clusters.named = len(clusters.items) - clusters.live

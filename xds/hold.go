@@ -39,7 +39,7 @@ func (s *stream) keeps(t resource.Type, it *item) bool {
 	}
 	sub := &s.types[t]
 	if !sub.present.has(it.id) { // it may have been deleted since
-		return sub.resumed && (t == resource.Listener || t == resource.Scope) && s.behind()
+		return sub.resumed && (t == resource.Listener || t == resource.Scope || s.agentOf != nil) && s.behind()
 	}
 	held := sub.held[it.id]
 	switch {

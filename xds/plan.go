@@ -19,6 +19,7 @@ func (s *stream) plan(now time.Time) (out []*response, ok bool) {
 	}
 	s.grow()
 	s.index, s.deadline, s.pace.waiting = f.index, time.Time{}, nil
+	s.planAgent(now)
 	for t := range s.types {
 		s.types[t].collect(s.table(resource.Type(t)), f.seq, s.acked)
 	}
@@ -128,7 +129,7 @@ func (s *stream) consider(t resource.Type, it *item, b *batch, now time.Time) {
 		if sub.present.has(it.id) {
 			sub.late.add(it.id)
 		}
-	case s.keeps(t, it), s.awaitsListener(t, it):
+	case s.keeps(t, it), s.awaitsListener(t, it), s.awaitsAgent(t, now):
 		sub.due.add(it.id)
 	case rejected != nil && rejected.version == it.version:
 		sub.due.remove(it.id)

@@ -19,6 +19,7 @@
 //   - A replica that may be behind what a proxy has already seen neither changes nor removes what it has (hold.go).
 //   - A replica that does not have the whole configuration of a fleet yet sends no clusters, scopes, listeners or
 //     routes (incomplete.go).
+//   - A proxy has ACKed a change of credentials only once its agent has (agent.go).
 package xds
 
 import (
@@ -35,6 +36,7 @@ import (
 	"time"
 
 	discovery "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	secretv3 "github.com/envoyproxy/go-control-plane/envoy/service/secret/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -254,8 +256,11 @@ func (s *Server) join(id Identity, g grpc.ServerStream) (*stream, error) {
 		s.fleets[name] = f
 	}
 	st := newStream(s, f, id, g)
-	st.level = levelOf(g)
+	st.level, st.agent.expected = levelOf(g), hasAgent(g)
 	key := proxyKey{name, id.Proxy}
+	if earlier := s.proxies[key]; earlier != nil {
+		earlier.dismissAgent()
+	}
 	s.proxies[key] = st
 	s.open[key] = append(s.open[key], st)
 	if all := s.open[key]; len(all) > s.cfg.MaxStreams {
@@ -271,8 +276,13 @@ func (s *Server) join(id Identity, g grpc.ServerStream) (*stream, error) {
 // leave removes a stream from its fleet. It reports the proxy as disconnected, unless the proxy has already
 // reconnected.
 func (s *Server) leave(st *stream) {
+	if st.agentOf != nil {
+		st.agentOf.agent.stream.CompareAndSwap(st, nil)
+		return
+	}
 	key := proxyKey{st.fleet.name, st.id.Proxy}
 	s.mu.Lock()
+	st.dismissAgent()
 	newest := s.proxies[key] == st
 	if newest {
 		delete(s.proxies, key)
@@ -473,9 +483,10 @@ func (a ads) StreamAggregatedResources(g discovery.AggregatedDiscoveryService_St
 		"only delta xDS is served: set ads_config.api_type to DELTA_GRPC in the proxy's bootstrap")
 }
 
-// Register adds the aggregated discovery service to a gRPC server, which must have been created with ServerOptions.
+// Register adds the services for proxies and agents to a gRPC server, which must have been created with ServerOptions.
 func (s *Server) Register(g *grpc.Server) {
 	discovery.RegisterAggregatedDiscoveryServiceServer(g, ads{server: s})
+	secretv3.RegisterSecretDiscoveryServiceServer(g, sds{server: s})
 }
 
 // ServerOptions returns the options with which the gRPC server must be created: the codec that shares bytes, static

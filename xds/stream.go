@@ -83,6 +83,9 @@ type stream struct {
 	last     atomic.Pointer[Report]
 
 	secretsAcked atomic.Uint64 // see noteSecrets
+
+	agent   agentLink
+	agentOf *stream // set if the client is an agent: the stream of its proxy (agent.go)
 }
 
 type overdueKey struct {
@@ -330,8 +333,12 @@ func (s *stream) flush(now time.Time) error {
 
 // rest follows a plan whose responses were sent. It reports the state of the proxy, and sets the timer.
 func (s *stream) rest(now time.Time) {
-	s.report(now)
-	s.noteSecrets()
+	if s.agentOf != nil {
+		s.reportToProxy()
+	} else {
+		s.report(now)
+		s.noteSecrets()
+	}
 	s.arm(now)
 }
 
@@ -363,7 +370,7 @@ func (s *stream) handle(r *request, now time.Time) error {
 		s.pod = printable(r.node[:min(len(r.node), 253)]) // the longest name of a pod
 	}
 	t, ok := resource.TypeOf(r.typeURL)
-	if !ok {
+	if !ok || s.agentOf != nil && t != resource.Secret {
 		return s.refuse(r)
 	}
 	if s.defers(t) {
@@ -416,6 +423,7 @@ func (s *stream) subscribe(t resource.Type, r *request) {
 	} else if unknown := sub.start(t, table, r, s.fleet.seq, s.acked); sub.resumed {
 		s.hold(unknown)
 	}
+	sub.firstDue = sub.firstDue && s.agentOf == nil // only Envoy waits for an empty response
 	if t == resource.Endpoints && len(r.initial) > 0 {
 		// Envoy also waits for the endpoints of clusters that were sent before this request
 		for _, out := range s.types[resource.Cluster].inflight {

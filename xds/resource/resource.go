@@ -52,6 +52,9 @@ func IsDirectory(name string) bool { return strings.HasSuffix(name, directorySuf
 
 const directorySuffix = "#directory"
 
+// IsCredentials reports whether a Secret holds credentials of an AccessPolicy, and no certificate.
+func IsCredentials(name string) bool { return strings.Contains(name, "/AccessPolicy:") }
+
 // DirectoryKey is the runtime key that is 100 in an Envoy whose bootstrap allows internal listeners. Others are not
 // served directories, and answer 421 for hosts of no listener too.
 const DirectoryKey = "fleetgate.directory"

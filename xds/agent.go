@@ -1,0 +1,146 @@
+package xds
+
+import (
+	"sync/atomic"
+	"time"
+
+	secretv3 "github.com/envoyproxy/go-control-plane/envoy/service/secret/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// The agent is a program beside Envoy that checks passwords and API keys. It has the proxy's certificate, and gets the
+// fleet's credentials (resource.IsCredentials) over delta SDS, a service that earlier releases do not have.
+//
+// Its stream is a part of the proxy's: only the replica that serves the proxy accepts it, and it ends with the proxy's.
+// So it is in no list and counts towards no limit, and Report.Acked covers both. It never goes back in time either
+// (hold.go).
+
+// agentHeader is the header by which a proxy says that it has an agent.
+const agentHeader = "fleetgate-agent"
+
+// errElsewhere makes an agent try the next replica.
+var errElsewhere = status.Error(codes.Aborted, "this replica does not serve the agent's proxy: connect to another")
+
+// agentLink is what the stream of a proxy knows about its agent.
+type agentLink struct {
+	expected bool
+	stream   atomic.Pointer[stream] // nil = it is not connected; replaced under the server's mu
+	acked    atomic.Uint64          // the agent has the credentials as of this seq of the fleet
+
+	// As of the last plan:
+	lags  bool      // the agent lacks a change
+	floor uint64    // if so, it is up to date with this index at most
+	since time.Time // and has been lagging since then
+}
+
+func hasAgent(g grpc.ServerStream) bool {
+	return len(metadata.ValueFromIncomingContext(g.Context(), agentHeader)) > 0
+}
+
+// sds implements the gRPC service for agents.
+type sds struct {
+	secretv3.UnimplementedSecretDiscoveryServiceServer
+	server *Server
+}
+
+// DeltaSecrets serves one agent. Its headers tell the agent that it was accepted.
+func (a sds) DeltaSecrets(g secretv3.SecretDiscoveryService_DeltaSecretsServer) error {
+	id, err := a.server.identify(g.Context())
+	if err != nil {
+		return err
+	}
+	st := a.server.attach(id, g)
+	if st == nil {
+		return errElsewhere
+	}
+	_ = g.SendHeader(metadata.MD{}) // the stream notices a broken connection
+	return a.server.serve(st)
+}
+
+// attach creates the stream of an agent, in place of an earlier one. It returns nil if its proxy is not connected.
+func (s *Server) attach(id Identity, g grpc.ServerStream) *stream {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	proxy := s.proxies[proxyKey{id.Fleet(), id.Proxy}]
+	if proxy == nil {
+		return nil
+	}
+	st := newStream(s, proxy.fleet, id, g)
+	st.agentOf, st.log = proxy, st.log.With("agent", true)
+	proxy.dismissAgent()
+	proxy.agent.stream.Store(st)
+	return st
+}
+
+// dismissAgent ends the stream of a proxy's agent. The caller must hold the server's mu.
+func (s *stream) dismissAgent() {
+	if agent := s.agent.stream.Swap(nil); agent != nil {
+		agent.end(errElsewhere)
+	}
+}
+
+// reportToProxy takes the place of an agent's report.
+func (s *stream) reportToProxy() {
+	sub, link := &s.types[resource.Secret], &s.agentOf.agent
+	if sub.started && sub.idle() && len(sub.rejected) == 0 && sub.sent > link.acked.Load() {
+		link.acked.Store(sub.sent)
+		s.agentOf.notify()
+	}
+}
+
+// planAgent finds out what a proxy's agent lacks, and wakes its stream. The caller must hold the fleet's mu.
+func (s *stream) planAgent(now time.Time) {
+	link, secrets := &s.agent, &s.fleet.tables[resource.Secret]
+	acked := link.acked.Load()
+	if link.lags = link.expected && acked < secrets.credentials; !link.lags {
+		link.since = time.Time{}
+		return
+	}
+	if link.since.IsZero() {
+		link.since = now
+	}
+	link.floor = noFloor
+	if acked == 0 || !secrets.since(acked, func(c change) {
+		if resource.IsCredentials(secrets.items[c.id].name) {
+			link.floor = min(link.floor, c.floor)
+		}
+	}) {
+		link.floor = 0
+	}
+	if agent := link.stream.Load(); agent != nil {
+		agent.notify()
+	}
+}
+
+// agentTimeouts is for how many times Config.GateTimeout a starting proxy waits for its agent.
+const agentTimeouts = 5
+
+// awaitsAgent reports whether the first listeners must wait, because a proxy is ready as soon as it has them.
+func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
+	if t != resource.Listener || !s.agent.lags || s.listening || s.types[t].resumed || s.agent.acked.Load() > 0 {
+		return false
+	}
+	end := s.agent.since.Add(agentTimeouts * s.srv.cfg.GateTimeout)
+	if now.Before(end) {
+		s.wakeAt(end)
+	}
+	return now.Before(end)
+}
+
+// lateAgent returns the exception of a proxy whose agent has been lagging for long, nil = there is none.
+func (s *stream) lateAgent(now time.Time) *Exception {
+	if !s.agent.lags {
+		return nil
+	}
+	if late := s.agent.since.Add(s.srv.cfg.GateTimeout); now.Before(late) {
+		s.wakeAt(late)
+		return nil
+	}
+	return &Exception{Type: resource.URLs[resource.Secret], Name: "credentials", Index: max(s.agent.floor, s.acked) + 1,
+		Why: "the agent beside Envoy has not acknowledged them: see the log of the pod"}
+}
