@@ -1,6 +1,6 @@
 // Package proxy is the program that runs in the pods of a fleet. It keeps one Envoy running, and does what Envoy cannot
-// do itself: it gets and renews a certificate, answers the kubelet's probes, resolves the names of backends, and drains
-// Envoy before it stops. It also prepares Envoys that run elsewhere.
+// do itself: it gets and renews a certificate, answers the kubelet's probes, resolves the names of backends, checks
+// credentials, and drains Envoy before it stops. It also prepares Envoys that run elsewhere.
 package proxy
 
 import (
@@ -19,6 +19,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
+	"github.com/fleetgate/fleetgate/cmd/internal/agent"
 	"github.com/fleetgate/fleetgate/cmd/supervisor"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/xds"
@@ -88,7 +89,13 @@ func (p *pod) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = names.Close() }()
-	child, err := p.prepare(keeper, socket, names.LocalAddr().(*net.UDPAddr).Port)
+	checks, err := agent.Start(agent.Config{Dir: p.StateDir, Log: p.log})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = checks.Close() }()
+	bootstrap := p.bootstrap(keeper, socket, checks.Socket, names.LocalAddr().(*net.UDPAddr).Port)
+	child, err := p.prepare(bootstrap)
 	if err != nil {
 		return err
 	}
@@ -102,6 +109,7 @@ func (p *pod) run(ctx context.Context) error {
 	work, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
 	go keeper.Run(work)
+	go checks.Follow(work, bootstrap)
 	sup := supervisor.New(func(format string, args ...any) { p.log.Warn(fmt.Sprintf(format, args...)) },
 		func(map[string]int) {})
 	sup.Keep(work, child)
@@ -118,13 +126,12 @@ func (p *pod) keeper() *enroll.Renewer {
 			Authority: p.Authority, Token: p.Token}}
 }
 
-// prepare writes Envoy's configuration files, and returns its process.
-func (p *pod) prepare(k *enroll.Renewer, socket string, nameServer int) (*supervisor.Process, error) {
+func (p *pod) bootstrap(k *enroll.Renewer, socket, agentSocket string, nameServer int) xds.BootstrapConfig {
 	families, err := ownFamilies()
 	if err != nil { // as in a sandbox without netlink
 		p.log.Warn("listeners will accept only IPv4", "err", err)
 	}
-	c := xds.BootstrapConfig{
+	return xds.BootstrapConfig{
 		NameServer: nameServer, Families: families,
 		ProxyID: p.Pod, FleetCluster: xds.Identity{Cluster: p.Cluster, Namespace: p.Namespace,
 			Gateway: p.Gateway}.Fleet(), XDSAddresses: p.XDS,
@@ -132,13 +139,18 @@ func (p *pod) prepare(k *enroll.Renewer, socket string, nameServer int) (*superv
 		ServerName: p.ServerName,
 		Collector:  p.Collector, CollectorCluster: envoy.CollectorCluster,
 		Connections: p.Connections, Memory: memoryLimit("/sys/fs/cgroup"),
+		Agent: agentSocket, AgentCluster: agent.Cluster,
 	}
+}
+
+// prepare writes Envoy's configuration files, and returns its process.
+func (p *pod) prepare(c xds.BootstrapConfig) (*supervisor.Process, error) {
 	files, err := xds.SecretFiles(c)
 	if err != nil {
 		return nil, err
 	}
 	for name, content := range files {
-		if err := atomicfile.WriteUnsynced(filepath.Join(k.Dir, name), content, 0o644); err != nil {
+		if err := atomicfile.WriteUnsynced(filepath.Join(c.SecretsDir, name), content, 0o644); err != nil {
 			return nil, err
 		}
 	}
@@ -150,7 +162,7 @@ func (p *pod) prepare(k *enroll.Renewer, socket string, nameServer int) (*superv
 	if err := atomicfile.WriteUnsynced(file, b, 0o644); err != nil {
 		return nil, err
 	}
-	_ = os.Remove(socket) // left by a killed Envoy
+	_ = os.Remove(c.AdminPath) // left by a killed Envoy
 	return &supervisor.Process{Name: "envoy", Path: p.Envoy, Dir: p.StateDir, Env: os.Environ(), Args: []string{
 		"-c", file, "--disable-hot-restart", "--concurrency", fmt.Sprint(p.Concurrency), "--log-level", "warning",
 		"--component-log-level", "misc:error", // else it warns of a new field once for each tenant

@@ -93,13 +93,79 @@ spec:
                 properties:
                   apiKey:
                     description: apiKey requires one of the keys in a Secret.
+                    properties:
+                      clientHeader:
+                        description: clientHeader is a header in which backends get
+                          the client's name. It replaces one that the client sent.
+                        maxLength: 256
+                        minLength: 1
+                        pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                        type: string
+                      forwardCredentials:
+                        description: forwardCredentials leaves the key in the request.
+                        type: boolean
+                      from:
+                        description: |-
+                          from lists where a request may have its key. The first place that has one counts. The default is the header
+                          X-API-Key, and then Authorization.
+                        items:
+                          description: APIKeySource is exactly one place in a request.
+                          maxProperties: 1
+                          minProperties: 1
+                          properties:
+                            cookie:
+                              description: cookie is the name of a cookie.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._~-]+$
+                              type: string
+                            header:
+                              description: header is the name of a header. In Authorization,
+                                the key follows the word Bearer.
+                              maxLength: 256
+                              minLength: 1
+                              pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                              type: string
+                            query:
+                              description: query is the name of a query parameter.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._~-]+$
+                              type: string
+                          type: object
+                        maxItems: 8
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      secretRef:
+                        description: secretRef names a Secret whose keys are the names
+                          of clients, and whose values are their API keys.
+                        properties:
+                          name:
+                            description: name is the name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
                     type: object
                   basic:
                     description: basic requires a user and password of an htpasswd
                       file.
                     properties:
+                      forwardCredentials:
+                        description: forwardCredentials leaves the header Authorization
+                          in the request.
+                        type: boolean
+                      realm:
+                        description: realm is the name under which browsers remember
+                          the password. The default is Restricted.
+                        maxLength: 128
+                        pattern: ^[ !#-\[\]-~]*$
+                        type: string
                       secretRef:
-                        description: secretRef names an htpasswd file.
+                        description: secretRef names a Secret with an htpasswd file.
+                          Without a key, that is auth, .htpasswd or the only one.
                         properties:
                           key:
                             description: key is the key in its data. It can be left
@@ -114,6 +180,13 @@ spec:
                         required:
                         - name
                         type: object
+                      userHeader:
+                        description: userHeader is a header in which backends get
+                          the user's name. It replaces one that the client sent.
+                        maxLength: 256
+                        minLength: 1
+                        pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                        type: string
                     required:
                     - secretRef
                     type: object

@@ -18,6 +18,7 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"google.golang.org/grpc"
 
+	"github.com/fleetgate/fleetgate/translate/credential"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
@@ -44,7 +45,10 @@ type Agent struct {
 
 // register lists what the agent serves.
 func (a *Agent) register() {
-	a.checkers = map[string]checker{}
+	a.checkers = map[string]checker{
+		credential.CheckBasic:  newBasic().check,
+		credential.CheckAPIKey: checkAPIKey,
+	}
 }
 
 // Start returns an agent that serves until it is closed.

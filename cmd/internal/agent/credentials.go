@@ -3,24 +3,45 @@ package agent
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// The agent and Envoy get the parts of a change over different streams, so either may be first.
+const (
+	// skew is how long a request waits for credentials that Envoy already knows of, and how long deleted ones are left
+	// for the routes that Envoy has yet to replace.
+	skew = 5 * time.Second
+	// maxAwaiting bounds the memory of the requests that wait.
+	maxAwaiting = 1024
 )
 
 // Credentials holds the secrets of AccessPolicies by their names in SDS. The zero value is empty.
 type Credentials struct {
-	mu      sync.RWMutex
+	mu      sync.Mutex
 	secrets map[string]*secret
+	added   chan struct{} // closed when a secret is set; nil = no request waits
+	deleted string        // the name that was deleted last
+
+	awaiting atomic.Int32
 }
 
 // secret is one version of some credentials.
 type secret struct {
-	version string
-	data    []byte
+	name, version string
+	data          []byte
+	deleted       bool      // guarded by Credentials.mu
+	verified      *sync.Map // see passwords.verified; all versions share it
 
 	once   sync.Once
 	parsed any
 	err    error
 }
+
+// namespace returns the part of the name that all credentials of a tenant share.
+func (s *secret) namespace() string { return s.name[:strings.LastIndex(s.name, "/")+1] }
 
 // Set adds or replaces a secret.
 func (c *Credentials) Set(name, version string, data []byte) {
@@ -29,24 +50,83 @@ func (c *Credentials) Set(name, version string, data []byte) {
 	if c.secrets == nil {
 		c.secrets = map[string]*secret{}
 	}
-	c.secrets[name] = &secret{version: version, data: data}
+	next := &secret{name: name, version: version, data: data, verified: &sync.Map{}}
+	if old := c.secrets[name]; old != nil {
+		next.verified = old.verified
+	}
+	if c.secrets[name] = next; c.added != nil {
+		close(c.added)
+		c.added = nil
+	}
 }
 
-// Delete removes a secret.
+// Delete removes a secret after skew.
 func (c *Credentials) Delete(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.secrets, name)
+	s := c.secrets[name]
+	if s == nil {
+		return
+	}
+	s.deleted, c.deleted = true, name
+	time.AfterFunc(skew, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if c.secrets[name] == s {
+			delete(c.secrets, name)
+		}
+	})
+}
+
+// versions returns what to tell a replica after a reconnect. A replica makes sure that it is not behind only for a
+// client that holds something, so an agent whose secrets were all deleted names one of them.
+func (c *Credentials) versions() map[string]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := map[string]string{}
+	for name, s := range c.secrets {
+		if !s.deleted {
+			out[name] = s.version
+		}
+	}
+	if len(out) == 0 && c.deleted != "" {
+		out[c.deleted] = "deleted"
+	}
+	return out
 }
 
 // await returns a secret for a request.
-func (c *Credentials) await(_ context.Context, name string) (*secret, error) {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
+func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
+	s, added := c.lookup(name)
+	if s != nil {
+		return s, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, skew)
+	defer cancel()
+	defer c.awaiting.Add(-1)
+	for room := c.awaiting.Add(1) <= maxAwaiting; room && ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-added:
+		}
+		if s, added = c.lookup(name); s != nil {
+			return s, nil
+		}
+	}
+	return nil, fmt.Errorf("no replica has sent the credentials %s", name)
+}
+
+// lookup returns a secret, or else a channel that is closed when it may have arrived.
+func (c *Credentials) lookup(name string) (*secret, <-chan struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if s := c.secrets[name]; s != nil {
 		return s, nil
 	}
-	return nil, fmt.Errorf("no replica has sent the credentials %s", name)
+	if c.added == nil {
+		c.added = make(chan struct{})
+	}
+	return nil, c.added
 }
 
 // parsed returns what parse makes of a secret. It is called once for each version, so the result may hold state that

@@ -15,5 +15,6 @@ func startAgent(r *rig, c *xds.BootstrapConfig) *agent.Agent {
 	r.must(err)
 	r.t.Cleanup(func() { _ = a.Close() })
 	c.Agent, c.AgentCluster = a.Socket, agent.Cluster
+	go a.Follow(r.t.Context(), *c)
 	return a
 }

@@ -1,17 +1,113 @@
 package feature
 
-import "errors"
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
 
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/credential"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// Passwords and API keys are checked by the agent. Envoy's own filters would need them in the configuration of routes,
+// which is not sealed, and know no salted hashes.
+
+// addBasic answers 401 to requests without a user and password of an htpasswd file.
 func addBasic(g *Guard) error {
-	if a := g.Spec.Authentication; a != nil && a.Basic != nil {
-		return errors.New("it is not supported: remove it")
+	if a := g.Spec.Authentication; a == nil || a.Basic == nil {
+		return nil
 	}
-	return nil
+	in, headers := g.Spec.Authentication.Basic, []string{"authorization"}
+	settings, err := credentialSettings(g, "userHeader", in.UserHeader, in.ForwardCredentials, headers)
+	if err != nil {
+		return err
+	}
+	settings.Realm = cmp.Or(in.Realm, "Restricted")
+	file, err := Value(g.Objects, "Secret", in.SecretRef, "auth", ".htpasswd")
+	if err != nil {
+		return err
+	}
+	users, err := credential.ParseUsers(file)
+	if err != nil {
+		return badData("Secret %s: %v", in.SecretRef.Name, err)
+	}
+	g.describe("authentication.basic", "users of Secret "+in.SecretRef.Name)
+	return g.askAgent(credential.CheckBasic, g.Seal("users", users.Bytes()), settings, headers...)
 }
 
+// addAPIKey answers 401 to requests without one of the keys of a Secret.
 func addAPIKey(g *Guard) error {
-	if a := g.Spec.Authentication; a != nil && a.APIKey != nil {
-		return errors.New("it is not supported: remove it")
+	if a := g.Spec.Authentication; a == nil || a.APIKey == nil {
+		return nil
+	}
+	in := g.Spec.Authentication.APIKey
+	from, headers, err := apiKeySources(in.From)
+	if err != nil {
+		return err
+	}
+	settings, err := credentialSettings(g, "clientHeader", in.ClientHeader, in.ForwardCredentials, headers)
+	if err != nil {
+		return err
+	}
+	settings.From = from
+	data, err := g.Objects.Data("Secret", in.SecretRef.Name)
+	if err != nil {
+		return err
+	}
+	keys, err := credential.HashKeys(data)
+	if err != nil {
+		return badData("Secret %s: %v", in.SecretRef.Name, err)
+	}
+	g.describe("authentication.apiKey", "keys of Secret "+in.SecretRef.Name)
+	return g.askAgent(credential.CheckAPIKey, g.Seal("keys", keys.Bytes()), settings, headers...)
+}
+
+// apiKeySources returns the places of a key, and the headers that the agent must see for them.
+func apiKeySources(in []v1alpha1.APIKeySource) (out []credential.Source, headers []string, _ error) {
+	if len(in) == 0 {
+		in = []v1alpha1.APIKeySource{{Header: "X-API-Key"}, {Header: "Authorization"}}
+	}
+	for i, s := range in {
+		header := strings.ToLower(string(s.Header))
+		switch {
+		case s.Cookie != "":
+			headers = append(headers, "cookie")
+		case header != "":
+			if err := checkCredentialHeader(fmt.Sprintf("from[%d]", i), header); err != nil {
+				return nil, nil, err
+			}
+			headers = append(headers, header)
+		}
+		out = append(out, credential.Source{Header: header, Query: s.Query, Cookie: s.Cookie})
+	}
+	return out, headers, nil
+}
+
+// credentialSettings returns the settings that both checks have. sources are the headers that carry the credentials.
+func credentialSettings(g *Guard, field string, header gatewayv1.HTTPHeaderName, forward bool, sources []string,
+) (credential.Settings, error) {
+	out := credential.Settings{Policy: g.Policy.Namespace + "/" + g.Policy.Name, Forward: forward,
+		Header: strings.ToLower(string(header))}
+	switch {
+	case header == "":
+		return out, nil
+	case slices.Contains(sources, out.Header):
+		return out, fmt.Errorf("%s: %s carries the credentials: name another header", field, header)
+	}
+	return out, checkCredentialHeader(field, out.Header)
+}
+
+// checkCredentialHeader refuses the headers that the agent must not replace or remove.
+func checkCredentialHeader(field, name string) error {
+	if err := envoy.CheckHeader(name); err != nil {
+		return fmt.Errorf("%s: header %q cannot be used: %w", field, name, err)
+	}
+	if name == "cookie" {
+		return fmt.Errorf("%s: header %q holds all cookies: name another", field, name)
 	}
 	return nil
 }

@@ -1,0 +1,66 @@
+package credential
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Keys has the names of clients by the SHA-256 of their API keys.
+type Keys map[string]string
+
+// HashKeys returns the Keys for the data of a Secret. White space around a key is not a part of it.
+func HashKeys(data map[string][]byte) (Keys, error) {
+	switch {
+	case len(data) == 0:
+		return nil, errors.New("it has no keys: add one for each client")
+	case len(data) > MaxEntries:
+		return nil, fmt.Errorf("it has %d keys, the limit is %d: remove some", len(data), MaxEntries)
+	}
+	out := Keys{}
+	for _, client := range slices.Sorted(maps.Keys(data)) {
+		key := strings.TrimFunc(decode(data[client]), isBlank)
+		hash := hashKey(key)
+		switch {
+		case key == "" || len(key) > maxKey:
+			return nil, fmt.Errorf("the key of %s is empty or has more than %d bytes: replace it", client, maxKey)
+		case strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
+			return nil, fmt.Errorf("the key of %s is not one word of printable ASCII: replace it", client)
+		case out[hash] != "":
+			return nil, fmt.Errorf("%s and %s have the same key: give each its own", out[hash], client)
+		}
+		out[hash] = client
+	}
+	if size := len(out.Bytes()); size > maxFile {
+		return nil, fmt.Errorf("its names and the hashes of its keys have %d bytes, the limit is %d: remove some", size,
+			maxFile)
+	}
+	return out, nil
+}
+
+func hashKey(key string) string {
+	sum := sha256.Sum256([]byte(key))
+	return hex.EncodeToString(sum[:])
+}
+
+// Client returns whose key this is, "" = nobody's. Only hashes are compared, so its duration says nothing about keys.
+func (k Keys) Client(key string) string { return k[hashKey(key)] }
+
+// Bytes returns the form that ParseKeys reads.
+func (k Keys) Bytes() []byte {
+	text, _ := json.Marshal(k) // it cannot fail for a map of strings
+	return text
+}
+
+// ParseKeys reads the result of Keys.Bytes.
+func ParseKeys(text []byte) (out Keys, _ error) {
+	if json.Unmarshal(text, &out) != nil {
+		return nil, errors.New("the sealed API keys are malformed")
+	}
+	return out, nil
+}
