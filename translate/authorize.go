@@ -10,6 +10,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -141,11 +142,12 @@ func pathPrefix(prefix string) (string, error) {
 // so a failure here is a broken invariant, and is left to the panic guard.
 func (a *action) perFilter(response headerOps) map[string]*anypb.Any {
 	out := map[string]*anypb.Any{}
-	if a.cors != nil {
-		out[envoy.CORSFilter], out[envoy.HeadersFilter] = a.cors, envoy.VaryByOrigin
+	cors := a.filters.Any(feature.AnswersPreflights)
+	if cors {
+		out[envoy.HeadersFilter] = envoy.VaryByOrigin
 	}
 	if len(response.server) > 0 {
-		out[envoy.HeadersFilter] = envoy.ChangeResponses(response.server, a.cors != nil)
+		out[envoy.HeadersFilter] = envoy.ChangeResponses(response.server, cors)
 	}
 	for _, e := range a.effects {
 		if e.Filter != "" {

@@ -11,6 +11,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -236,7 +237,7 @@ func (r *ruleCompiler) compileMatch(i int, m *gatewayv1.HTTPRouteMatch, a *actio
 	var out []record.Match
 	branches := failOver(a.branches(), m)
 	for _, b := range branches {
-		if b.cors != nil && excludesPreflights(m) {
+		if b.filters.Any(feature.AnswersPreflights) && excludesPreflights(m) {
 			base := r.base(m, strconv.Itoa(i)+b.name+"-preflight")
 			out = append(out, r.encodeMatch(base, b.narrow(preflightMatch(m)), b.action, m)...)
 		}

@@ -99,7 +99,7 @@ func (r *ruleCompiler) refuseShare(ref *gatewayv1.HTTPBackendRef, reason, messag
 
 // onlyHeaders reports whether an action changes only headers, which is all that a weighted cluster of Envoy supports.
 func (a *action) onlyHeaders() bool {
-	return a.redirect == nil && a.rewrite == nil && a.cors == nil && len(a.mirrors)+len(a.auths) == 0
+	return len(a.filters)+len(a.auths) == 0
 }
 
 // weighted returns the weighted clusters for a listener with the given scheme, and the header changes that remain on
@@ -170,8 +170,7 @@ func (a *action) branches() []branch {
 	return out
 }
 
-// forShare returns the action for the requests of one backend: that of the rule, followed by that of the backend. If
-// both rewrite the same part, the backend's rewrite applies.
+// forShare returns the action for the requests of one backend: that of the rule, followed by that of the backend.
 func (a *action) forShare(s share) *action {
 	out := *a
 	out.shares = []share{{cluster: s.cluster, weight: 1, pin: s.pin}}
@@ -183,30 +182,6 @@ func (a *action) forShare(s share) *action {
 		return &out
 	}
 	out.request, out.response = a.request.then(s.own.request), a.response.then(s.own.response)
-	out.mirrors = append(slices.Clip(a.mirrors), s.own.mirrors...)
-	out.buffered = a.buffered || s.own.buffered
-	out.auths = append(slices.Clip(a.auths), s.own.auths...)
-	if s.own.cors != nil {
-		out.cors = s.own.cors
-	}
-	out.redirect = s.own.redirect
-	out.rewrite = combineRewrites(a.rewrite, s.own.rewrite)
-	return &out
-}
-
-func combineRewrites(first, then *gatewayv1.HTTPURLRewriteFilter) *gatewayv1.HTTPURLRewriteFilter {
-	if first == nil || then == nil {
-		if then == nil {
-			return first
-		}
-		return then
-	}
-	out := *first
-	if then.Hostname != nil {
-		out.Hostname = then.Hostname
-	}
-	if then.Path != nil {
-		out.Path = then.Path
-	}
+	out.filters, out.auths = slices.Concat(a.filters, s.own.filters), slices.Concat(a.auths, s.own.auths)
 	return &out
 }

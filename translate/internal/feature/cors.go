@@ -1,0 +1,32 @@
+package feature
+
+import (
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// CORS answers preflights, and tells browsers which origins may read responses. Scripts may also read the headers in
+// exposed.
+func CORS(in *gatewayv1.HTTPCORSFilter, exposed ...string) (Filter, error) {
+	config, err := envoy.CORS(envoy.CrossOrigin{
+		Origins:     plainStrings(in.AllowOrigins),
+		Methods:     plainStrings(in.AllowMethods),
+		Headers:     plainStrings(in.AllowHeaders),
+		Expose:      append(plainStrings(in.ExposeHeaders), exposed...),
+		Credentials: valueOf(in.AllowCredentials),
+		MaxAge:      in.MaxAge,
+	})
+	return Filter{Name: "CORS", Does: AnswersPreflights, Edit: func(r *routev3.Route, _ Place) {
+		r.TypedPerFilterConfig[envoy.CORSFilter] = config
+	}}, err
+}
+
+func plainStrings[T ~string](in []T) []string {
+	out := make([]string, 0, len(in))
+	for _, s := range in {
+		out = append(out, string(s))
+	}
+	return out
+}

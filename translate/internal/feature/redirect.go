@@ -1,0 +1,56 @@
+package feature
+
+import (
+	"fmt"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// Redirect answers with a Location. matches are those of the rule.
+func Redirect(in gatewayv1.HTTPRequestRedirectFilter, matches []gatewayv1.HTTPRouteMatch) (Filter, error) {
+	out := Filter{Name: "RequestRedirect", Does: Answers | DependsOnListener, Excludes: forwards}
+	out.Edit = func(r *routev3.Route, at Place) {
+		to := redirection(in, at)
+		if r.Action = envoy.Redirect(to); to.HidePort {
+			r.TypedPerFilterConfig[envoy.LocationFilter] = envoy.PlainLocation
+		}
+	}
+	if in.Path != nil {
+		out.Does |= setsPath
+	}
+	if code := valueOf(in.StatusCode); !envoy.RedirectCode(code) {
+		return out, fmt.Errorf("status code %d is not supported: use 301, 302, 303, 307 or 308", code)
+	}
+	return out, checkModifier(in.Path, matches)
+}
+
+var wellKnownPorts = map[string]int32{"http": 80, "https": 443}
+
+// redirection returns the target of a redirect. The port is that of the filter, else the default port of the filter's
+// scheme, else the listener's. It is never that of the Host header, which may belong to a proxy in front of Envoy. The
+// Location omits the default port of a scheme.
+func redirection(f gatewayv1.HTTPRequestRedirectFilter, at Place) envoy.Redirection {
+	out := envoy.Redirection{Scheme: valueOf(f.Scheme), Host: string(valueOf(f.Hostname)), Code: valueOf(f.StatusCode)}
+	scheme, port := at.Scheme, at.Port
+	if out.Scheme != "" {
+		scheme, port = out.Scheme, wellKnownPorts[out.Scheme]
+	}
+	if f.Port != nil {
+		port = int32(*f.Port)
+	}
+	isDefault := port != 0 && wellKnownPorts[scheme] == port
+	if !isDefault || out.Host == "" {
+		out.Port, out.HidePort = uint32(port), isDefault
+	}
+	if p := f.Path; p != nil {
+		if p.Type == gatewayv1.PrefixMatchHTTPPathModifier {
+			out.Prefix = envoy.ReplacePrefix(at.Path, valueOf(p.ReplacePrefixMatch))
+		} else {
+			out.Path = new(valueOf(p.ReplaceFullPath))
+		}
+	}
+	return out
+}

@@ -1,0 +1,64 @@
+package feature
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// Rewrite changes the host or the path with which requests reach a backend. matches are those of the rule.
+func Rewrite(in *gatewayv1.HTTPURLRewriteFilter, matches []gatewayv1.HTTPRouteMatch) (Filter, error) {
+	out := Filter{Name: "URLRewrite", Does: forwards, Edit: func(r *routev3.Route, at Place) {
+		a := r.GetRoute()
+		if a == nil {
+			return
+		}
+		if in.Hostname != nil {
+			a.HostRewriteSpecifier = &routev3.RouteAction_HostRewriteLiteral{HostRewriteLiteral: string(*in.Hostname)}
+		}
+		switch p := in.Path; {
+		case p == nil:
+		case p.Type == gatewayv1.PrefixMatchHTTPPathModifier:
+			a.RegexRewrite = envoy.ReplacePrefix(at.Path, valueOf(p.ReplacePrefixMatch))
+		default:
+			a.RegexRewrite = envoy.ReplacePath(valueOf(p.ReplaceFullPath))
+		}
+	}}
+	if in.Path != nil {
+		out.Does |= setsPath
+	}
+	return out, checkModifier(in.Path, matches)
+}
+
+// checkModifier rejects a path modifier that cannot work. A prefix can be replaced only if all matches are prefixes.
+// The new path must not have a query, because Envoy appends the request's own query after a second "?".
+func checkModifier(m *gatewayv1.HTTPPathModifier, matches []gatewayv1.HTTPRouteMatch) error {
+	if m == nil {
+		return nil
+	}
+	for _, path := range []string{valueOf(m.ReplaceFullPath), valueOf(m.ReplacePrefixMatch)} {
+		if strings.ContainsAny(path, "?#") {
+			return fmt.Errorf("path %q has a query or a fragment: remove it, requests keep their own", path)
+		}
+	}
+	switch m.Type {
+	case gatewayv1.FullPathHTTPPathModifier:
+		return nil
+	case gatewayv1.PrefixMatchHTTPPathModifier:
+		if i := slices.IndexFunc(matches, isNoPrefix); i >= 0 {
+			return fmt.Errorf(
+				"replacePrefixMatch needs matches of type PathPrefix: change match %d, or use replaceFullPath", i)
+		}
+		return nil
+	}
+	return fmt.Errorf("path modifier %s is not supported: use ReplaceFullPath or ReplacePrefixMatch", m.Type)
+}
+
+func isNoPrefix(m gatewayv1.HTTPRouteMatch) bool {
+	return m.Path != nil && m.Path.Type != nil && *m.Path.Type != gatewayv1.PathMatchPathPrefix
+}
