@@ -11,7 +11,6 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 	xffv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/original_ip_detection/xff/v3"
-	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -214,7 +213,7 @@ func (e Edge) limitClients(m *hcmv3.HttpConnectionManager) {
 	m.HttpProtocolOptions = &corev3.Http1ProtocolOptions{
 		AcceptHttp_10:         true, // health checks, nginx's proxy_pass, ab
 		DefaultHostForHttp_10: noHost,
-		IgnoreHttp_11Upgrade:  otherThan(websocket),
+		IgnoreHttp_11Upgrade:  ignoredUpgrades(),
 		AllowCustomMethods:    true, // such as Vault's LIST; over HTTP/2 Envoy accepts any method
 	}
 	m.Http2ProtocolOptions = &corev3.Http2ProtocolOptions{
@@ -227,18 +226,3 @@ func (e Edge) limitClients(m *hcmv3.HttpConnectionManager) {
 // noHost replaces the missing host of an HTTP/1.0 request. Only routes for all hosts match it, because nobody can own
 // the name (RFC 6761).
 const noHost = "unknown.invalid"
-
-// websocket is the only protocol that connections may be upgraded to.
-const websocket = "websocket"
-
-// otherThan matches all words except one, ignoring case. A server may ignore an offer to upgrade (RFC 9110 7.8), but
-// Envoy would answer 403. Apache's HttpClient, and with it every Spring application, offers an upgrade to TLS. RE2 has
-// no negation, hence one alternative for each length of a common prefix. They form a single expression, because each
-// one costs 3 KiB in every connection manager.
-func otherThan(word string) []*matcherv3.StringMatcher {
-	rest := "."
-	for i := len(word) - 1; i >= 0; i-- {
-		rest = "$|[^" + word[i:i+1] + "]|" + word[i:i+1] + "(?:" + rest + ")"
-	}
-	return []*matcherv3.StringMatcher{regexMatch("(?i)(?:" + rest + ").*")}
-}
