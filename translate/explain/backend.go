@@ -152,6 +152,11 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 				messages = append(messages, p.Message)
 			}
 		}
+		for _, a := range route.Policies {
+			if slices.Contains(a.Rules, rule) && len(a.Settings) == 1 && a.Settings[0].Field == "directResponse" {
+				messages = append(messages, "RouteFilter "+a.Policy.Name+" has a fixed response")
+			}
+		}
 	}
 	return cmp.Or(strings.Join(messages, "; "), "the rule has no backend with a weight above 0")
 }

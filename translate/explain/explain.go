@@ -185,6 +185,9 @@ func matchesString(m *matcherv3.StringMatcher, value string) bool {
 	if m.GetSafeRegex() != nil {
 		return matchesRegex(m.GetSafeRegex(), value)
 	}
+	if prefix := m.GetPrefix(); prefix != "" {
+		return strings.HasPrefix(value, prefix)
+	}
 	return value == m.GetExact()
 }
 

@@ -193,11 +193,15 @@ func location(a *routev3.RedirectAction, q Request) string {
 	return scheme + "://" + host + q.target()
 }
 
-// rewrite applies a substitution, if there is one. Fleetgate's refer to no groups.
+// rewrite applies a substitution, if there is one.
 func rewrite(s *matcherv3.RegexMatchAndSubstitute, path string) string {
 	expr, err := regexp.Compile(s.GetPattern().GetRegex())
 	if s == nil || err != nil {
 		return path
 	}
-	return expr.ReplaceAllLiteralString(path, strings.ReplaceAll(s.Substitution, `\\`, `\`))
+	return expr.ReplaceAllString(path, goSubstitution.Replace(s.Substitution))
 }
+
+// goSubstitution converts a substitution from the syntax of RE2 to that of Go.
+var goSubstitution = strings.NewReplacer(`\\`, `\`, "$", "$$", `\1`, "${1}", `\2`, "${2}", `\3`, "${3}", `\4`, "${4}",
+	`\5`, "${5}", `\6`, "${6}", `\7`, "${7}", `\8`, "${8}", `\9`, "${9}")
