@@ -40,7 +40,6 @@ func (r *ruleCompiler) compileAction() *action {
 	a := &action{grpc: r.spec.grpc}
 	ok := r.filters(r.rule.Filters, a, r.refuse)
 	ok = r.guard(a) && ok
-	r.shape(a)
 	if err := r.timeouts(a); err != nil {
 		r.refuse("UnsupportedValue", err.Error())
 		ok = false
@@ -49,6 +48,7 @@ func (r *ruleCompiler) compileAction() *action {
 		a.shares = r.compileShares()
 	}
 	r.failOver(a)
+	r.shape(a)
 	if err := a.checkAuths(); err != nil {
 		r.refuse("UnsupportedValue", err.Error())
 		ok = false
@@ -196,5 +196,6 @@ func (a *action) forwardAction(clusters []*routev3.WeightedCluster_ClusterWeight
 	if a.grpc {
 		out.ClusterNotFoundResponseCode = routev3.RouteAction_SERVICE_UNAVAILABLE // see grpcUnavailable
 	}
+	a.inherit(out)
 	return out
 }

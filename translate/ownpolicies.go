@@ -9,6 +9,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
@@ -157,7 +158,7 @@ func settingsOf(effects []feature.Effect) (out []record.Setting) {
 			s.Config = mustBytes(e.Config, nil)
 		}
 		if e.Action != nil {
-			s.Action = mustBytes(e.Action, nil)
+			s.Action = envoy.PartOfAction(e.Action)
 		}
 		out = append(out, s)
 	}

@@ -26,6 +26,7 @@ type routeSpec struct {
 	grpc      bool
 	regexes   regexBudget
 	ownPaths  []string // of policies, for which a rule has a match
+	bodies    int      // see takeRoom
 }
 
 func splitRoute(name string) (kind, route string) {
@@ -184,6 +185,7 @@ func (r *ruleCompiler) refuse(reason, message string) {
 // isReferenceReason reports whether a reason belongs to the condition ResolvedRefs.
 func isReferenceReason(reason string) bool {
 	return slices.Contains([]string{string(gatewayv1.RouteReasonInvalidKind), reasonInvalidPolicy,
+		reasonInvalidFilter,
 		string(gatewayv1.RouteReasonRefNotPermitted), string(gatewayv1.RouteReasonBackendNotFound)}, reason)
 }
 
@@ -237,7 +239,7 @@ func (r *ruleCompiler) compileMatch(i int, m *gatewayv1.HTTPRouteMatch, a *actio
 	var out []record.Match
 	branches := failOver(a.branches(), m)
 	for _, b := range branches {
-		if b.filters.Any(feature.AnswersPreflights) && excludesPreflights(m) {
+		if b.filters.Any(feature.AnswersPreflights) && (r.spec.grpc || excludesPreflights(m)) {
 			base := r.base(m, strconv.Itoa(i)+b.name+"-preflight")
 			out = append(out, r.encodeMatch(base, b.narrow(preflightMatch(m)), b.action, m)...)
 		}
@@ -268,6 +270,7 @@ func (b branch) narrow(m *routev3.RouteMatch) *routev3.RouteMatch {
 // match answers 500. If it rejects the match itself, the match is omitted.
 func (r *ruleCompiler) encodeMatch(base record.Match, match *routev3.RouteMatch, a *action,
 	m *gatewayv1.HTTPRouteMatch) []record.Match {
+	r.matchGRPCWeb(match)
 	if a != nil {
 		out, err := r.encode(base, match, a, m)
 		if err == nil {

@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -10,7 +9,6 @@ import (
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
-	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -97,22 +95,6 @@ func (p *routePolicies) note(a record.Attached, rule int) {
 	}
 }
 
-// readExtension reads a filter of the type ExtensionRef.
-func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
-	switch ref := value(f.ExtensionRef); {
-	case ref.Group == policyv1.Group && ref.Kind == kindAccess && a.ofBackend:
-		return "UnsupportedValue", errors.New("an AccessPolicy cannot apply to one backend: name it in the rule")
-	case ref.Group == policyv1.Group && ref.Kind == kindAccess: // readPolicies has found it
-		if fact[attach.Policy](r.view, kindAccess, r.spec.object.Namespace, string(ref.Name)) == nil {
-			return reasonInvalidPolicy, fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it",
-				ref.Name)
-		}
-		return "", nil
-	default:
-		return "InvalidKind", fmt.Errorf("%s.%s %s is not a supported filter: remove it", ref.Kind, ref.Group, ref.Name)
-	}
-}
-
 // guard adds the AccessPolicies of the rule to its action, and reports whether all can be enforced.
 func (r *ruleCompiler) guard(a *action) (ok bool) {
 	ok = true
@@ -126,25 +108,6 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 		a.guards = append(a.guards, g)
 	}
 	return ok
-}
-
-// shape adds the TrafficPolicies of the route and of the rule to an action. For each field, that of the rule wins.
-func (r *ruleCompiler) shape(a *action) {
-	target := targetOfObject(r.spec.object)
-	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
-		p := r.policies.traffic.Winner(target)
-		if p == nil {
-			continue
-		}
-		effects, _ := r.view.traffic(p)
-		attached := record.Attached{Policy: p.Object, Section: target.Section}
-		for _, e := range effects {
-			a.effects = slices.DeleteFunc(a.effects, func(f feature.Effect) bool { return f.Field == e.Field })
-			a.effects = append(a.effects, e)
-			attached.Settings = append(attached.Settings, record.Setting{Field: e.Field, Value: e.Value})
-		}
-		r.policies.note(attached, r.index)
-	}
 }
 
 // ownPaths returns the matches for the paths that the filters of the rule's policies answer themselves, such as the

@@ -55,15 +55,95 @@ spec:
           spec:
             description: TrafficPolicySpec holds independent settings.
             properties:
+              compression:
+                description: |-
+                  compression lists the algorithms that compress responses, in order of preference. An empty list switches off
+                  what a less specific policy says.
+                items:
+                  description: Compression is an algorithm that compresses responses.
+                  enum:
+                  - Brotli
+                  - Gzip
+                  - Zstd
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: set
+              errorPages:
+                description: |-
+                  errorPages replace the bodies of errors, be they a backend's or the proxy's. Together they have at most 32 KiB.
+                  An empty list switches off those of a less specific policy.
+                items:
+                  description: ErrorPage replaces the body of responses with some
+                    statuses.
+                  properties:
+                    body:
+                      description: body is the text of the response.
+                      maxLength: 32768
+                      type: string
+                    codes:
+                      description: codes are the statuses, which the responses keep.
+                      items:
+                        format: int32
+                        maximum: 599
+                        minimum: 400
+                        type: integer
+                      maxItems: 40
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                    configMapRef:
+                      description: configMapRef names a key in the data or binaryData
+                        of a ConfigMap that holds the body.
+                      properties:
+                        key:
+                          description: key is the key in its data. It can be left
+                            out if there is only one.
+                          maxLength: 253
+                          type: string
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    contentType:
+                      description: |-
+                        contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
+                        response, both in UTF-8.
+                      maxLength: 255
+                      pattern: ^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$
+                      type: string
+                  required:
+                  - codes
+                  type: object
+                  x-kubernetes-validations:
+                  - message: set either body or configMapRef
+                    rule: has(self.body) != has(self.configMapRef)
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
+              grpcWeb:
+                description: grpcWeb translates the gRPC-Web requests of browsers
+                  to gRPC.
+                type: boolean
               maxRequestBody:
                 anyOf:
                 - type: integer
                 - type: string
                 description: |-
                   maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
-                  lifts the limit of a less specific policy.
+                  lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
+              streamIdleTimeout:
+                description: |-
+                  streamIdleTimeout ends a request, gRPC stream or WebSocket that is silent in both directions for so long. The
+                  default is 5m, and 0s means never. It does not cut the timeouts of a rule short.
+                pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                type: string
               targetRefs:
                 description: |-
                   targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes and Services of this namespace. With sectionName,
@@ -123,6 +203,21 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              upgrades:
+                description: |-
+                  upgrades lists the protocols that requests may switch to, besides WebSocket. An empty list switches off those of
+                  a less specific policy.
+                items:
+                  description: Upgrade is a protocol that a request may switch to,
+                    as the header Upgrade names it.
+                  enum:
+                  - SPDY/3.1
+                  - tailscale-control-protocol
+                  - DERP
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: set
             required:
             - targetRefs
             type: object

@@ -44,24 +44,26 @@ const (
 // were handed out earlier keep the old ones, and share all others with the new resource. The version is a hash over the
 // hashes of the pieces.
 type config struct {
-	name         string
-	scoped       bool   // it belongs to a scope
-	variant      string // the listener variant that its routes use
-	hosts        map[string]*host
-	wildcards    map[string]*host // those of hosts that are in all scopes
-	members      map[record.Key]*member
-	pieces       []piece
-	shares       []share
-	backends     map[record.Key]int // number of routes and listener filters that use each
-	withPolicies int                // number of members that have any
-	gateway      *gateway
-	directory    string // the cluster of the directory that it leads to, "" = none
+	name      string
+	scoped    bool   // it belongs to a scope
+	variant   string // the listener variant that its routes use
+	hosts     map[string]*host
+	wildcards map[string]*host // those of hosts that are in all scopes
+	members   map[record.Key]*member
+	pieces    []piece
+	shares    []share
+	backends  map[record.Key]int // number of routes and listener filters that use each
+	large     int                // number of matches with a large direct response
+	gateway   *gateway
+	directory string // the cluster of the directory that it leads to, "" = none
 	// owners holds, by part ID, the content of the Gateway and of the ListenerSets whose listeners have filters.
 	owners   map[string]live
 	resource resource.Resource // as of the last flush
 
 	guard   *listenerFilters                     // filters of all hosts that do not override them
 	guardOf func(domain string) *listenerFilters // nil = no listener has filters
+
+	withPolicies int // number of members that have any
 
 	dirtyHosts  []*host
 	dirtyShares []*share
@@ -198,6 +200,7 @@ func (c *config) set(k record.Key, s *served, bindings []binding) (touched []rec
 	if s == nil {
 		delete(c.members, k)
 	}
+	c.large -= old.largeResponses()
 	delete(c.share(old.part).members, old)
 	return append(touched, c.release(old.served)...)
 }
@@ -206,12 +209,13 @@ func (c *config) add(s *served, bindings []binding) (touched []record.Key) {
 	m := &member{served: s, latest: s.index}
 	for _, b := range bindings {
 		m.hosts = append(m.hosts, b.domain)
-		h, items := c.host(b.domain), c.items(s, b.original)
+		h, items := c.host(b.domain), c.items(s, b)
 		m.items = append(m.items, items)
 		h.added = append(h.added, items...)
 		c.markDirty(h)
 	}
 	c.members[s.key] = m
+	c.large += s.largeResponses()
 	in := c.share(s.part)
 	if in.members == nil {
 		in.members = map[*member]struct{}{}
@@ -288,7 +292,7 @@ func (c *config) refresh(k record.Key, index uint64) {
 }
 
 // items returns the matches of a route as this configuration serves them.
-func (c *config) items(s *served, original string) []*item {
+func (c *config) items(s *served, at binding) []*item {
 	var out []*item
 	for r := range s.route.Rules {
 		matches := s.route.Rules[r].Matches
@@ -296,7 +300,8 @@ func (c *config) items(s *served, original string) []*item {
 			b, ok := c.bytes(s, &matches[m])
 			if ok {
 				sort := &matches[m].Sort
-				out = append(out, &item{route: s, original: original, rule: r, match: m, sort: sort,
+				b = at.listener.guard.inherit(b, sort.GRPC)
+				out = append(out, &item{route: s, original: at.original, rule: r, match: m, sort: sort,
 					key: keyOf(sort.PathKind, sort.Path), bytes: b, claim: claimOf(b)})
 			}
 		}
@@ -378,6 +383,9 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	head := envoy.RouteConfigurationHead(c.name)
 	if c.scoped {
 		head = envoy.ScopedConfigurationHead(c.name)
+	}
+	if c.large > 0 {
+		head = envoy.AllowLargeResponses(head)
 	}
 	head = append(head, c.guard.runs().OfConfiguration()...)
 	bytes, hashes := append(make([][]byte, 0, len(c.pieces)+1), head), slices.Clone(head)

@@ -14,6 +14,7 @@ import (
 // (see envoy.ListenerSlots), so no connection is drained.
 type listenerFilters struct {
 	policies listenerPolicies
+	passed   inheritance // to each route
 	filters  envoy.Filters
 	refs     []record.Key // the backends and credentials that they use
 	reroutes bool         // the listener has filters of its own, which may change the route

@@ -63,7 +63,7 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	if own == nil && p.equal(listenerPolicies{}) {
 		return nil
 	}
-	out := &listenerFilters{policies: p}
+	out := &listenerFilters{policies: p, passed: inheritanceOf(p.traffic)}
 	if p.behind {
 		out.close(notEnforced(untilNewest))
 	}

@@ -1,6 +1,9 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+)
 
 // RouteFilter is a filter that a rule names with the type ExtensionRef. The rule answers 500 while it is missing or
 // invalid, and the status of the route says why.
@@ -26,14 +29,27 @@ type RouteFilterList struct {
 // +kubebuilder:validation:MinProperties=1
 // +kubebuilder:validation:MaxProperties=1
 type RouteFilterSpec struct {
-	// regexRewrite changes the path of requests.
+	// regexRewrite changes the path with which requests reach the backend, or that a redirect leads to.
+	// +optional
 	RegexRewrite *RegexRewrite `json:"regexRewrite,omitempty"`
+	// directResponse answers requests in place of the rule's backends.
+	// +optional
+	DirectResponse *DirectResponse `json:"directResponse,omitempty"`
+	// cors is the filter CORS of an HTTPRoute, for the gRPC-Web requests of a GRPCRoute, which has no such filter.
+	// +optional
+	CORS *gatewayv1.HTTPCORSFilter `json:"cors,omitempty"`
 }
 
-// RegexRewrite replaces a path that matches a regular expression.
+// RegexRewrite replaces the beginning of a path. The rest of the path and the query are kept, and so is a path that
+// does not match.
 type RegexRewrite struct {
-	// pattern is an RE2 expression.
+	// pattern is an RE2 expression that matches from the beginning of the path, such as ^/api/(.*).
+	// +kubebuilder:validation:MinLength=1
+	// +kubebuilder:validation:MaxLength=1024
 	Pattern string `json:"pattern"`
-	// replacement may refer to the groups of the pattern as $1 to $9.
+	// replacement begins with a slash, and has no query. It may refer to the groups of the pattern as $1 to $9, or as
+	// ${1} before a digit. $$ is a dollar sign.
+	// +kubebuilder:validation:MaxLength=1024
+	// +kubebuilder:validation:Pattern=`^/[^?#]*$`
 	Replacement string `json:"replacement"`
 }

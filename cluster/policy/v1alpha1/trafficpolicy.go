@@ -42,8 +42,34 @@ type TrafficPolicySpec struct {
 	// +listType=atomic
 	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs"`
 	// maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
-	// lifts the limit of a less specific policy.
+	// lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
+	// +optional
 	MaxRequestBody *resource.Quantity `json:"maxRequestBody,omitempty"`
+	// compression lists the algorithms that compress responses, in order of preference. An empty list switches off
+	// what a less specific policy says.
+	// +kubebuilder:validation:MaxItems=3
+	// +listType=set
+	// +optional
+	Compression *[]Compression `json:"compression,omitempty"`
+	// errorPages replace the bodies of errors, be they a backend's or the proxy's. Together they have at most 32 KiB.
+	// An empty list switches off those of a less specific policy.
+	// +kubebuilder:validation:MaxItems=8
+	// +listType=atomic
+	// +optional
+	ErrorPages *[]ErrorPage `json:"errorPages,omitempty"`
+	// grpcWeb translates the gRPC-Web requests of browsers to gRPC.
+	// +optional
+	GRPCWeb *bool `json:"grpcWeb,omitempty"`
+	// streamIdleTimeout ends a request, gRPC stream or WebSocket that is silent in both directions for so long. The
+	// default is 5m, and 0s means never. It does not cut the timeouts of a rule short.
+	// +optional
+	StreamIdleTimeout *gatewayv1.Duration `json:"streamIdleTimeout,omitempty"`
+	// upgrades lists the protocols that requests may switch to, besides WebSocket. An empty list switches off those of
+	// a less specific policy.
+	// +kubebuilder:validation:MaxItems=3
+	// +listType=set
+	// +optional
+	Upgrades *[]Upgrade `json:"upgrades,omitempty"`
 
 	BackendSettings `json:",inline"`
 }

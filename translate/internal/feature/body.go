@@ -4,25 +4,30 @@ import (
 	"errors"
 
 	bodyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/body_size_limit/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// limitBody answers 413 to requests with a larger body.
-func limitBody(spec *v1alpha1.TrafficPolicySpec, _ Objects) (_ *Effect, err error) {
-	if spec.MaxRequestBody == nil {
+// limitBody answers 413 to requests with a larger body. It skips upgrades, because Envoy counts their messages as the
+// body. An upgrade cannot carry a body past the limit: the backend gets nothing but headers until it has accepted.
+func limitBody(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+	limit := spec.MaxRequestBody
+	switch {
+	case limit == nil:
 		return nil, nil
-	}
-	out := &Effect{Value: spec.MaxRequestBody.String(), Filter: envoy.BodySlot}
-	switch size := spec.MaxRequestBody.Value(); {
-	case size < 0:
+	case limit.Sign() == 0:
+		return switchedOff(envoy.BodySlot)
+	case limit.Sign() < 0:
 		return nil, errors.New("it is negative: write a size such as 10Mi")
-	case size == 0:
-		out.Config, err = envoy.InSlot()
-	default:
-		out.Config, err = envoy.InSlot(&bodyv3.BodySizeLimit{MaxRequestBytes: wrapperspb.UInt64(uint64(size))})
+	case limit.CmpInt64(1<<50) > 0:
+		return nil, errors.New("it is above 1Pi: write 0 for no limit")
+	case limit.CmpInt64(limit.Value()) != 0:
+		return nil, errors.New("it is not a whole number of bytes: write a size such as 10Mi; m means thousandths")
 	}
-	return out, err
+	config, err := envoy.InSlotByCase(envoy.IfUpgrade(), envoy.Case{Filters: []proto.Message{
+		&bodyv3.BodySizeLimit{MaxRequestBytes: wrapperspb.UInt64(uint64(limit.Value()))}}})
+	return &Effect{Value: new(limit.DeepCopy()).String(), Filter: envoy.BodySlot, Config: config}, err
 }

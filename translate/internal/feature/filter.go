@@ -13,6 +13,7 @@ type Filter struct {
 	// Does are its traits, and Excludes those that no other filter of the same list may have.
 	Does, Excludes Trait
 	Edit           func(*routev3.Route, Place)
+	Size           int // bytes of users' content that Edit adds
 }
 
 // Trait is a set of properties of a filter.

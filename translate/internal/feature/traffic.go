@@ -5,6 +5,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -15,6 +16,11 @@ var trafficFields = []struct {
 	read func(*v1alpha1.TrafficPolicySpec, Objects) (*Effect, error)
 }{
 	{"maxRequestBody", limitBody},
+	{"compression", compress},
+	{"errorPages", replaceErrors},
+	{"grpcWeb", translateGRPCWeb},
+	{"streamIdleTimeout", limitSilence},
+	{"upgrades", allowUpgrades},
 }
 
 // Effect is what one field of a TrafficPolicy does.
@@ -23,6 +29,15 @@ type Effect struct {
 	Filter       string // the HTTP filter that Config is for, "" = none
 	Config       *anypb.Any
 	Action       *routev3.RouteAction // fields for routes that forward, nil = none
+	Bulky        bool                 // Config holds users' content, of which a route has room for only so much
+}
+
+// valueOff is the value of a field that switches off what a less specific policy says.
+const valueOff = "off"
+
+func switchedOff(slot string) (*Effect, error) {
+	config, err := envoy.InSlot()
+	return &Effect{Value: valueOff, Filter: slot, Config: config}, err
 }
 
 // Traffic returns the effects of a TrafficPolicy. A field with a problem has none, and does not affect the others.

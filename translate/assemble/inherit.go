@@ -1,0 +1,72 @@
+package assemble
+
+import (
+	"slices"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// inheritance is what the TrafficPolicies of a listener change in each of its routes, because Envoy has no place for it
+// in a virtual host.
+type inheritance struct {
+	actions []*routev3.RouteAction // the most specific one first
+	grpcWeb bool                   // some policy mentions it
+}
+
+// inheritanceOf returns what the routes of a listener with these policies inherit.
+func inheritanceOf(traffic []*record.Attached) (out inheritance) {
+	for _, a := range slices.Backward(traffic) {
+		for _, s := range a.Settings {
+			out.grpcWeb = out.grpcWeb || s.Filter == envoy.GRPCWebSlot
+			if len(s.Action) == 0 {
+				continue
+			}
+			if action := new(routev3.RouteAction); proto.Unmarshal(s.Action, action) == nil {
+				out.actions = append(out.actions, action)
+			}
+		}
+	}
+	return out
+}
+
+// inherit returns a marshalled Route with what it inherits from its listener. A GRPCRoute that switches gRPC-Web off
+// still matches such requests: otherwise they could reach its backend by a less specific route, past its AccessPolicy.
+func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
+	if g == nil || len(g.passed.actions) == 0 && (!g.passed.grpcWeb || !grpc) {
+		return b
+	}
+	var route routev3.Route
+	if proto.Unmarshal(b, &route) != nil {
+		return b
+	}
+	if g.passed.grpcWeb {
+		envoy.MatchGRPCWeb(route.Match)
+	}
+	if own := route.GetRoute(); own != nil {
+		for _, action := range g.passed.actions {
+			envoy.Inherit(own, action)
+		}
+	}
+	if changed, err := (proto.MarshalOptions{Deterministic: true}).Marshal(&route); err == nil {
+		return changed
+	}
+	return b
+}
+
+// largeResponses returns the number of the route's matches that answer with more than envoy.UsualResponseSize.
+func (s *served) largeResponses() (n int) {
+	for _, rule := range s.route.Rules {
+		for i := range rule.Matches {
+			for number, field := range fieldsOf(rule.Matches[i].Bytes) {
+				if number == routeDirectResponse && len(field) > envoy.UsualResponseSize {
+					n++
+				}
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,55 @@
+package feature
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"mime"
+	"strings"
+	"unicode"
+
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// MaxContent is the largest size in bytes of a fixed response, and of all error pages of a policy together. Each Envoy
+// route has its own copy, which is sent again whenever a route of its RouteConfiguration changes.
+const MaxContent = 32 << 10
+
+// content is a response body. Envoy sends it as it is: "%" has no meaning.
+type content struct {
+	body        []byte
+	contentType *corev3.HeaderValueOption
+}
+
+func (c content) source() *corev3.DataSource {
+	return &corev3.DataSource{Specifier: &corev3.DataSource_InlineBytes{InlineBytes: c.body}}
+}
+
+// readContent reads a body. Its errors begin with the name of a field.
+func readContent(in v1alpha1.Content, usualType string, objects Objects) (out content, err error) {
+	kind := cmp.Or(in.ContentType, usualType)
+	if name, _, err := mime.ParseMediaType(kind); err != nil || !strings.Contains(name, "/") ||
+		strings.ContainsFunc(kind, unicode.IsControl) {
+		return out, fmt.Errorf("contentType %q is not valid: write it like %s", kind, usualType)
+	}
+	out.contentType = envoy.SetHeader("content-type", kind)
+	field := "body"
+	switch {
+	case in.ConfigMapRef == nil:
+		out.body = []byte(valueOf(in.Body))
+	case in.Body != nil:
+		return out, errors.New("body and configMapRef are both set: remove one")
+	default:
+		field = "configMapRef"
+		if out.body, err = Value(objects, "ConfigMap", *in.ConfigMapRef); err != nil {
+			return out, fmt.Errorf("%s: %w", field, err)
+		}
+	}
+	if len(out.body) > MaxContent {
+		return out, fmt.Errorf("%s has %d bytes, the limit is %d: shorten it", field, len(out.body), MaxContent)
+	}
+	return out, nil
+}

@@ -1,0 +1,55 @@
+package feature
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// maxGRPCMessage is the largest body for gRPC. Envoy sends it in a header, where escapes can triple its size, and many
+// clients accept only 8 KiB of headers.
+const maxGRPCMessage = 2048
+
+// respond answers requests with a fixed response. An error page does not replace its body.
+func respond(in *v1alpha1.DirectResponse, objects Objects, grpc bool) (Filter, error) {
+	c, err := readContent(in.Content, "text/plain; charset=utf-8", objects)
+	if err != nil {
+		return Filter{}, err
+	}
+	if err := checkResponse(int(in.Status), len(c.body), grpc); err != nil {
+		return Filter{}, err
+	}
+	noPage, err := envoy.InSlot()
+	return Filter{Does: Answers, Excludes: Answers | forwards | setsPath, Size: len(c.body),
+		Edit: func(r *routev3.Route, _ Place) {
+			action := envoy.DirectResponse(uint32(in.Status))
+			if r.Action = action; len(c.body) == 0 {
+				return
+			}
+			action.DirectResponse.Body = c.source()
+			r.ResponseHeadersToAdd = slices.Insert(slices.Clone(r.ResponseHeadersToAdd), 0, c.contentType)
+			if in.Status >= http.StatusBadRequest {
+				r.TypedPerFilterConfig[envoy.ErrorPagesSlot] = noPage
+			}
+		}}, err
+}
+
+func checkResponse(status, size int, grpc bool) error {
+	empty := []int{http.StatusNoContent, http.StatusResetContent, http.StatusNotModified}
+	switch {
+	case status < 200 || status > 599:
+		return fmt.Errorf("status %d is not valid: use one from 200 to 599", status)
+	case size > 0 && slices.Contains(empty, status):
+		return fmt.Errorf("status %d cannot have a body: remove it, or use 200", status)
+	case grpc && status < http.StatusBadRequest:
+		return fmt.Errorf("status %d is no error, and gRPC calls can only be refused: use one such as 503", status)
+	case grpc && size > maxGRPCMessage:
+		return fmt.Errorf("the body has %d bytes, the limit for gRPC is %d: shorten it", size, maxGRPCMessage)
+	}
+	return nil
+}

@@ -1,0 +1,23 @@
+package feature
+
+import (
+	grpcwebv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/grpc_web/v3"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// GRPCWebHeaders are the response headers that the script of a gRPC-Web client must be allowed to read.
+var GRPCWebHeaders = []string{"grpc-status", "grpc-message", "grpc-status-details-bin"}
+
+// translateGRPCWeb turns gRPC-Web requests into gRPC. Envoy chooses the route before that: see envoy.MatchGRPCWeb.
+func translateGRPCWeb(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+	switch {
+	case spec.GRPCWeb == nil:
+		return nil, nil
+	case !*spec.GRPCWeb:
+		return switchedOff(envoy.GRPCWebSlot)
+	}
+	config, err := envoy.InSlot(&grpcwebv3.GrpcWeb{})
+	return &Effect{Value: "on", Filter: envoy.GRPCWebSlot, Config: config}, err
+}

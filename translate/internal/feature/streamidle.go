@@ -1,0 +1,24 @@
+package feature
+
+import (
+	"fmt"
+	"time"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+)
+
+// limitSilence ends requests that are silent in both directions. See envoy.Inherit for rules with timeouts.
+func limitSilence(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+	if spec.StreamIdleTimeout == nil {
+		return nil, nil
+	}
+	text := string(*spec.StreamIdleTimeout)
+	idle, err := time.ParseDuration(text)
+	if err != nil || idle < 0 {
+		return nil, fmt.Errorf("%q is not a valid duration: write it like 1h or 30s, or 0s for none", text)
+	}
+	return &Effect{Value: text, Action: &routev3.RouteAction{IdleTimeout: durationpb.New(idle)}}, nil
+}

@@ -1,0 +1,33 @@
+package feature
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// allowUpgrades lets requests switch to other protocols than WebSocket. They pass the same filters as all others.
+func allowUpgrades(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
+	if spec.Upgrades == nil {
+		return nil, nil
+	}
+	allowed := plainStrings(*spec.Upgrades)
+	for _, protocol := range allowed {
+		if !slices.Contains(envoy.Upgrades, protocol) {
+			return nil, fmt.Errorf("%q is not supported: use %s", protocol, strings.Join(envoy.Upgrades, ", "))
+		}
+	}
+	action := &routev3.RouteAction{}
+	for _, protocol := range envoy.Upgrades { // all of them, because an empty list would inherit
+		action.UpgradeConfigs = append(action.UpgradeConfigs, &routev3.RouteAction_UpgradeConfig{
+			UpgradeType: protocol, Enabled: wrapperspb.Bool(slices.Contains(allowed, protocol))})
+	}
+	return &Effect{Value: cmp.Or(strings.Join(allowed, ", "), valueOff), Action: action}, nil
+}
