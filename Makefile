@@ -91,7 +91,8 @@ docs: $(GO) ## Rewrite the generated parts of the README and of deploy/docs: ref
 	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report
 
 generate: $(GO) $(GEN) ## Generate the CRDs and deep copies of the group fleetgate.io from its Go types
-	$(GEN) object crd paths=./cluster/policy/... output:crd:dir=deploy/crds
+	$(GEN) object paths=./cluster/policy/... paths=./cluster/fleet/v1alpha1
+	$(GEN) crd paths=./cluster/policy/... paths=./cluster/fleet/v1alpha1/internal/crd output:crd:dir=deploy/crds
 
 fmt: $(GO) ## Format the Go code
 	$(dir $(GO))gofmt -w cluster cmd loadtest shard translate xds

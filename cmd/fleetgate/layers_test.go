@@ -108,6 +108,8 @@ var internal = map[string][]string{
 	"translate/jwks":         {},
 	"xds/resource":           {},
 	"translate/event":        {},
+
+	"cluster/fleet/v1alpha1/internal/crd": {"cluster/fleet/v1alpha1"},
 }
 
 // confined lists dependencies that only their owners may import, and why.

@@ -1,384 +1,476 @@
+---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
   name: envoyfleets.fleetgate.io
 spec:
   group: fleetgate.io
-  names: {kind: EnvoyFleet, listKind: EnvoyFleetList, plural: envoyfleets, singular: envoyfleet, shortNames: [ef], categories: [gateway-api]}
+  names:
+    categories:
+    - gateway-api
+    kind: EnvoyFleet
+    listKind: EnvoyFleetList
+    plural: envoyfleets
+    shortNames:
+    - ef
+    singular: envoyfleet
   scope: Namespaced
   versions:
-  - name: v1alpha1
-    served: true
-    storage: true
-    additionalPrinterColumns:
-    - {name: Kind, type: string, jsonPath: .spec.kind}
-    - {name: Replicas, type: integer, jsonPath: .spec.replicas}
-    - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+  - additionalPrinterColumns:
+    - jsonPath: .spec.kind
+      name: Kind
+      type: string
+    - jsonPath: .spec.replicas
+      name: Replicas
+      type: integer
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: >-
-          EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and
-          a Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the
-          spec is taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's;
-          replicas, autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes
-          and allowed can only be set in the EnvoyFleet of a GatewayClass.
-        type: object
+        description: |-
+          EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and a
+          Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the spec is
+          taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's; replicas,
+          autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes and allowed can
+          only be set in the EnvoyFleet of a GatewayClass.
         properties:
-          apiVersion: {type: string}
-          kind: {type: string}
-          metadata: {type: object}
-          spec:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
             type: object
-            x-kubernetes-validations:
-            - rule: "!(has(self.replicas) && has(self.autoscaling))"
-              message: replicas and autoscaling are mutually exclusive
-            - rule: "!(has(self.kind) && self.kind == 'DaemonSet' && (has(self.replicas) || has(self.autoscaling)))"
-              message: a DaemonSet runs one Envoy on each node and cannot have replicas or autoscaling
+          spec:
             properties:
-              kind:
-                description: >-
-                  kind is the kind of workload: Deployment (the default), or DaemonSet, which runs one Envoy on each
-                  node.
-                type: string
-                enum: [Deployment, DaemonSet]
-              replicas:
-                description: >-
-                  replicas is the number of pods of a Deployment. The default is 2. It cannot be combined with
-                  autoscaling.
-                type: integer
-                format: int32
-                minimum: 0
-              autoscaling:
-                description: >-
-                  autoscaling leaves the number of replicas to a HorizontalPodAutoscaler. It cannot be combined with
-                  replicas.
-                type: object
-                required: [maxReplicas]
-                x-kubernetes-validations:
-                - rule: "!has(self.minReplicas) || self.minReplicas <= self.maxReplicas"
-                  message: minReplicas must not exceed maxReplicas
+              accessLog:
+                description: accessLog configures the access log of all HTTP listeners.
                 properties:
-                  minReplicas:
-                    description: minReplicas is the minimum number of replicas. The default is 2.
-                    type: integer
-                    format: int32
-                    minimum: 1
+                  collector:
+                    description: collector is host:port of an OTLP/gRPC collector.
+                      It is required for type OTLP.
+                    pattern: ^.+:[0-9]+$
+                    type: string
+                  fields:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      fields maps the names of a JSON log's fields, or of an OTLP log's attributes, to Envoy's command operators. By
+                      default, Fleetgate's own fields are used.
+                    type: object
+                  format:
+                    description: format is the line of a Text log, with Envoy's command
+                      operators. The default is Fleetgate's own format.
+                    minLength: 1
+                    type: string
+                  type:
+                    description: type is Text, JSON, OTLP or Off. Text and JSON logs
+                      are written to standard output.
+                    enum:
+                    - Text
+                    - JSON
+                    - OTLP
+                    - "Off"
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-validations:
+                - message: collector is required for type OTLP, and cannot be set
+                    for other types
+                  rule: (self.type == 'OTLP') == has(self.collector)
+                - message: format can only be set for type Text
+                  rule: '!has(self.format) || self.type == ''Text'''
+                - message: fields can only be set for types JSON and OTLP
+                  rule: '!has(self.fields) || self.type == ''JSON'' || self.type ==
+                    ''OTLP'''
+              admin:
+                description: |-
+                  admin opens Envoy's admin interface on 127.0.0.1:19000 of the pod, for kubectl port-forward: On or Off (the
+                  default).
+                enum:
+                - "On"
+                - "Off"
+                type: string
+              allowed:
+                description: allowed lists what Gateways of the GatewayClass may request
+                  in their own spec.
+                properties:
+                  addresses:
+                    description: |-
+                      addresses are the CIDRs that addresses in spec.addresses of a Gateway must be in. By default, no address is
+                      allowed.
+                    items:
+                      type: string
+                    type: array
+                  annotations:
+                    description: |-
+                      annotations are the keys with a prefix that spec.infrastructure.annotations of a Gateway may have:
+                      example.com/key, or example.com/* for all keys with that prefix. Keys without a prefix are always allowed,
+                      because no controller may read them.
+                    items:
+                      pattern: ^[^/]+/[^/]+$
+                      type: string
+                    type: array
+                  labels:
+                    description: |-
+                      labels are the keys that spec.infrastructure.labels of a Gateway may have: key, example.com/key, or example.com/*
+                      for all keys with that prefix. The pods of the Gateway get these labels too, so Services and NetworkPolicies of
+                      its namespace that select by one of them may select its pods. By default, all keys are allowed except those by
+                      which applications are usually selected (app, app.kubernetes.io/*, ...).
+                    items:
+                      pattern: ^([^/*]+/)?[^/]+$
+                      type: string
+                    type: array
+                type: object
+              autoscaling:
+                description: autoscaling leaves the number of replicas to a HorizontalPodAutoscaler.
+                  It cannot be combined with replicas.
+                properties:
                   maxReplicas:
                     description: maxReplicas is the maximum number of replicas.
-                    type: integer
                     format: int32
                     minimum: 1
+                    type: integer
+                  minReplicas:
+                    description: minReplicas is the minimum number of replicas. The
+                      default is 2.
+                    format: int32
+                    minimum: 1
+                    type: integer
                   targetCPUUtilization:
-                    description: >-
-                      targetCPUUtilization is the target for the average CPU usage, in percent of the requested CPU. The
-                      default is 70.
-                    type: integer
+                    description: targetCPUUtilization is the target for the average
+                      CPU usage, in percent of the requested CPU. The default is 70.
                     format: int32
                     minimum: 1
+                    type: integer
+                required:
+                - maxReplicas
+                type: object
+                x-kubernetes-validations:
+                - message: minReplicas must not exceed maxReplicas
+                  rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
+              clientIPDetection:
+                description: |-
+                  clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The client's address
+                  is taken from their X-Forwarded-For header, and their other X-Forwarded headers are kept. By default no proxy is
+                  trusted, and these headers are removed from all requests. After a change, existing connections are closed once
+                  their drain time is over.
+                properties:
+                  xForwardedFor:
+                    description: |-
+                      xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of its fields must
+                      be set.
+                    properties:
+                      numTrustedHops:
+                        description: |-
+                          numTrustedHops is the number of proxies that every request passes, each of which appends to the header. A client
+                          that can reach an Envoy directly can claim any address, so prefer trustedCIDRs.
+                        format: int32
+                        maximum: 100
+                        minimum: 1
+                        type: integer
+                      trustedCIDRs:
+                        description: |-
+                          trustedCIDRs are the addresses of the proxies, such as 10.0.0.0/8. The client is the last address in the header
+                          that is not one of them. Headers from other addresses are not trusted.
+                        items:
+                          pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set exactly one of numTrustedHops and trustedCIDRs
+                      rule: has(self.numTrustedHops) != has(self.trustedCIDRs)
+                required:
+                - xForwardedFor
+                type: object
+              concurrency:
+                description: |-
+                  concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU request, in whole
+                  CPUs and at least 1; it is 2 if neither is set.
+                format: int32
+                maximum: 1024
+                minimum: 1
+                type: integer
+              connectionLimit:
+                description: |-
+                  connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above
+                  the limit are closed.
+                format: int32
+                minimum: 1
+                type: integer
+              drain:
+                description: drain configures how an Envoy shuts down.
+                properties:
+                  delay:
+                    description: |-
+                      delay is how long an Envoy that shuts down keeps serving while it is not ready, so that load balancers can remove
+                      it. The default is 30s with a Service of type LoadBalancer, and otherwise 5s.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  timeout:
+                    description: timeout is the maximum time for which the listeners
+                      drain after that. The default is 30s.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                type: object
+              headers:
+                description: |-
+                  headers configures how unusual headers of requests are handled. After a change, existing connections are closed
+                  once their drain time is over.
+                properties:
+                  withUnderscoresAction:
+                    description: |-
+                      withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest or Allow. Many
+                      backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a client can therefore set
+                      headers that only a filter, such as ExternalAuth, should set.
+                    enum:
+                    - DropHeader
+                    - RejectRequest
+                    - Allow
+                    type: string
+                type: object
               image:
-                description: >-
-                  image is the container image, which must contain fleetgate and envoy, and have a numeric user other
-                  than root. The default is the image of the control plane.
-                type: string
+                description: |-
+                  image is the container image, which must contain fleetgate and envoy, and have a numeric user other than root.
+                  The default is the image of the control plane.
                 minLength: 1
+                type: string
               imagePullSecrets:
-                description: >-
-                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image.
-                  They replace those of the setting --proxy-image-pull-secret.
-                type: array
+                description: |-
+                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. They replace
+                  those of the setting --proxy-image-pull-secret.
                 items:
-                  type: object
-                  required: [name]
                   properties:
                     name:
                       description: name is the name of the Secret.
-                      type: string
                       maxLength: 253
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
-              resources:
-                description: >-
-                  resources are the requests and limits of the container. By default it requests 100m CPU and 256Mi of
-                  memory. If there is a memory limit, Envoy starts to reject load before the container reaches it.
-                type: object
+                      type: string
+                  required:
+                  - name
+                  type: object
+                type: array
+              kind:
+                description: 'kind is the kind of workload: Deployment (the default),
+                  or DaemonSet, which runs one Envoy on each node.'
+                enum:
+                - Deployment
+                - DaemonSet
+                type: string
+              minReadySeconds:
+                description: |-
+                  minReadySeconds is how long a new pod must be ready before a rollout goes on, so that load balancers can add it.
+                  The default is 10 with a Service of type LoadBalancer, and otherwise 0.
+                format: int32
+                maximum: 300
+                minimum: 0
+                type: integer
+              path:
+                description: |-
+                  path configures how unusual paths of requests are handled before a route is selected. After a change, existing
+                  connections are closed once their drain time is over.
                 properties:
-                  limits:
-                    type: object
-                    additionalProperties:
-                      anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
-                      x-kubernetes-int-or-string: true
-                  requests:
-                    type: object
-                    additionalProperties:
-                      anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
-                      x-kubernetes-int-or-string: true
-              service:
-                description: service configures the Service in front of the Envoys.
-                type: object
-                x-kubernetes-validations:
-                - rule: >-
-                    !has(self.ipFamilies) || size(self.ipFamilies) == 0 ||
-                    (has(self.ipFamilyPolicy) && self.ipFamilyPolicy != 'SingleStack' ?
-                    'IPv4' in self.ipFamilies && 'IPv6' in self.ipFamilies : size(self.ipFamilies) == 1)
-                  message: ipFamilies has both families if ipFamilyPolicy is PreferDualStack or RequireDualStack, and otherwise one
-                properties:
-                  type:
-                    description: >-
-                      type is LoadBalancer (the default), NodePort or ClusterIP. If all addresses of a Gateway have a
-                      routability, its Service has type ClusterIP regardless of this field.
-                    type: string
-                    enum: [LoadBalancer, NodePort, ClusterIP]
-                  annotations:
-                    description: annotations are added to the Service, for example to configure a cloud's load balancer.
-                    type: object
-                    additionalProperties: {type: string}
-                  loadBalancerClass:
-                    description: loadBalancerClass selects the load balancer implementation.
-                    type: string
-                  externalTrafficPolicy:
-                    description: >-
-                      externalTrafficPolicy is Cluster (the default) or Local, which preserves the client's address.
-                    type: string
-                    enum: [Cluster, Local]
-                  ipFamilies:
-                    description: >-
-                      ipFamilies are the address families of the Service, as in its spec. The default is the cluster's
-                      primary family. Kubernetes does not change the first family of an existing Service: delete the
-                      Service to have it replaced.
-                    type: array
-                    maxItems: 2
-                    items: {type: string, enum: [IPv4, IPv6]}
-                  ipFamilyPolicy:
-                    description: >-
-                      ipFamilyPolicy is SingleStack (the default), PreferDualStack or RequireDualStack, as in the spec
-                      of a Service.
-                    type: string
-                    enum: [SingleStack, PreferDualStack, RequireDualStack]
-                  perProtocol:
-                    description: >-
-                      perProtocol gives the UDP listeners a Service of their own, for load balancers that refuse TCP and
-                      UDP together. It applies only to type LoadBalancer.
+                  disableMergeSlashes:
+                    description: disableMergeSlashes keeps repeated slashes, which
+                      object storage needs. By default, they become one slash.
                     type: boolean
-                  loadBalancerIP:
-                    description: >-
-                      loadBalancerIP is On (the default) or Off. With On, the first address that a Gateway requests
-                      becomes the loadBalancerIP of its Service, and the others its externalIPs. Off is for load
-                      balancers that refuse that field: select the addresses with their annotations, and the Gateway has
-                      them once the load balancer reports them.
+                  escapedSlashesAction:
+                    description: |-
+                      escapedSlashesAction applies to paths with %2F or %5C: UnescapeAndRedirect (the default), UnescapeAndForward,
+                      RejectRequest or KeepUnchanged. GitLab, npm and RabbitMQ need KeepUnchanged. A backend that interprets %2F as a
+                      slash may then serve a path that no route allows.
+                    enum:
+                    - UnescapeAndRedirect
+                    - UnescapeAndForward
+                    - KeepUnchanged
+                    - RejectRequest
                     type: string
-                    enum: ["On", "Off"]
-              placement:
-                description: placement restricts where pods may run, as in the spec of a pod.
                 type: object
+              placement:
+                description: placement restricts where pods may run, as in the spec
+                  of a pod.
                 properties:
-                  nodeSelector:
-                    description: nodeSelector lists the labels that a node must have.
-                    type: object
-                    additionalProperties: {type: string}
-                  tolerations:
-                    description: tolerations are the taints of nodes that the pods tolerate.
-                    type: array
-                    items: {type: object, x-kubernetes-preserve-unknown-fields: true}
                   affinity:
-                    description: affinity contains the scheduling constraints of the pods.
+                    description: affinity contains the scheduling constraints of the
+                      pods.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                  topologySpreadConstraints:
-                    description: >-
-                      topologySpreadConstraints configure how pods are spread. By default, they are spread over nodes
-                      and zones if possible.
-                    type: array
-                    items: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: nodeSelector lists the labels that a node must have.
+                    type: object
                   priorityClassName:
                     description: priorityClassName is the PriorityClass of the pods.
                     type: string
-              concurrency:
-                description: >-
-                  concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU
-                  request, in whole CPUs and at least 1; it is 2 if neither is set.
-                type: integer
-                format: int32
-                minimum: 1
-                maximum: 1024
-              accessLog:
-                description: accessLog configures the access log of all HTTP listeners.
+                  tolerations:
+                    description: tolerations are the taints of nodes that the pods
+                      tolerate.
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
+                  topologySpreadConstraints:
+                    description: |-
+                      topologySpreadConstraints configure how pods are spread. By default, they are spread over nodes and zones if
+                      possible.
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
                 type: object
-                required: [type]
-                x-kubernetes-validations:
-                - rule: (self.type == 'OTLP') == has(self.collector)
-                  message: collector is required for type OTLP, and cannot be set for other types
-                - rule: "!has(self.format) || self.type == 'Text'"
-                  message: format can only be set for type Text
-                - rule: "!has(self.fields) || self.type == 'JSON' || self.type == 'OTLP'"
-                  message: fields can only be set for types JSON and OTLP
-                properties:
-                  type:
-                    description: type is Text, JSON, OTLP or Off. Text and JSON logs are written to standard output.
-                    type: string
-                    enum: [Text, JSON, OTLP, "Off"]
-                  format:
-                    description: >-
-                      format is the line of a Text log, with Envoy's command operators. The default is Fleetgate's own
-                      format.
-                    type: string
-                    minLength: 1
-                  fields:
-                    description: >-
-                      fields maps the names of a JSON log's fields, or of an OTLP log's attributes, to Envoy's command
-                      operators. By default, Fleetgate's own fields are used.
-                    type: object
-                    additionalProperties: {type: string}
-                  collector:
-                    description: collector is host:port of an OTLP/gRPC collector. It is required for type OTLP.
-                    type: string
-                    pattern: ^.+:[0-9]+$
-              clientIPDetection:
-                description: >-
-                  clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The
-                  client's address is taken from their X-Forwarded-For header, and their other X-Forwarded headers are
-                  kept. By default no proxy is trusted, and these headers are removed from all requests. After a change,
-                  existing connections are closed once their drain time is over.
-                type: object
-                required: [xForwardedFor]
-                properties:
-                  xForwardedFor:
-                    description: >-
-                      xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of
-                      its fields must be set.
-                    type: object
-                    x-kubernetes-validations:
-                    - rule: has(self.numTrustedHops) != has(self.trustedCIDRs)
-                      message: set exactly one of numTrustedHops and trustedCIDRs
-                    properties:
-                      numTrustedHops:
-                        description: >-
-                          numTrustedHops is the number of proxies that every request passes, each of which appends to
-                          the header. A client that can reach an Envoy directly can claim any address, so prefer
-                          trustedCIDRs.
-                        type: integer
-                        format: int32
-                        minimum: 1
-                        maximum: 100
-                      trustedCIDRs:
-                        description: >-
-                          trustedCIDRs are the addresses of the proxies, such as 10.0.0.0/8. The client is the last
-                          address in the header that is not one of them. Headers from other addresses are not trusted.
-                        type: array
-                        minItems: 1
-                        maxItems: 256
-                        items: {type: string, pattern: "^[0-9a-fA-F.:]+/[0-9]{1,3}$"}
               proxyProtocol:
-                description: >-
-                  proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which
-                  contains the client's address. Other connections are closed. Whoever can reach an Envoy can claim any
-                  address with this header, so only the load balancer should be able to. After a change, existing
-                  connections are closed once their drain time is over.
-                type: object
+                description: |-
+                  proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which contains the
+                  client's address. Other connections are closed. Whoever can reach an Envoy can claim any address with this
+                  header, so only the load balancer should be able to. After a change, existing connections are closed once their
+                  drain time is over.
                 properties:
                   optional:
                     description: optional also accepts connections without the header.
                     type: boolean
-              path:
-                description: >-
-                  path configures how unusual paths of requests are handled before a route is selected. After a change,
-                  existing connections are closed once their drain time is over.
                 type: object
-                properties:
-                  escapedSlashesAction:
-                    description: >-
-                      escapedSlashesAction applies to paths with %2F or %5C: UnescapeAndRedirect (the default),
-                      UnescapeAndForward, RejectRequest or KeepUnchanged. GitLab, npm and RabbitMQ need KeepUnchanged. A
-                      backend that interprets %2F as a slash may then serve a path that no route allows.
-                    type: string
-                    enum: [UnescapeAndRedirect, UnescapeAndForward, KeepUnchanged, RejectRequest]
-                  disableMergeSlashes:
-                    description: >-
-                      disableMergeSlashes keeps repeated slashes, which object storage needs. By default, they become
-                      one slash.
-                    type: boolean
-              headers:
-                description: >-
-                  headers configures how unusual headers of requests are handled. After a change, existing connections
-                  are closed once their drain time is over.
-                type: object
-                properties:
-                  withUnderscoresAction:
-                    description: >-
-                      withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest
-                      or Allow. Many backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a
-                      client can therefore set headers that only a filter, such as ExternalAuth, should set.
-                    type: string
-                    enum: [DropHeader, RejectRequest, Allow]
-              scopedRoutes:
-                description: >-
-                  scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A
-                  changed route then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request
-                  some 10 us more. With Auto, Envoys that start when a listener has 1,000 hostnames or more have it,
-                  except if more than 100 matches of routes are for wildcards, since these are copied into each of the
-                  128 parts. Running Envoys keep what they have, down to half as many hostnames. After a change of this
-                  field, existing connections are closed once their drain time is over.
-                type: string
-                enum: [Auto, "On", "Off"]
-              connectionLimit:
-                description: >-
-                  connectionLimit is the maximum number of client connections of one Envoy. The default is 50000.
-                  Connections above the limit are closed.
-                type: integer
-                format: int32
-                minimum: 1
-              minReadySeconds:
-                description: >-
-                  minReadySeconds is how long a new pod must be ready before a rollout goes on, so that load balancers
-                  can add it. The default is 10 with a Service of type LoadBalancer, and otherwise 0.
-                type: integer
+              replicas:
+                description: replicas is the number of pods of a Deployment. The default
+                  is 2. It cannot be combined with autoscaling.
                 format: int32
                 minimum: 0
-                maximum: 300
-              drain:
-                description: drain configures how an Envoy shuts down.
-                type: object
+                type: integer
+              resources:
+                description: |-
+                  resources are the requests and limits of the container. By default it requests 100m CPU and 256Mi of memory. If
+                  there is a memory limit, Envoy starts to reject load before the container reaches it.
                 properties:
-                  delay:
-                    description: >-
-                      delay is how long an Envoy that shuts down keeps serving while it is not ready, so that load
-                      balancers can remove it. The default is 30s with a Service of type LoadBalancer, and otherwise 5s.
-                    type: string
-                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
-                  timeout:
-                    description: >-
-                      timeout is the maximum time for which the listeners drain after that. The default is 30s.
-                    type: string
-                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
-              admin:
-                description: >-
-                  admin opens Envoy's admin interface on 127.0.0.1:19000 of the pod, for kubectl port-forward: On or Off
-                  (the default).
+                  limits:
+                    additionalProperties:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+                    description: limits are the most that the container may use.
+                    type: object
+                  requests:
+                    additionalProperties:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+                    description: requests are what the node reserves for the container.
+                    type: object
+                type: object
+              scopedRoutes:
+                description: |-
+                  scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route
+                  then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
+                  Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
+                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys keep what they have,
+                  down to half as many hostnames. After a change of this field, existing connections are closed once their drain
+                  time is over.
+                enum:
+                - Auto
+                - "On"
+                - "Off"
                 type: string
-                enum: ["On", "Off"]
-              allowed:
-                description: allowed lists what Gateways of the GatewayClass may request in their own spec.
-                type: object
+              service:
+                description: service configures the Service in front of the Envoys.
                 properties:
-                  addresses:
-                    description: >-
-                      addresses are the CIDRs that addresses in spec.addresses of a Gateway must be in. By default, no
-                      address is allowed.
-                    type: array
-                    items: {type: string}
                   annotations:
-                    description: >-
-                      annotations are the keys with a prefix that spec.infrastructure.annotations of a Gateway may have:
-                      example.com/key, or example.com/* for all keys with that prefix. Keys without a prefix are always
-                      allowed, because no controller may read them.
+                    additionalProperties:
+                      type: string
+                    description: annotations are added to the Service, for example
+                      to configure a cloud's load balancer.
+                    type: object
+                  externalTrafficPolicy:
+                    description: externalTrafficPolicy is Cluster (the default) or
+                      Local, which preserves the client's address.
+                    enum:
+                    - Cluster
+                    - Local
+                    type: string
+                  ipFamilies:
+                    description: |-
+                      ipFamilies are the address families of the Service, as in its spec. The default is the cluster's primary family.
+                      Kubernetes does not change the first family of an existing Service: delete the Service to have it replaced.
+                    items:
+                      description: |-
+                        IPFamily represents the IP Family (IPv4 or IPv6). This type is used
+                        to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
+                      enum:
+                      - IPv4
+                      - IPv6
+                      type: string
+                    maxItems: 2
                     type: array
-                    items: {type: string, pattern: "^[^/]+/[^/]+$"}
-                  labels:
-                    description: >-
-                      labels are the keys that spec.infrastructure.labels of a Gateway may have: key, example.com/key,
-                      or example.com/* for all keys with that prefix. The pods of the Gateway get these labels too, so
-                      Services and NetworkPolicies of its namespace that select by one of them may select its pods. By
-                      default, all keys are allowed except those by which applications are usually selected (app,
-                      app.kubernetes.io/*, ...).
-                    type: array
-                    items: {type: string, pattern: "^([^/*]+/)?[^/]+$"}
+                  ipFamilyPolicy:
+                    description: ipFamilyPolicy is SingleStack (the default), PreferDualStack
+                      or RequireDualStack, as in the spec of a Service.
+                    enum:
+                    - SingleStack
+                    - PreferDualStack
+                    - RequireDualStack
+                    type: string
+                  loadBalancerClass:
+                    description: loadBalancerClass selects the load balancer implementation.
+                    type: string
+                  loadBalancerIP:
+                    description: |-
+                      loadBalancerIP is On (the default) or Off. With On, the first address that a Gateway requests becomes the
+                      loadBalancerIP of its Service, and the others its externalIPs. Off is for load balancers that refuse that field:
+                      select the addresses with their annotations, and the Gateway has them once the load balancer reports them.
+                    enum:
+                    - "On"
+                    - "Off"
+                    type: string
+                  perProtocol:
+                    description: |-
+                      perProtocol gives the UDP listeners a Service of their own, for load balancers that refuse TCP and UDP together.
+                      It applies only to type LoadBalancer.
+                    type: boolean
+                  type:
+                    description: |-
+                      type is LoadBalancer (the default), NodePort or ClusterIP. If all addresses of a Gateway have a routability, its
+                      Service has type ClusterIP regardless of this field.
+                    enum:
+                    - LoadBalancer
+                    - NodePort
+                    - ClusterIP
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: ipFamilies has both families if ipFamilyPolicy is PreferDualStack
+                    or RequireDualStack, and otherwise one
+                  rule: '!has(self.ipFamilies) || size(self.ipFamilies) == 0 || (has(self.ipFamilyPolicy)
+                    && self.ipFamilyPolicy != ''SingleStack'' ? ''IPv4'' in self.ipFamilies
+                    && ''IPv6'' in self.ipFamilies : size(self.ipFamilies) == 1)'
+            type: object
+            x-kubernetes-validations:
+            - message: replicas and autoscaling are mutually exclusive
+              rule: '!(has(self.replicas) && has(self.autoscaling))'
+            - message: a DaemonSet runs one Envoy on each node and cannot have replicas
+                or autoscaling
+              rule: '!(has(self.kind) && self.kind == ''DaemonSet'' && (has(self.replicas)
+                || has(self.autoscaling)))'
+        type: object
+    served: true
+    storage: true
+    subresources: {}

@@ -2,6 +2,10 @@
 //
 // All fields are optional, and an unset field differs from a zero one. A field comes from the Gateway's EnvoyFleet if
 // it is set there, else from the GatewayClass's EnvoyFleet (see Merge), else from Fleetgate's defaults.
+//
+// `make generate` makes the deep copies and the CRD. The schemas of the fields marked Schemaless are in internal/crd.
+//
+// +kubebuilder:object:generate=true
 package v1alpha1
 
 import (
@@ -38,11 +42,9 @@ func AddToScheme(s *runtime.Scheme) error {
 	return nil
 }
 
-// EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and a
-// Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the spec is
-// taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's; replicas,
-// autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes and allowed can
-// only be set in the EnvoyFleet of a GatewayClass.
+// EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass or a Gateway names it in its parametersRef.
+//
+// +kubebuilder:object:root=true
 type EnvoyFleet struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -51,6 +53,8 @@ type EnvoyFleet struct {
 }
 
 // EnvoyFleetList is a list of EnvoyFleets.
+//
+// +kubebuilder:object:root=true
 type EnvoyFleetList struct {
 	metav1.TypeMeta `json:",inline"`
 	metav1.ListMeta `json:"metadata,omitempty"`
@@ -72,21 +76,29 @@ const (
 )
 
 // EnvoyFleetSpec is the desired configuration of a fleet.
+//
+// +kubebuilder:validation:XValidation:rule="!(has(self.replicas) && has(self.autoscaling))",message="replicas and autoscaling are mutually exclusive"
+// +kubebuilder:validation:XValidation:rule="!(has(self.kind) && self.kind == 'DaemonSet' && (has(self.replicas) || has(self.autoscaling)))",message="a DaemonSet runs one Envoy on each node and cannot have replicas or autoscaling"
 type EnvoyFleetSpec struct {
 	// kind is the kind of workload: Deployment (the default), or DaemonSet, which runs one Envoy on each node.
+	// +kubebuilder:validation:Enum=Deployment;DaemonSet
 	Kind *string `json:"kind,omitempty"`
 	// replicas is the number of pods of a Deployment. The default is 2. It cannot be combined with autoscaling.
+	// +kubebuilder:validation:Minimum=0
 	Replicas *int32 `json:"replicas,omitempty"`
 	// autoscaling leaves the number of replicas to a HorizontalPodAutoscaler. It cannot be combined with replicas.
 	Autoscaling *Autoscaling `json:"autoscaling,omitempty"`
 	// image is the container image, which must contain fleetgate and envoy, and have a numeric user other than root.
 	// The default is the image of the control plane.
+	// +kubebuilder:validation:MinLength=1
 	Image *string `json:"image,omitempty"`
 	// imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. They replace
 	// those of the setting --proxy-image-pull-secret.
+	// +kubebuilder:validation:Schemaless
 	ImagePullSecrets *[]corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 	// resources are the requests and limits of the container. By default it requests 100m CPU and 256Mi of memory. If
 	// there is a memory limit, Envoy starts to reject load before the container reaches it.
+	// +kubebuilder:validation:Schemaless
 	Resources *corev1.ResourceRequirements `json:"resources,omitempty"`
 	// service configures the Service in front of the Envoys.
 	Service *Service `json:"service,omitempty"`
@@ -94,6 +106,8 @@ type EnvoyFleetSpec struct {
 	Placement *Placement `json:"placement,omitempty"`
 	// concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU request, in whole
 	// CPUs and at least 1; it is 2 if neither is set.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=1024
 	Concurrency *int32 `json:"concurrency,omitempty"`
 	// accessLog configures the access log of all HTTP listeners.
 	AccessLog *AccessLog `json:"accessLog,omitempty"`
@@ -119,17 +133,22 @@ type EnvoyFleetSpec struct {
 	// routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys keep what they have,
 	// down to half as many hostnames. After a change of this field, existing connections are closed once their drain
 	// time is over.
+	// +kubebuilder:validation:Enum=Auto;On;Off
 	ScopedRoutes *string `json:"scopedRoutes,omitempty"`
 	// connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above
 	// the limit are closed.
+	// +kubebuilder:validation:Minimum=1
 	ConnectionLimit *int32 `json:"connectionLimit,omitempty"`
 	// minReadySeconds is how long a new pod must be ready before a rollout goes on, so that load balancers can add it.
 	// The default is 10 with a Service of type LoadBalancer, and otherwise 0.
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=300
 	MinReadySeconds *int32 `json:"minReadySeconds,omitempty"`
 	// drain configures how an Envoy shuts down.
 	Drain *Drain `json:"drain,omitempty"`
 	// admin opens Envoy's admin interface on 127.0.0.1:19000 of the pod, for kubectl port-forward: On or Off (the
 	// default).
+	// +kubebuilder:validation:Enum=On;Off
 	Admin *string `json:"admin,omitempty"`
 	// allowed lists what Gateways of the GatewayClass may request in their own spec.
 	Allowed *Allowed `json:"allowed,omitempty"`
@@ -138,11 +157,18 @@ type EnvoyFleetSpec struct {
 	Unreadable *string `json:"-"`
 }
 
+// PlainSpec is an EnvoyFleetSpec without its methods, so that its deep copy is generated.
+type PlainSpec EnvoyFleetSpec
+
+// DeepCopy copies everything. Unlike the generated methods, it takes and returns a value.
+func (s EnvoyFleetSpec) DeepCopy() EnvoyFleetSpec {
+	return EnvoyFleetSpec(*(*PlainSpec)(&s).DeepCopy())
+}
+
 // UnmarshalJSON reads a spec. If the schema accepted a value that these types cannot hold, such as an invalid affinity,
 // Validate reports it later: an error here would make a list of all EnvoyFleets of the cluster fail.
 func (s *EnvoyFleetSpec) UnmarshalJSON(b []byte) error {
-	type plain EnvoyFleetSpec
-	var p plain
+	var p PlainSpec
 	if err := json.Unmarshal(b, &p); err != nil {
 		*s = EnvoyFleetSpec{Unreadable: new(err.Error())}
 		return nil
@@ -161,39 +187,53 @@ type Allowed struct {
 	// annotations are the keys with a prefix that spec.infrastructure.annotations of a Gateway may have:
 	// example.com/key, or example.com/* for all keys with that prefix. Keys without a prefix are always allowed,
 	// because no controller may read them.
+	// +kubebuilder:validation:items:Pattern=`^[^/]+/[^/]+$`
 	Annotations []string `json:"annotations,omitempty"`
 	// labels are the keys that spec.infrastructure.labels of a Gateway may have: key, example.com/key, or example.com/*
 	// for all keys with that prefix. The pods of the Gateway get these labels too, so Services and NetworkPolicies of
 	// its namespace that select by one of them may select its pods. By default, all keys are allowed except those by
 	// which applications are usually selected (app, app.kubernetes.io/*, ...).
+	// +kubebuilder:validation:items:Pattern=`^([^/*]+/)?[^/]+$`
 	Labels []string `json:"labels,omitempty"`
 }
 
 // Autoscaling is a HorizontalPodAutoscaler on CPU.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.minReplicas) || self.minReplicas <= self.maxReplicas",message="minReplicas must not exceed maxReplicas"
 type Autoscaling struct {
 	// minReplicas is the minimum number of replicas. The default is 2.
+	// +kubebuilder:validation:Minimum=1
 	MinReplicas *int32 `json:"minReplicas,omitempty"`
 	// maxReplicas is the maximum number of replicas.
+	// +kubebuilder:validation:Minimum=1
 	MaxReplicas int32 `json:"maxReplicas"`
 	// targetCPUUtilization is the target for the average CPU usage, in percent of the requested CPU. The default is 70.
+	// +kubebuilder:validation:Minimum=1
 	TargetCPUUtilization *int32 `json:"targetCPUUtilization,omitempty"`
 }
 
 // Service is the Service in front of the Envoys.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.ipFamilies) || size(self.ipFamilies) == 0 || (has(self.ipFamilyPolicy) && self.ipFamilyPolicy != 'SingleStack' ? 'IPv4' in self.ipFamilies && 'IPv6' in self.ipFamilies : size(self.ipFamilies) == 1)",message="ipFamilies has both families if ipFamilyPolicy is PreferDualStack or RequireDualStack, and otherwise one"
 type Service struct {
 	// type is LoadBalancer (the default), NodePort or ClusterIP. If all addresses of a Gateway have a routability, its
 	// Service has type ClusterIP regardless of this field.
+	// +kubebuilder:validation:Enum=LoadBalancer;NodePort;ClusterIP
 	Type *corev1.ServiceType `json:"type,omitempty"`
 	// annotations are added to the Service, for example to configure a cloud's load balancer.
 	Annotations map[string]string `json:"annotations,omitempty"`
 	// loadBalancerClass selects the load balancer implementation.
 	LoadBalancerClass *string `json:"loadBalancerClass,omitempty"`
 	// externalTrafficPolicy is Cluster (the default) or Local, which preserves the client's address.
+	// +kubebuilder:validation:Enum=Cluster;Local
 	ExternalTrafficPolicy *corev1.ServiceExternalTrafficPolicy `json:"externalTrafficPolicy,omitempty"`
 	// ipFamilies are the address families of the Service, as in its spec. The default is the cluster's primary family.
 	// Kubernetes does not change the first family of an existing Service: delete the Service to have it replaced.
+	// +kubebuilder:validation:MaxItems=2
+	// +kubebuilder:validation:items:Enum=IPv4;IPv6
 	IPFamilies []corev1.IPFamily `json:"ipFamilies,omitempty"`
 	// ipFamilyPolicy is SingleStack (the default), PreferDualStack or RequireDualStack, as in the spec of a Service.
+	// +kubebuilder:validation:Enum=SingleStack;PreferDualStack;RequireDualStack
 	IPFamilyPolicy *corev1.IPFamilyPolicy `json:"ipFamilyPolicy,omitempty"`
 	// perProtocol gives the UDP listeners a Service of their own, for load balancers that refuse TCP and UDP together.
 	// It applies only to type LoadBalancer.
@@ -201,6 +241,7 @@ type Service struct {
 	// loadBalancerIP is On (the default) or Off. With On, the first address that a Gateway requests becomes the
 	// loadBalancerIP of its Service, and the others its externalIPs. Off is for load balancers that refuse that field:
 	// select the addresses with their annotations, and the Gateway has them once the load balancer reports them.
+	// +kubebuilder:validation:Enum=On;Off
 	LoadBalancerIP *string `json:"loadBalancerIP,omitempty"`
 }
 
@@ -210,11 +251,14 @@ type Placement struct {
 	// nodeSelector lists the labels that a node must have.
 	NodeSelector map[string]string `json:"nodeSelector,omitempty"`
 	// tolerations are the taints of nodes that the pods tolerate.
+	// +kubebuilder:validation:Schemaless
 	Tolerations []corev1.Toleration `json:"tolerations,omitempty"`
 	// affinity contains the scheduling constraints of the pods.
+	// +kubebuilder:validation:Schemaless
 	Affinity *corev1.Affinity `json:"affinity,omitempty"`
 	// topologySpreadConstraints configure how pods are spread. By default, they are spread over nodes and zones if
 	// possible.
+	// +kubebuilder:validation:Schemaless
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
 	// priorityClassName is the PriorityClass of the pods.
 	PriorityClassName string `json:"priorityClassName,omitempty"`
@@ -229,15 +273,22 @@ const (
 )
 
 // AccessLog is one access log. Text and JSON go to the container's stdout.
+//
+// +kubebuilder:validation:XValidation:rule="(self.type == 'OTLP') == has(self.collector)",message="collector is required for type OTLP, and cannot be set for other types"
+// +kubebuilder:validation:XValidation:rule="!has(self.format) || self.type == 'Text'",message="format can only be set for type Text"
+// +kubebuilder:validation:XValidation:rule="!has(self.fields) || self.type == 'JSON' || self.type == 'OTLP'",message="fields can only be set for types JSON and OTLP"
 type AccessLog struct {
 	// type is Text, JSON, OTLP or Off. Text and JSON logs are written to standard output.
+	// +kubebuilder:validation:Enum=Text;JSON;OTLP;Off
 	Type string `json:"type"`
 	// format is the line of a Text log, with Envoy's command operators. The default is Fleetgate's own format.
+	// +kubebuilder:validation:MinLength=1
 	Format *string `json:"format,omitempty"`
 	// fields maps the names of a JSON log's fields, or of an OTLP log's attributes, to Envoy's command operators. By
 	// default, Fleetgate's own fields are used.
 	Fields map[string]string `json:"fields,omitempty"`
 	// collector is host:port of an OTLP/gRPC collector. It is required for type OTLP.
+	// +kubebuilder:validation:Pattern=`^.+:[0-9]+$`
 	Collector *string `json:"collector,omitempty"`
 }
 
@@ -246,17 +297,25 @@ type AccessLog struct {
 type ClientIPDetection struct {
 	// xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of its fields must
 	// be set.
+	// +required
 	XForwardedFor *XForwardedFor `json:"xForwardedFor,omitempty"`
 }
 
 // XForwardedFor determines which entries of the X-Forwarded-For header are trusted. X-Forwarded-Proto and the other
 // X-Forwarded headers are kept if they come from a trusted proxy. Exactly one of the two fields is set.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.numTrustedHops) != has(self.trustedCIDRs)",message="set exactly one of numTrustedHops and trustedCIDRs"
 type XForwardedFor struct {
 	// numTrustedHops is the number of proxies that every request passes, each of which appends to the header. A client
 	// that can reach an Envoy directly can claim any address, so prefer trustedCIDRs.
+	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=100
 	NumTrustedHops *int32 `json:"numTrustedHops,omitempty"`
 	// trustedCIDRs are the addresses of the proxies, such as 10.0.0.0/8. The client is the last address in the header
 	// that is not one of them. Headers from other addresses are not trusted.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:Pattern=`^[0-9a-fA-F.:]+/[0-9]{1,3}$`
 	TrustedCIDRs []string `json:"trustedCIDRs,omitempty"`
 }
 
@@ -295,6 +354,7 @@ type Path struct {
 	// escapedSlashesAction applies to paths with %2F or %5C: UnescapeAndRedirect (the default), UnescapeAndForward,
 	// RejectRequest or KeepUnchanged. GitLab, npm and RabbitMQ need KeepUnchanged. A backend that interprets %2F as a
 	// slash may then serve a path that no route allows.
+	// +kubebuilder:validation:Enum=UnescapeAndRedirect;UnescapeAndForward;KeepUnchanged;RejectRequest
 	EscapedSlashesAction *string `json:"escapedSlashesAction,omitempty"`
 	// disableMergeSlashes keeps repeated slashes, which object storage needs. By default, they become one slash.
 	DisableMergeSlashes bool `json:"disableMergeSlashes,omitempty"`
@@ -311,6 +371,7 @@ type Headers struct {
 	// withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest or Allow. Many
 	// backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a client can therefore set
 	// headers that only a filter, such as ExternalAuth, should set.
+	// +kubebuilder:validation:Enum=DropHeader;RejectRequest;Allow
 	WithUnderscoresAction *string `json:"withUnderscoresAction,omitempty"`
 }
 
@@ -319,7 +380,11 @@ type Headers struct {
 type Drain struct {
 	// delay is how long an Envoy that shuts down keeps serving while it is not ready, so that load balancers can remove
 	// it. The default is 30s with a Service of type LoadBalancer, and otherwise 5s.
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
 	Delay *metav1.Duration `json:"delay,omitempty"`
 	// timeout is the maximum time for which the listeners drain after that. The default is 30s.
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 }

@@ -51,61 +51,13 @@ func TestMergeKnowsEveryField(t *testing.T) {
 	}
 }
 
-const everything = `
-kind: Deployment
-autoscaling: {minReplicas: 1, maxReplicas: 9, targetCPUUtilization: 50}
-image: i
-resources: {limits: {cpu: "1"}}
-imagePullSecrets: [{name: s}]
-minReadySeconds: 4
-service: {type: NodePort, annotations: {a: b}, loadBalancerClass: c, externalTrafficPolicy: Local,
-  ipFamilies: [IPv6, IPv4], ipFamilyPolicy: PreferDualStack, perProtocol: true, loadBalancerIP: "Off"}
-placement:
-  nodeSelector: {a: b}
-  tolerations: [{key: k}]
-  affinity: {nodeAffinity: {}}
-  topologySpreadConstraints: [{maxSkew: 1, topologyKey: z, whenUnsatisfiable: DoNotSchedule}]
-  priorityClassName: p
-concurrency: 3
-accessLog: {type: JSON, fields: {a: "%PROTOCOL%"}}
-drain: {delay: 1s, timeout: 2s}
-admin: "On"
-allowed: {addresses: [192.0.2.0/24], annotations: [example.com/a], labels: [team]}
-clientIPDetection: {xForwardedFor: {trustedCIDRs: [10.0.0.0/8]}}
-proxyProtocol: {optional: true}
-path: {escapedSlashesAction: KeepUnchanged, disableMergeSlashes: true}
-headers: {withUnderscoresAction: Allow}
-scopedRoutes: "On"
-connectionLimit: 9
-`
-
-// TestDeepCopySharesNothing: a copy may be changed without affecting the original.
-func TestDeepCopySharesNothing(t *testing.T) {
-	f := &EnvoyFleet{Spec: spec(t, everything)}
-	if err := f.Spec.Validate(); err != nil {
-		t.Fatal(err)
-	}
+// TestDeepCopyOfASpecSharesNothing covers the one method that is not generated.
+func TestDeepCopyOfASpecSharesNothing(t *testing.T) {
+	const text = `{replicas: 3, service: {annotations: {a: b}}}`
+	f := &EnvoyFleet{Spec: spec(t, text)}
 	c := f.DeepCopy()
-	if diff := cmp.Diff(f, c); diff != "" {
-		t.Fatal(diff)
-	}
-	*c.Spec.Kind, *c.Spec.Autoscaling.MinReplicas, *c.Spec.Autoscaling.TargetCPUUtilization, *c.Spec.Image = "", 7, 7,
-		""
-	c.Spec.Service.Annotations["a"], *c.Spec.Service.Type, *c.Spec.Service.LoadBalancerClass,
-		*c.Spec.Service.ExternalTrafficPolicy = "", "", "", ""
-	c.Spec.Placement.NodeSelector["a"], c.Spec.Placement.Tolerations[0].Key,
-		c.Spec.Placement.TopologySpreadConstraints[0].TopologyKey = "", "", ""
-	c.Spec.Placement.Affinity.NodeAffinity = nil
-	delete(c.Spec.Resources.Limits, "cpu")
-	*c.Spec.Concurrency, c.Spec.AccessLog.Fields["a"], c.Spec.Drain.Delay.Duration, c.Spec.Drain.Timeout.Duration,
-		*c.Spec.Admin = 1, "", 0, 0, ""
-	c.Spec.Allowed.Addresses[0], c.Spec.Allowed.Annotations[0], c.Spec.Allowed.Labels[0] = "", "", ""
-	c.Spec.ClientIPDetection.XForwardedFor.TrustedCIDRs[0], c.Spec.ProxyProtocol.Optional,
-		*c.Spec.Path.EscapedSlashesAction, *c.Spec.ConnectionLimit = "", false, "", 0
-	*c.Spec.Headers.WithUnderscoresAction, *c.Spec.ScopedRoutes = "", ""
-	(*c.Spec.ImagePullSecrets)[0].Name, *c.Spec.MinReadySeconds = "", 0
-	c.Spec.Service.IPFamilies[0], *c.Spec.Service.IPFamilyPolicy, *c.Spec.Service.LoadBalancerIP = "", "", ""
-	if diff := cmp.Diff(spec(t, everything), f.Spec); diff != "" {
+	*c.Spec.Replicas, c.Spec.Service.Annotations["a"] = 0, ""
+	if diff := cmp.Diff(spec(t, text), f.Spec); diff != "" {
 		t.Error(diff)
 	}
 }
