@@ -371,6 +371,8 @@ type Backend struct {
 	// Import is set if the backend is a ServiceImport. Assembly then takes the endpoints and the protocol from the exports
 	// of the member clusters, and Bytes lacks the protocol. nil = the backend belongs to one cluster.
 	Import *Import `json:",omitempty"`
+	// Policies are the TrafficPolicies that apply to it.
+	Policies []Attached `json:",omitempty" level:"4"`
 }
 
 // ClientKey returns the record of the certificate that proxies present because the backend itself asks for it. It
