@@ -109,6 +109,7 @@ func compilePolicy(v *view, k record.Key) compiled {
 	rules.describe(v, p, &out)
 	if kind == kindAccess || kind == kindTrafficPolicy {
 		describeOwn(v, outcomes, &out)
+		out.Spec = v.keptPolicySpec(p)
 	}
 	return compiled{value: out}
 }

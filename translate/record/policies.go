@@ -28,6 +28,10 @@ type Setting struct {
 type Guard struct {
 	// Digest changes whenever the checks do, be it with the policy or with keys from a ConfigMap.
 	Digest string `json:",omitempty"`
+	// Steps is the number of slots that it takes in a rule before the rule's ExternalAuth filters, and Quota says
+	// whether it takes one more after them.
+	Steps int  `json:",omitempty"`
+	Quota bool `json:",omitempty"`
 	// Stages are the configurations of consecutive slots, each a google.protobuf.Any. A route has them in its matches.
 	Stages        [][]byte   `json:",omitempty"`
 	Addresses     *Addresses `json:",omitempty"` // for streams, which have no HTTP filters

@@ -473,6 +473,8 @@ type Policy struct {
 	Collector *Key `json:",omitempty"`
 	// Targets are those of a policy of the group fleetgate.io.
 	Targets []Target `json:",omitempty" level:"4"`
+	// Spec is the JSON of the spec of such a policy, for the history, with long texts abridged; nil = not kept.
+	Spec []byte `json:",omitempty" level:"4"`
 }
 
 // Pods selects pods for an XBackend, in its own namespace.

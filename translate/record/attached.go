@@ -1,0 +1,45 @@
+package record
+
+import "slices"
+
+// The kinds of the policies of the group fleetgate.io that have a record of their own.
+const (
+	AccessPolicy  = "AccessPolicy"
+	TrafficPolicy = "TrafficPolicy"
+)
+
+// HasTargets reports whether the record of a policy of this kind has Targets, and is listed in their records.
+func HasTargets(kind string) bool { return kind == AccessPolicy || kind == TrafficPolicy }
+
+// PoliciesIn returns the policies that a decoded record lists.
+func PoliciesIn(value any) []Attached {
+	switch r := value.(type) {
+	case *Route:
+		return r.Policies
+	case *Gateway:
+		return r.Policies
+	case *ListenerSet:
+		return r.Policies
+	case *Backend:
+		return r.Policies
+	}
+	return nil
+}
+
+// Key returns the key of the policy's own record in a member cluster. A RouteFilter has no such record.
+func (a Attached) Key(cluster string) Key {
+	return Key{Cluster: cluster, Namespace: a.Policy.Namespace, Kind: KindPolicy, Name: Join(a.Policy.Kind, a.Policy.Name)}
+}
+
+// StepsOf returns how many slots the AccessPolicies of a rule take before and after its ExternalAuth filters.
+func (r *Route) StepsOf(rule int) (before, after int) {
+	for _, a := range r.Policies {
+		if a.Guard == nil || !slices.Contains(a.Rules, rule) {
+			continue
+		}
+		if before += a.Guard.Steps; a.Guard.Quota {
+			after++
+		}
+	}
+	return before, after
+}
