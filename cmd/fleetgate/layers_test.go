@@ -24,7 +24,7 @@ var internal = map[string][]string{
 		"translate/kinds"},
 	"cmd/internal/backup": {"cluster/atomicfile", "cluster/store"},
 	"cmd/internal/escape": {},
-	"cmd/internal/agent":  {"translate/envoy"},
+	"cmd/internal/agent":  {"translate/credential", "translate/envoy", "xds", "xds/resource"},
 	"cmd/dev": {"cluster/atomicfile", "cluster/fleet/v1alpha1", "cluster/member", "cluster/member/directory",
 		"cluster/pki", "cluster/seal", "cluster/store", "cmd/api", "cmd/client", "cmd/supervisor", "cmd/table",
 		"cmd/internal/escape", "deploy", "translate/record", "xds"},
@@ -40,8 +40,8 @@ var internal = map[string][]string{
 		"shard", "translate", "translate/assemble", "translate/changes", "translate/envoy", "translate/event",
 		"translate/explain", "translate/format", "translate/record", "xds", "xds/resource"},
 	"cmd/replica/internal/keyset": {"cluster/pki", "cluster/seal"},
-	"cmd/proxy": {"cluster/atomicfile", "cluster/enroll", "cluster/pki", "cmd/loopback", "cmd/supervisor",
-		"translate/address", "translate/envoy", "xds/resource", "xds"},
+	"cmd/proxy": {"cluster/atomicfile", "cluster/enroll", "cluster/pki", "cmd/internal/agent", "cmd/loopback",
+		"cmd/supervisor", "translate/address", "translate/envoy", "xds", "xds/resource"},
 	"cmd/client":     {"cmd/api"},
 	"cmd/loopback":   {},
 	"cmd/supervisor": {},
@@ -59,8 +59,8 @@ var internal = map[string][]string{
 		"translate/kinds", "translate/record", "translate/smallset"},
 	"translate/kinds": {"cluster/fleet/v1alpha1", "cluster/policy/v1alpha1", "translate/event",
 		"translate/record"},
-	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/envoy", "translate/jwks", "translate/record",
-		"xds/resource"},
+	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/credential", "translate/envoy",
+		"translate/jwks", "translate/record", "xds/resource"},
 	"cluster/policy/v1alpha1":   {},
 	"cmd/internal/policytest":   {}, // it contains only tests
 	"translate/internal/attach": {"translate/record"},
@@ -110,6 +110,7 @@ var internal = map[string][]string{
 	"translate/event":        {},
 
 	"cluster/fleet/v1alpha1/internal/crd": {"cluster/fleet/v1alpha1"},
+	"translate/credential":                {},
 }
 
 // confined lists dependencies that only their owners may import, and why.
