@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"net/http"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
@@ -30,6 +31,7 @@ func TestMeasureUpgrade(t *testing.T) {
 	u.getsEdge(away)
 	u.rollsBack()
 	u.records("7663c32")
+	defer u.triesVault()()
 	before := u.memory()
 	u.loads()
 	defer u.end()
@@ -42,13 +44,17 @@ func TestMeasureUpgrade(t *testing.T) {
 		u.whileRoutesChange(section)
 		u.everythingRuns(map[string]string{"## Upgrade": "fleetgate", "## Go back": u.earlier}[section])
 		u.remembers(before)
+		if section == "## Upgrade" {
+			u.appliesEverywhere(vaultPolicy)
+		}
 		t.Logf("| %s | %v |", section[3:], time.Since(begin).Round(time.Second))
 	}
 	u.says("you can still go back", "status")
 	u.whileRoutesChange("## Finish")
-	u.says("format level 3: no upgrade is left", "upgrade", "status")
+	u.says("format level 4: no upgrade is left", "upgrade", "status")
 	u.remembers(before)
-	u.records("level-3")
+	u.vaultAnswers(http.StatusForbidden)
+	u.records("level-4")
 	if measuring {
 		u.refusesEarlierRelease()
 	}
@@ -72,7 +78,7 @@ func TestMeasureUpgradeOfTheFirstRelease(t *testing.T) {
 	u.must(u.follows("## From ff09fa4"))
 	u.everythingRuns("fleetgate")
 	u.yards[0].serves("after")
-	u.says("format level 3: no upgrade is left", "upgrade", "status")
+	u.says("format level 4: no upgrade is left", "upgrade", "status")
 }
 
 // hasGateway installs the examples in a cluster, with an HTTPS listener.
@@ -170,7 +176,9 @@ func (u *upgrade) allWellBut(word string) {
 		out, _ := u.replica("fleetgate-0", "status", "-o", "json")
 		s = api.Status{}
 		return json.NewDecoder(strings.NewReader(out)).Decode(&s) == nil && s.Replicas.Good == 3 &&
-			!slices.ContainsFunc(s.Findings, func(f string) bool { return !strings.Contains(f, word) })
+			!slices.ContainsFunc(s.Findings, func(f string) bool {
+				return !strings.Contains(f, word) && !strings.Contains(f, "vault")
+			})
 	})
 }
 
@@ -196,7 +204,7 @@ func (u *upgrade) memory() (m memory) {
 		if isNew {
 			m.new++
 		}
-		return isNew
+		return isNew || c.Name == "vault"
 	})
 	for _, c := range clusters.Items {
 		if c.Registration != nil {
