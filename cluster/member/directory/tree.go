@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
 // tree tracks the files of all directories: the last known state of each file, and whether and when to read it again.
@@ -243,10 +242,8 @@ func (t *tree) unknown() map[member.Ref]bool {
 		}
 	}
 	for at := range t.inventory.faulty {
-		for key := range t.inventory.files[at].Refused {
-			if key.Kind == policyv1.KindAccess { // even in a file that was valid: its routes must not be served without it
-				out[key] = true
-			}
+		for _, key := range t.inventory.files[at].RefusedAccess {
+			out[key] = true // even in a file that was valid: its routes must not be served without it
 		}
 	}
 	for key := range out {

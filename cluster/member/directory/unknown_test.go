@@ -66,6 +66,10 @@ func TestInvalidAccessPolicyIsUnknown(t *testing.T) {
 	if !w.doubted(p) || !w.doubted(q) {
 		t.Fatalf("unknown are: in a new file %v, in a file that was valid %v", w.doubted(p), w.doubted(q))
 	}
+	w.write("a.yaml", service("a", 3)+strings.Replace(policy("q", "192.0.2.1"), "Access", "Acces", 1))
+	if w.awaitPort("a", 3); !w.doubted(q) {
+		t.Error("a policy whose kind is misspelt is absent")
+	}
 	w.write("a.yaml", service("a", 2)+policy("q", "192.0.2.1"))
 	w.await("the corrected policy", func() bool { return !w.doubted(q) })
 }

@@ -25,6 +25,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/cluster/suggest"
 )
 
 // Compare orders objects by the order of Kinds, then by namespace and name.
@@ -67,6 +69,8 @@ type File struct {
 	// Fleetgate reads, and its only problems are documents that are no Kubernetes objects.
 	Foreign bool
 	Broken  bool // the file cannot be read as a whole, so none of its objects is used
+	// RefusedAccess are those of Refused that are meant as AccessPolicies, even if their kind is misspelt.
+	RefusedAccess []member.Ref
 }
 
 // Options say how a file is parsed.
@@ -112,6 +116,9 @@ func (p *parser) refuse(key *member.Ref, root *yaml.Node, faults ...fault) []mem
 		return p.report("", root, faults...)
 	}
 	p.out.Refused[*key] = true
+	if suggest.Nearest(key.Kind, []string{policyv1.KindAccess}) != "" {
+		p.out.RefusedAccess = append(p.out.RefusedAccess, p.refOf(root, policyv1.KindAccess))
+	}
 	return p.report(key.String(), root, faults...)
 }
 
