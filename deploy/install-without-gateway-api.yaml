@@ -567,7 +567,7 @@ spec:
                       type: string
                       x-kubernetes-validations:
                       - message: must be an address or a range, such as 192.0.2.0/24
-                        rule: isCIDR(self) || isIP(self)
+                        rule: self.matches('^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$')
                     maxItems: 256
                     minItems: 1
                     type: array
@@ -580,7 +580,7 @@ spec:
                       type: string
                       x-kubernetes-validations:
                       - message: must be an address or a range, such as 192.0.2.0/24
-                        rule: isCIDR(self) || isIP(self)
+                        rule: self.matches('^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$')
                     maxItems: 256
                     minItems: 1
                     type: array
@@ -621,7 +621,8 @@ spec:
                     description: forward asks a server about each request.
                     properties:
                       backendRef:
-                        description: backendRef is the server.
+                        description: backendRef is the server. In another namespace,
+                          it needs a ReferenceGrant from AccessPolicy.
                         properties:
                           group:
                             default: ""
@@ -690,42 +691,349 @@ spec:
                         - message: Must have port for Service reference
                           rule: '(size(self.group) == 0 && self.kind == ''Service'')
                             ? has(self.port) : true'
+                      path:
+                        description: path is what the proxy asks for with GET, such
+                          as /oauth2/auth. It may have a query. The default is /.
+                        maxLength: 1024
+                        pattern: ^/
+                        type: string
+                      requestHeaders:
+                        description: requestHeaders are sent to the server besides
+                          Authorization, Cookie, Accept and the other usual ones.
+                        items:
+                          maxLength: 256
+                          pattern: ^[-A-Za-z0-9_.]+$
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: set
+                      responseHeaders:
+                        description: |-
+                          responseHeaders of the server are passed to the backend. Those of a client with these names are removed, except for
+                          Authorization and Cookie.
+                        items:
+                          maxLength: 256
+                          pattern: ^[-A-Za-z0-9_.]+$
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: set
+                      signIn:
+                        description: signIn redirects browsers if the server answers
+                          401.
+                        properties:
+                          returnParameter:
+                            description: returnParameter is the query parameter that
+                              gets the URL of the request. The default is rd.
+                            maxLength: 64
+                            type: string
+                          url:
+                            description: url is a URL, or a path on the host of the
+                              request, such as /oauth2/start.
+                            maxLength: 2048
+                            pattern: ^(https?://[^/]|/[^/]|/$)
+                            type: string
+                        required:
+                        - url
+                        type: object
                     required:
                     - backendRef
                     type: object
                   jwt:
                     description: jwt requires a bearer token.
                     properties:
+                      allowNoExpiry:
+                        description: allowNoExpiry accepts tokens without the claim
+                          exp, which are valid for as long as their key is.
+                        type: boolean
+                      audiences:
+                        description: |-
+                          audiences lists values, one of which the claim aud must be or contain. If it is left out, tokens that the issuer
+                          made for other applications are valid too.
+                        items:
+                          maxLength: 1024
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      claimHeaders:
+                        description: claimHeaders pass claims on to the backend.
+                        items:
+                          description: ClaimHeader copies a claim into a request header.
+                            A header of that name from the client is always removed.
+                          properties:
+                            claim:
+                              description: claim is the name of the claim, as in claims.
+                                A list or an object is sent as JSON in base64.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            header:
+                              description: header is the name of the header.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9-]+$
+                              type: string
+                          required:
+                          - claim
+                          - header
+                          type: object
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - header
+                        x-kubernetes-list-type: map
+                      forwardToken:
+                        description: forwardToken says whether the backend, and any
+                          later policy, gets the token. The default is true.
+                        type: boolean
+                      from:
+                        description: |-
+                          from lists where a token may be. The default is the header Authorization, after "Bearer ". If a request has
+                          several tokens, all must be valid.
+                        items:
+                          description: TokenSource is one place in a request.
+                          properties:
+                            cookie:
+                              description: cookie is the name of a cookie.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._-]+$
+                              type: string
+                            header:
+                              description: header is the name of a header.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9_-]+$
+                              type: string
+                            prefix:
+                              description: prefix is what precedes the token in the
+                                header, such as "Bearer ".
+                              maxLength: 64
+                              pattern: ^[ -~]+$
+                              type: string
+                            query:
+                              description: query is the name of a query parameter.
+                                Access logs show its value.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._-]+$
+                              type: string
+                          type: object
+                          x-kubernetes-validations:
+                          - message: set one of header, cookie and query
+                            rule: '[has(self.header), has(self.cookie), has(self.query)].filter(x,
+                              x).size() == 1'
+                          - message: prefix needs header
+                            rule: '!has(self.prefix) || has(self.header)'
+                        maxItems: 4
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                       issuer:
                         description: issuer is the value that the claim iss must have.
+                        maxLength: 1024
+                        minLength: 1
                         type: string
+                      keys:
+                        description: keys are the issuer's public keys.
+                        properties:
+                          caConfigMapRef:
+                            description: caConfigMapRef names PEM certificates that
+                              replace the system's authorities for url. The default
+                              key is ca.crt.
+                            properties:
+                              key:
+                                description: key is the key in its data. It can be
+                                  left out if there is only one.
+                                maxLength: 253
+                                type: string
+                              name:
+                                description: name is the name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          configMapRef:
+                            description: configMapRef names a JSON Web Key Set, or
+                              public keys in PEM. The default key is jwks.
+                            properties:
+                              key:
+                                description: key is the key in its data. It can be
+                                  left out if there is only one.
+                                maxLength: 253
+                                type: string
+                              name:
+                                description: name is the name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          url:
+                            description: url is the https URL of a JSON Web Key Set,
+                              which the proxies fetch.
+                            maxLength: 1024
+                            pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set either url or configMapRef
+                          rule: has(self.url) != has(self.configMapRef)
+                        - message: caConfigMapRef needs url
+                          rule: '!has(self.caConfigMapRef) || has(self.url)'
                     required:
                     - issuer
+                    - keys
                     type: object
+                    x-kubernetes-validations:
+                    - message: a token in a cookie is always forwarded
+                      rule: '!has(self.forwardToken) || self.forwardToken || !has(self.from)
+                        || self.from.all(f, !has(f.cookie))'
                   oidc:
                     description: oidc sends browsers to an OpenID Connect provider
                       to log in.
                     properties:
-                      issuer:
-                        description: issuer is the URL of the provider.
+                      afterLogoutPath:
+                        description: afterLogoutPath is where browsers go after a
+                          logout. The provider must know it. By default, they stay
+                          there.
+                        maxLength: 256
+                        pattern: ^/([A-Za-z0-9._~-]+/?)*$
                         type: string
+                      caConfigMapRef:
+                        description: |-
+                          caConfigMapRef names PEM certificates that replace the system's authorities for the provider. The default key is
+                          ca.crt.
+                        properties:
+                          key:
+                            description: key is the key in its data. It can be left
+                              out if there is only one.
+                            maxLength: 253
+                            type: string
+                          name:
+                            description: name is the name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      callbackPath:
+                        description: |-
+                          callbackPath is where the provider sends browsers back to, on the host that they asked for. The default is
+                          /oauth2/NAMESPACE/NAME/callback, with the namespace and name of the policy.
+                        maxLength: 256
+                        pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
+                        type: string
+                      claimHeaders:
+                        description: claimHeaders pass claims of the user on to the
+                          backend.
+                        items:
+                          description: ClaimHeader copies a claim into a request header.
+                            A header of that name from the client is always removed.
+                          properties:
+                            claim:
+                              description: claim is the name of the claim, as in claims.
+                                A list or an object is sent as JSON in base64.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            header:
+                              description: header is the name of the header.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9-]+$
+                              type: string
+                          required:
+                          - claim
+                          - header
+                          type: object
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - header
+                        x-kubernetes-list-type: map
+                      clientID:
+                        description: clientID is the name of the application at the
+                          provider.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      forwardAccessToken:
+                        description: forwardAccessToken sends the user's access token
+                          to the backend, in the header Authorization.
+                        type: boolean
+                      issuer:
+                        description: issuer is the https URL of the provider, exactly
+                          as its tokens have it. The proxies discover its endpoints.
+                        maxLength: 1024
+                        pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
+                        type: string
+                      logoutPath:
+                        description: logoutPath ends the session, also at the provider.
+                          The default is /oauth2/NAMESPACE/NAME/logout.
+                        maxLength: 256
+                        pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
+                        type: string
+                      scopes:
+                        description: |-
+                          scopes are requested in addition to openid. The default is profile and email. Many providers issue refresh tokens
+                          only for offline_access.
+                        items:
+                          maxLength: 256
+                          pattern: ^[!#-\[\]-~]+$
+                          type: string
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      secretRef:
+                        description: secretRef names the client secret in a Secret.
+                          The default key is client-secret. A new value ends all sessions.
+                        properties:
+                          key:
+                            description: key is the key in its data. It can be left
+                              out if there is only one.
+                            maxLength: 253
+                            type: string
+                          name:
+                            description: name is the name of the object.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
                     required:
+                    - clientID
                     - issuer
+                    - secretRef
                     type: object
                 type: object
               claims:
                 description: claims must all hold for the client's token.
                 items:
-                  description: Claim is a condition on a claim of a token.
+                  description: Claim is a condition on a claim of a token. If it does
+                    not hold, the request is answered with 403.
                   properties:
                     anyOf:
                       description: anyOf lists values, one of which the claim must
-                        be or contain.
+                        be or contain. The claims scope and scp are split at spaces.
                       items:
+                        maxLength: 256
+                        minLength: 1
                         type: string
+                      maxItems: 64
+                      minItems: 1
                       type: array
+                      x-kubernetes-list-type: atomic
                     name:
-                      description: name is the name of the claim.
+                      description: |-
+                        name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
+                        in https://example.com/roles. Write \. for another dot that belongs to a name.
+                      maxLength: 256
+                      minLength: 1
                       type: string
                   required:
                   - anyOf
@@ -740,11 +1048,61 @@ spec:
                 items:
                   description: RateLimit limits the number of requests in a period.
                   properties:
+                    by:
+                      description: by gives each client a limit of its own. Without
+                        it, all requests count together.
+                      properties:
+                        name:
+                          description: name is the name of the header or claim.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: ^[A-Za-z0-9_.:/@#~+-]+$
+                          type: string
+                        type:
+                          description: |-
+                            type is Address for the client's IPv4 address or IPv6 /64 network, Header for a header of the request, or Claim
+                            for a claim of the token that this policy has validated.
+                          enum:
+                          - Address
+                          - Header
+                          - Claim
+                          type: string
+                      required:
+                      - type
+                      type: object
+                      x-kubernetes-validations:
+                      - message: the types Header and Claim need a name, and Address
+                          has none
+                        rule: has(self.name) == (self.type != 'Address')
+                      - message: the name of a header consists of letters, digits,
+                          '-', '_' and '.'
+                        rule: self.type != 'Header' || !has(self.name) || self.name.matches('^[A-Za-z0-9_.-]+$')
+                    per:
+                      description: per is the period.
+                      enum:
+                      - Second
+                      - Minute
+                      - Hour
+                      - Day
+                      type: string
                     requests:
-                      description: requests is the number of requests.
+                      description: requests is the number of requests in a period.
+                        All of them may arrive at once.
                       format: int32
+                      maximum: 10000000
+                      minimum: 1
                       type: integer
+                    scope:
+                      description: |-
+                        scope says where requests count together. Proxy, the default, means that each Envoy counts on its own. Global
+                        means all Envoys of all clusters, for policies of this namespace and name. That needs a rate limit service;
+                        without one, or while it does not answer, each Envoy counts on its own.
+                      enum:
+                      - Proxy
+                      - Global
+                      type: string
                   required:
+                  - per
                   - requests
                   type: object
                 maxItems: 8
@@ -819,6 +1177,10 @@ spec:
             x-kubernetes-validations:
             - message: claims need authentication.jwt or authentication.oidc
               rule: '!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt)
+                || has(self.authentication.oidc))'
+            - message: a rate limit by Claim needs authentication.jwt or authentication.oidc
+              rule: '!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) ||
+                l.by.type != ''Claim'') || has(self.authentication) && (has(self.authentication.jwt)
                 || has(self.authentication.oidc))'
           status:
             description: |-

@@ -67,7 +67,7 @@ spec:
                       type: string
                       x-kubernetes-validations:
                       - message: must be an address or a range, such as 192.0.2.0/24
-                        rule: isCIDR(self) || isIP(self)
+                        rule: self.matches('^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$')
                     maxItems: 256
                     minItems: 1
                     type: array
@@ -80,7 +80,7 @@ spec:
                       type: string
                       x-kubernetes-validations:
                       - message: must be an address or a range, such as 192.0.2.0/24
-                        rule: isCIDR(self) || isIP(self)
+                        rule: self.matches('^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$')
                     maxItems: 256
                     minItems: 1
                     type: array

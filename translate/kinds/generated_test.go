@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -84,4 +85,18 @@ func fieldsOf(of reflect.Type) map[string]reflect.Type {
 		}
 	}
 	return out
+}
+
+// TestOwnCRDsSuitTheOldestKubernetes: Kubernetes 1.30 refuses a whole CRD if a rule calls a function that it lacks.
+func TestOwnCRDsSuitTheOldestKubernetes(t *testing.T) {
+	later := regexp.MustCompile(`\b(isIP|ip|isCIDR|cidr|isSemver|semver|format\.\w+)\(`)
+	for _, k := range All() {
+		if k.Group != own {
+			continue
+		}
+		text, err := deploy.CRDs.ReadFile("crds/" + k.Group + "_" + k.Resource + ".yaml")
+		if call := later.Find(text); err != nil || call != nil {
+			t.Errorf("%s: calls %q, error %v: use a pattern", k.Name, call, err)
+		}
+	}
 }
