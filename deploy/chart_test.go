@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -52,7 +53,7 @@ rights: {references: [default, kube-system]}` + podValues + serviceValues, ""},
 		t.Run(test.name, func(t *testing.T) {
 			chart := output(t, render(t, test.values))
 			if test.overlay != "" {
-				plain := bytes.ReplaceAll(chart, []byte("  annotations:\n    helm.sh/resource-policy: keep\n"), nil)
+				plain := regexp.MustCompile(`(  annotations:\n)?    helm.sh/resource-policy: keep\n`).ReplaceAll(chart, nil)
 				if diff := cmp.Diff(objects(t, kustomize(t, test.overlay)), objects(t, plain)); diff != "" {
 					t.Errorf("the chart differs from the base (-base +chart):\n%s", diff)
 				}
