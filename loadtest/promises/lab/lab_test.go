@@ -191,6 +191,7 @@ func firstLab(t *testing.T, b bench) {
 		{"the Service begins with a port that is served", closedPortsComeLast},
 		{"a Gateway passes on why its pods or its load balancer fail", passesOnReasons},
 		{"traffic is back after restarts without an API server", survives},
+		{"a protected route stays closed while its policy cannot be read", staysClosed},
 		{"a GatewayClass in use is held, and goes with its last Gateway", holdsClass},
 		{"the manual's commands do what it says, and end the cluster", followsReadme},
 	} {
