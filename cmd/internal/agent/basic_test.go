@@ -1,0 +1,113 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fleetgate/fleetgate/translate/credential"
+)
+
+const aliceLine = "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ=\n" // wonderland
+
+func setSecret(c *Credentials, name, data string) *secret {
+	c.Set(name, "1", []byte(data))
+	s, _ := c.lookup(name)
+	return s
+}
+
+// TestRightPasswordIsHashedOnce: not for each of several requests at once, and not again after a change of other users.
+func TestRightPasswordIsHashedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Credentials
+		var hashed atomic.Int32
+		b, s := newBasic(), setSecret(&c, "c/ns/a", aliceLine)
+		b.matches = func(h credential.Hash, password string) bool {
+			hashed.Add(1)
+			time.Sleep(time.Millisecond)
+			return h.Matches(password)
+		}
+		check := func(user, password string, want bool, hashes int32) {
+			if ok, err := b.verify(s, user, password); ok != want || err != nil || hashed.Load() != hashes {
+				t.Errorf("%s:%s: %t, %v after %d hashes", user, password, ok, err, hashed.Load())
+			}
+		}
+		var all sync.WaitGroup
+		for range 10 * maxQueued {
+			all.Go(func() { check("alice", "wonderland", true, 1) })
+		}
+		all.Wait()
+		check("alice", "wrong", false, 2)
+		check("nobody", "wonderland", false, 3) // the decoy matches
+		s = setSecret(&c, "c/ns/a", aliceLine+"bob:$apr1$saltsalt$WoESZIlCyPaOHxFHP.vy51")
+		check("alice", "wonderland", true, 3)
+		s = setSecret(&c, "c/ns/a", "alice:{SHA}N8bFe+30MF70EknBeUdgtcuPrRc=")
+		check("alice", "wonderland", false, 4)
+	})
+}
+
+// TestFloodStarvesNoOtherTenant: however many policies of one namespace are flooded, another waits for one hash.
+func TestFloodStarvesNoOtherTenant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Credentials
+		var order []string
+		var refused atomic.Int32
+		var all sync.WaitGroup
+		b, begin := newBasic(), make(chan struct{})
+		b.turns = newTurns(1)
+		b.matches = func(_ credential.Hash, password string) bool {
+			<-begin
+			order = append(order, password)
+			return false
+		}
+		const policies, surplus = 5, 7
+		for p := range policies {
+			s := setSecret(&c, fmt.Sprint("c/flooded/", p), aliceLine)
+			for i := range 1 + maxQueued + surplus {
+				all.Go(func() {
+					if _, err := b.verify(s, "alice", fmt.Sprint(i)); errors.Is(err, errBusy) {
+						refused.Add(1)
+					}
+				})
+			}
+		}
+		synctest.Wait()
+		all.Go(func() { _, _ = b.verify(setSecret(&c, "c/quiet/a", aliceLine), "alice", "quiet") })
+		synctest.Wait()
+		close(begin)
+		all.Wait()
+		if at := slices.Index(order, "quiet"); at != 1 || refused.Load() != policies*surplus || len(b.turns.queues) > 0 {
+			t.Errorf("it was hash %d; %d were refused, and %d queues are left", at, refused.Load(), len(b.turns.queues))
+		}
+	})
+}
+
+// TestRequestsOutlastTheSkewOfStreams: Envoy may get a new route before the agent gets its credentials, and may use a
+// deleted route a little longer.
+func TestRequestsOutlastTheSkewOfStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Credentials
+		has := func(want bool) {
+			t.Helper()
+			if _, err := c.await(t.Context(), "a"); (err == nil) != want {
+				t.Errorf("want %t, got %v", want, err)
+			}
+		}
+		has(false)
+		time.AfterFunc(skew/4, func() { c.Set("other", "1", nil); c.Delete("other") })
+		time.AfterFunc(skew/2, func() { c.Set("a", "1", nil) })
+		has(true)
+		c.Delete("a")
+		if got := c.versions(); len(got) != 1 || got["a"] != "deleted" {
+			t.Errorf("a replica is told %v", got)
+		}
+		has(true)
+		time.Sleep(2 * skew)
+		has(false)
+	})
+}

@@ -1,0 +1,156 @@
+package xds
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+const users, apiKeys = "c/ns/AccessPolicy:a:users", "c/ns/AccessPolicy:b:keys"
+
+func secretOf(name, version string) resource.Resource {
+	return resource.Resource{Type: resource.Secret, Name: name, Version: version, Bytes: [][]byte{{1}}}
+}
+
+// openWithAgent opens the stream of a proxy that has an agent.
+func openWithAgent(t *testing.T, s *Server) *peerOf {
+	p := &peerOf{t, newPipe()}
+	p.ctx = metadata.NewIncomingContext(p.ctx, metadata.Pairs(agentHeader, "true"))
+	ours(s)(p.pipe)
+	t.Cleanup(func() { p.cancel(); <-p.ended })
+	synctest.Wait()
+	return p
+}
+
+func openAgent(t *testing.T, s *Server, versions map[string]string) *peerOf {
+	p := &peerOf{t, newPipe()}
+	go func() { defer close(p.ended); p.err = sds{server: s}.DeltaSecrets(p.pipe) }()
+	t.Cleanup(func() { p.cancel(); <-p.ended })
+	p.toServer <- reconnect(resource.Secret, versions)
+	synctest.Wait()
+	return p
+}
+
+// settledReport returns the report on the only proxy, once no timer holds it back.
+func settledReport(t *testing.T, s *Server) Report {
+	t.Helper()
+	time.Sleep(3 * time.Second)
+	all := s.Proxies()
+	if len(all) != 1 || len(s.Credentials()) != 1 || s.Stats().Streams != 1 {
+		t.Fatalf("want one proxy, got %+v and %+v", all, s.Credentials())
+	}
+	return all[0]
+}
+
+// TestAckWaitsForTheAgent: the agent gets credentials and no certificates, and counts as a part of its proxy.
+func TestAckWaitsForTheAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{MaxProxies: 1, MaxStreams: 1})
+		put(s, 5, listenerOf("l", "1", "rc", 80), secretOf("c/ns/certificate", "1"), secretOf(users, "1"))
+		envoy := openWithAgent(t, s)
+		envoy.ask(resource.Listener)
+		envoy.silent() // it must not become ready yet
+		agent := openAgent(t, s, nil)
+		agent.expect(resource.Secret, users)
+		envoy.expect(resource.Listener, "l")
+		acked := func(want uint64, waiting int) {
+			t.Helper()
+			if r := settledReport(t, s); r.Acked != want || len(r.Waiting) != waiting {
+				t.Fatalf("want %d and %d exceptions, got %+v", want, waiting, r)
+			}
+		}
+		acked(5, 0)
+
+		put(s, 6, secretOf("c/ns/certificate", "2"))
+		acked(6, 0)
+		put(s, 7, secretOf(users, "2"))
+		put(s, 8)
+		rotated := agent.next()
+		acked(6, 1)
+		agent.ack(rotated)
+		acked(8, 0)
+
+		agent.cancel()
+		<-agent.ended
+		put(s, 9)
+		acked(9, 0)
+		put(s, 10, gone(resource.Secret, users), secretOf(apiKeys, "1"))
+		acked(9, 1)
+		agent = openAgent(t, s, map[string]string{users: "2"})
+		agent.expect(resource.Secret, "-"+users, apiKeys)
+		acked(10, 0)
+	})
+}
+
+// TestProxiesWaitForNoAgentInVain: not without one, not without credentials, and not for ever to start.
+func TestProxiesWaitForNoAgentInVain(t *testing.T) {
+	for _, c := range []struct {
+		secret string
+		agent  bool
+		acked  uint64
+	}{{users, false, 5}, {"c/ns/certificate", true, 5}, {users, true, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := plainServer(Config{})
+			put(s, 5, listenerOf("l", "1", "rc", 80), secretOf(c.secret, "1"))
+			open := func(t *testing.T, s *Server) *peerOf { return openPipe(t, s) }
+			if c.agent {
+				open = openWithAgent
+			}
+			envoy, began := open(t, s), time.Now()
+			envoy.ask(resource.Listener)
+			envoy.expect(resource.Listener, "l")
+			if waited, r := time.Since(began), settledReport(t, s); r.Acked != c.acked || (waited > 0) != (c.acked == 0) {
+				t.Errorf("%+v: waited %v for %+v", c, waited, r)
+			}
+		})
+	}
+}
+
+// TestAgentFollowsItsProxy: whenever this replica's stream is not the proxy's current one, the agent must look again.
+func TestAgentFollowsItsProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{})
+		sentAway := func(agent *peerOf) {
+			t.Helper()
+			if <-agent.ended; status.Code(agent.err) != codes.Aborted {
+				t.Fatal(agent.err)
+			}
+		}
+		sentAway(openAgent(t, s, nil))
+		openWithAgent(t, s)
+		first, second := openAgent(t, s, nil), openAgent(t, s, nil)
+		sentAway(first)
+		envoy := openWithAgent(t, s)
+		sentAway(second)
+		third := openAgent(t, s, nil)
+		third.silent()
+		envoy.cancel()
+		sentAway(third)
+	})
+}
+
+// TestAgentNeverGoesBack: a replica that is behind neither replaces credentials nor brings back deleted ones.
+func TestAgentNeverGoesBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLagging()
+		close(l.progress)
+		put(l.Server, 5, secretOf(users, "old"), secretOf(apiKeys, "deleted since"))
+		openWithAgent(t, l.Server)
+		agent := openAgent(t, l.Server, map[string]string{users: "new"})
+		put(l.Server, 6, secretOf(users, "newest"), gone(resource.Secret, apiKeys))
+		if synctest.Wait(); len(agent.toClient) > 0 {
+			t.Fatalf("got %v", agent.next())
+		}
+		close(l.caughtUp)
+		if r := agent.next(); !slices.Equal(said(r), []string{users}) || r.Resources[0].Version != "newest" {
+			t.Errorf("got %v", r)
+		}
+	})
+}
