@@ -240,6 +240,9 @@ func (in *installation) stop() {
 		isReplica[r.Pod] = true
 	}
 	in.sup.StopAll(func(name string) bool { return !isReplica[name] })
+	for _, one := range in.fleets.running {
+		one.stopAgents()
+	}
 	in.sup.StopAll(func(name string) bool { return isReplica[name] })
 	in.say("stopped; the state is kept in %s", shown(in.State))
 }

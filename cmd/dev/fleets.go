@@ -26,6 +26,7 @@ type fleet struct {
 	name      string
 	proxies   []string
 	running   []*supervisor.Process
+	agents    []func() // each stops the agent of an Envoy
 	ports     []int32
 	announced bool   // the group knows which proxies count
 	blocked   string // why its Envoys do not run
@@ -117,8 +118,9 @@ func (f *fleets) start(ctx context.Context, one *fleet, g api.Gateway) {
 	var ready []*supervisor.Process
 	for _, proxy := range one.proxies {
 		id := xds.Identity{Cluster: g.Cluster, Namespace: g.Namespace, Gateway: g.Name, Proxy: proxy}
-		p, err := f.prepare(id)
+		p, err := f.prepare(ctx, one, id)
 		if err != nil {
+			one.stopAgents()
 			f.say("proxy %s: %v", proxy, err)
 			return
 		}
@@ -158,8 +160,8 @@ func (f *fleets) unavailable(one *fleet, ports []int32) string {
 }
 
 // prepare writes the files of an Envoy into its own directory, which is also its working directory. That allows a
-// short, relative path for its admin socket.
-func (f *fleets) prepare(id xds.Identity) (*supervisor.Process, error) {
+// short, relative path for its admin socket. It starts the Envoy's agent.
+func (f *fleets) prepare(ctx context.Context, one *fleet, id xds.Identity) (*supervisor.Process, error) {
 	dir := filepath.Join(f.dir, shortened(strings.Join([]string{id.Cluster, id.Namespace, id.Proxy}, "."), 255))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating its directory: %w", err)
@@ -167,11 +169,17 @@ func (f *fleets) prepare(id xds.Identity) (*supervisor.Process, error) {
 	if err := f.certs.IssueProxy(dir, id.URI()); err != nil {
 		return nil, err
 	}
-	b, err := xds.Bootstrap(xds.BootstrapConfig{
+	c := xds.BootstrapConfig{
 		ProxyID: id.Proxy, FleetCluster: id.Fleet(), XDSAddresses: f.xds, AdminPath: adminSocket,
 		CertFile: "proxy.crt", KeyFile: "proxy.key", CAFile: f.certs.Proxies.CertFile(), ServerName: pki.ServerName,
 		RE2Program: f.re2Program,
-	})
+	}
+	stop, err := startAgent(ctx, dir, &c)
+	if err != nil {
+		return nil, err
+	}
+	one.agents = append(one.agents, stop)
+	b, err := xds.Bootstrap(c)
 	if err != nil {
 		return nil, err
 	}
@@ -213,6 +221,7 @@ func (f *fleets) stop(ctx context.Context, one *fleet) {
 	for _, p := range one.running {
 		f.sup.Stop(p)
 	}
+	one.stopAgents()
 	delete(f.running, one.name)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -34,8 +34,11 @@ func TestLongestNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.xds = []string{"127.0.0.1:1"}
+	one := &fleet{}
+	defer one.stopAgents()
 	for _, proxy := range proxyNames(long, 2) {
-		p, err := f.prepare(xds.Identity{Cluster: "dev", Namespace: long[:63], Gateway: long, Proxy: proxy})
+		p, err := f.prepare(t.Context(), one,
+			xds.Identity{Cluster: "dev", Namespace: long[:63], Gateway: long, Proxy: proxy})
 		if err != nil {
 			t.Fatal(err)
 		}

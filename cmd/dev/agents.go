@@ -1,0 +1,42 @@
+package dev
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/agent"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// startAgent runs the agent of the Envoy in a directory, as the program in a pod does, and adds it to the Envoy's
+// bootstrap.
+func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (stop func(), _ error) {
+	log, err := os.OpenFile(filepath.Join(dir, "agent.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	a, err := agent.Start(agent.Config{Dir: dir, Log: slog.New(slog.NewTextHandler(log, nil))})
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	c.Agent, c.AgentCluster = a.Socket, agent.Cluster
+	own := *c // Envoy's paths are relative to its directory
+	own.CertFile, own.KeyFile = filepath.Join(dir, c.CertFile), filepath.Join(dir, c.KeyFile)
+	ctx, cancel := context.WithCancel(ctx)
+	go a.Follow(ctx, own)
+	return func() {
+		cancel()
+		_ = errors.Join(a.Close(), log.Close())
+	}, nil
+}
+
+// stopAgents must be called once the fleet's Envoys do not run.
+func (f *fleet) stopAgents() {
+	for _, stop := range f.agents {
+		stop()
+	}
+	f.agents = nil
+}
