@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -93,7 +94,7 @@ func (in *installation) places(v api.View) []string {
 	if in.State != mustAbs(DefaultState) {
 		program += " --server " + in.group.Servers[0]
 	}
-	return []string{
+	return slices.Concat([]string{
 		"Manifests    " + in.shownManifests() + "   (edit them: a saved change is live at once)",
 		"Status       " + state + "/status" + map[bool]string{true: "-*"}[len(in.Manifests) > 1],
 		"Logs         " + state + "/replica-*/serve.log, " + state + "/proxy/*/envoy.log",
@@ -101,11 +102,26 @@ func (in *installation) places(v api.View) []string {
 		"",
 		"Try next:",
 		"  curl " + url,
+	}, loginHints(v, url), []string{
 		"  " + program + " gateway list",
 		"  " + program + " route list -o wide",
 		"",
 		"Ctrl-C stops everything; the next run continues from the saved state.",
+	})
+}
+
+// loginHints returns the commands that try the example's login and limit, if it has that route.
+func loginHints(v api.View, url string) []string {
+	for _, r := range v.Routes {
+		if r.Namespace == "default" && r.Name == "private" && len(v.Gateways) == 1 &&
+			v.Gateways[0].Name == "nginx-gateway" {
+			return []string{
+				"  curl -u alice:wonderland " + url + "/private          # 401 without the password",
+				"  curl -sI -u alice:wonderland '" + url + "/private/[1-20]' | grep HTTP   # 429 above 5 a second",
+			}
+		}
 	}
+	return nil
 }
 
 func (in *installation) shownManifests() string {

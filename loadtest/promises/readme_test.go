@@ -215,9 +215,33 @@ func TestReadmeOnALaptop(t *testing.T) {
 		t.Error(d)
 	}
 	c.follows(session[1:])
+	c.logsIn(screen)
 	c.prints("nginx-gateway", commandsBelow(t, "admin-api.md", "# Admin API"))
 	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "laptop.md", "## Check manifests without a server"))
 	c.follows(commandsBelow(t, "high-availability.md", "## Maintenance"))
+}
+
+// logsIn tries the login and the limit of the example as the screen suggests, and then changes the password.
+func (c checkout) logsIn(screen []string) {
+	c.t.Helper()
+	hints := slices.DeleteFunc(slices.Clone(screen), func(l string) bool { return !strings.Contains(l, "/private") })
+	if len(hints) != 2 {
+		c.t.Fatalf("the screen suggests %q", hints)
+	}
+	c.ports = strings.NewReplacer() // the screen has the right port, which may contain one of the manual
+	prints := func(text, line string) {
+		c.until(line+" prints "+text, soon, func() bool { return strings.Contains(strings.Join(c.typed(line), ""), text) })
+	}
+	prints(`"alice"`, hints[0])
+	prints("Unauthorized", strings.Replace(hints[0], "wonderland", "changed", 1))
+	// A slow machine sends fewer than five requests a second.
+	file := filepath.Join(c.dir, "deploy/examples/dev/private.yaml")
+	text, err := os.ReadFile(file)
+	c.must(err)
+	rotated := regexp.MustCompile(`alice:\S+`).ReplaceAllString(string(text), "alice:{SHA}N8bFe+30MF70EknBeUdgtcuPrRc=")
+	c.must(os.WriteFile(file, []byte(strings.Replace(rotated, "per: Second", "per: Hour", 1)), 0o600))
+	prints(`"alice"`, strings.Replace(hints[0], "wonderland", "changed", 1))
+	prints("429", hints[1])
 }
 
 // prints runs commands whose output is too long for a page. That of each must contain a text.
