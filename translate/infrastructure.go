@@ -87,6 +87,7 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 	text, failed := json.Marshal(merged)
 	if err = errors.Join(err, failed); err != nil {
 		out.Invalid, problems = true, append(problems, accepted("InvalidParameters", err.Error()))
+		out.Edge = v.edgeOfInvalid(g)
 	} else if string(text) != "{}" {
 		out.Parameters, out.AccessLog, out.Edge = string(text), accessLog(merged.AccessLog), edge(merged)
 		if v := value(merged.ScopedRoutes); v != v1alpha1.Auto {
@@ -123,8 +124,14 @@ func (v *view) mergedParameters(g *gatewayFact) (v1alpha1.EnvoyFleetSpec, error)
 
 // checkLevel rejects fields that a replica of an earlier release would ignore. As the leader, it would undo them.
 func (v *view) checkLevel(s v1alpha1.EnvoyFleetSpec) error {
-	names := s.PlatformFields()
-	if names == nil || v.c.cfg.Allows(format.PlatformFields) {
+	var names []string
+	if !v.c.cfg.Allows(format.PlatformFields) {
+		names = s.PlatformFields()
+	}
+	if !v.c.cfg.Allows(format.Policies) {
+		names = append(names, s.ListenerFields()...)
+	}
+	if names == nil {
 		return nil
 	}
 	return fmt.Errorf("%s of an EnvoyFleet cannot be used until the upgrade is finished: run fleetgate upgrade finish",
@@ -269,7 +276,7 @@ func edge(s v1alpha1.EnvoyFleetSpec) *record.Edge {
 			out.ProxyProtocol = "Optional"
 		}
 	}
-	if reflect.ValueOf(out).IsZero() {
+	if out = withListenerFields(out, s); reflect.ValueOf(out).IsZero() {
 		return nil
 	}
 	return &out

@@ -201,6 +201,41 @@ spec:
                 required:
                 - xForwardedFor
                 type: object
+              clientTimeouts:
+                description: |-
+                  clientTimeouts limit how long the clients of HTTP and HTTPS listeners may take; 0s means no limit. After a
+                  change, existing connections are closed once their drain time is over.
+                properties:
+                  idle:
+                    description: |-
+                      idle closes a connection that has had no request for so long. It must exceed the idle timeout of a load balancer
+                      that reuses connections. The default is 15m.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  maxConnectionAge:
+                    description: |-
+                      maxConnectionAge is the age at which a client is asked to open a new connection. Its running requests go on. By
+                      default there is no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  request:
+                    description: |-
+                      request is the time in which a client must send a whole request, unless the response begins first. By default
+                      there is no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  requestHeaders:
+                    description: requestHeaders is the time from the first byte of
+                      a request to the end of its headers. The default is 30s.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  streamIdle:
+                    description: |-
+                      streamIdle ends a request that is silent in both directions for so long, unless its route has an idle timeout of
+                      its own. The default is 5m.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                type: object
               concurrency:
                 description: |-
                   concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU request, in whole
@@ -231,6 +266,28 @@ spec:
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                 type: object
+              forwardClientCertificate:
+                description: |-
+                  forwardClientCertificate sends backends the header X-Forwarded-Client-Cert if the client's certificate passed the
+                  validation in tls.frontend of the Gateway. A client's own header is always removed. After a change, existing
+                  connections are closed once their drain time is over.
+                properties:
+                  details:
+                    description: |-
+                      details are what the header contains besides the SHA-256 hash of the certificate: its Subject, its URI and DNS
+                      names, the whole Cert, or the Chain that the client sent.
+                    items:
+                      enum:
+                      - Subject
+                      - URI
+                      - DNS
+                      - Cert
+                      - Chain
+                      type: string
+                    maxItems: 5
+                    type: array
+                    x-kubernetes-list-type: set
+                type: object
               headers:
                 description: |-
                   headers configures how unusual headers of requests are handled. After a change, existing connections are closed
@@ -246,6 +303,47 @@ spec:
                     - RejectRequest
                     - Allow
                     type: string
+                type: object
+              http3:
+                description: |-
+                  http3 serves each HTTPS port over QUIC too, on the UDP port with the same number, and tells clients so with the
+                  header Alt-Svc. The condition fleetgate.io/HTTP3 of a listener says why it has none. A change keeps all TCP
+                  connections.
+                properties:
+                  disabled:
+                    description: disabled lets the EnvoyFleet of a Gateway switch
+                      off what that of its GatewayClass switches on.
+                    type: boolean
+                  ports:
+                    description: |-
+                      ports lists the ports that clients reach under another UDP port, such as a node port. By default, Alt-Svc names
+                      the port of the listener.
+                    items:
+                      description: HTTP3Port is the port that clients see for that
+                        of a listener.
+                      properties:
+                        advertisedPort:
+                          description: advertisedPort is the UDP port that Alt-Svc
+                            names.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        port:
+                          description: port is the port of HTTPS listeners.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                      required:
+                      - advertisedPort
+                      - port
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - port
+                    x-kubernetes-list-type: map
                 type: object
               image:
                 description: |-
@@ -462,6 +560,106 @@ spec:
                   rule: '!has(self.ipFamilies) || size(self.ipFamilies) == 0 || (has(self.ipFamilyPolicy)
                     && self.ipFamilyPolicy != ''SingleStack'' ? ''IPv4'' in self.ipFamilies
                     && ''IPv6'' in self.ipFamilies : size(self.ipFamilies) == 1)'
+              tcpKeepalive:
+                description: |-
+                  tcpKeepalive configures the probes on the TCP connections of clients. A change replaces the sockets of all TCP
+                  ports, and their existing connections are closed once their drain time is over.
+                properties:
+                  idleSeconds:
+                    description: idleSeconds is how long a connection is silent before
+                      the first probe. The default is 120.
+                    format: int32
+                    maximum: 32767
+                    minimum: 1
+                    type: integer
+                  intervalSeconds:
+                    description: intervalSeconds is the time between probes. The default
+                      is 30.
+                    format: int32
+                    maximum: 32767
+                    minimum: 1
+                    type: integer
+                  probes:
+                    description: probes is the number of unanswered probes after which
+                      the connection is closed. The default is 4.
+                    format: int32
+                    maximum: 127
+                    minimum: 1
+                    type: integer
+                type: object
+              tls:
+                description: |-
+                  tls restricts the handshakes of clients with HTTPS listeners, and with TLS listeners that terminate. After a
+                  change, their existing TCP connections are closed once their drain time is over.
+                properties:
+                  cipherSuites:
+                    description: |-
+                      cipherSuites are those of TLS 1.2 and older, the preferred one first. The default is the six with ECDHE and GCM
+                      or CHACHA20. The suites of TLS 1.3 cannot be chosen.
+                    items:
+                      enum:
+                      - ECDHE-ECDSA-AES128-GCM-SHA256
+                      - ECDHE-RSA-AES128-GCM-SHA256
+                      - ECDHE-ECDSA-AES256-GCM-SHA384
+                      - ECDHE-RSA-AES256-GCM-SHA384
+                      - ECDHE-ECDSA-CHACHA20-POLY1305
+                      - ECDHE-RSA-CHACHA20-POLY1305
+                      - ECDHE-ECDSA-AES128-SHA
+                      - ECDHE-RSA-AES128-SHA
+                      - ECDHE-ECDSA-AES256-SHA
+                      - ECDHE-RSA-AES256-SHA
+                      - AES128-GCM-SHA256
+                      - AES256-GCM-SHA384
+                      - AES128-SHA
+                      - AES256-SHA
+                      type: string
+                    maxItems: 14
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  ecdhCurves:
+                    description: ecdhCurves are the groups for the key exchange, the
+                      preferred one first. The default is Envoy's.
+                    items:
+                      enum:
+                      - X25519MLKEM768
+                      - X25519
+                      - P-256
+                      - P-384
+                      - P-521
+                      type: string
+                    maxItems: 5
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  maxVersion:
+                    description: maxVersion is the newest version of TLS, in quotes.
+                      The default is "1.3".
+                    enum:
+                    - "1.2"
+                    - "1.3"
+                    type: string
+                  minVersion:
+                    description: minVersion is the oldest version of TLS, in quotes.
+                      The default is "1.2".
+                    enum:
+                    - "1.0"
+                    - "1.1"
+                    - "1.2"
+                    - "1.3"
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: minVersion must not exceed maxVersion
+                  rule: '!has(self.maxVersion) || !has(self.minVersion) || self.minVersion
+                    <= self.maxVersion'
+                - message: cipherSuites have no effect on TLS 1.3
+                  rule: '!has(self.cipherSuites) || !has(self.minVersion) || self.minVersion
+                    != ''1.3'''
+                - message: TLS 1.0 and 1.1 need one of the cipherSuites that end in
+                    -SHA
+                  rule: '!has(self.minVersion) || self.minVersion >= ''1.2'' || has(self.cipherSuites)
+                    && self.cipherSuites.exists(c, c.endsWith(''-SHA''))'
             type: object
             x-kubernetes-validations:
             - message: replicas and autoscaling are mutually exclusive
@@ -470,6 +668,10 @@ spec:
                 or autoscaling
               rule: '!(has(self.kind) && self.kind == ''DaemonSet'' && (has(self.replicas)
                 || has(self.autoscaling)))'
+            - message: http3 needs TLS 1.3
+              rule: '!has(self.http3) || has(self.http3.disabled) && self.http3.disabled
+                || !has(self.tls) || !has(self.tls.maxVersion) || self.tls.maxVersion
+                == ''1.3'''
         type: object
     served: true
     storage: true

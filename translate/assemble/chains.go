@@ -94,8 +94,12 @@ func (g *gateway) manager(l *listener, edge envoy.Edge, trusted bool) (resource.
 }
 
 func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpConnectionManager, error) {
-	return envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
+	m, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
 		g.accessLog(g.config), g.tracing(), edge)
+	if err == nil && l.Protocol == protocolHTTPS && l.port.clients != nil {
+		err = edge.ForwardCertificate.Configure(m)
+	}
+	return m, err
 }
 
 // chainMaker makes one filter chain of a listener.
@@ -124,11 +128,16 @@ func (g *gateway) variants(l *listener, chain chainMaker) (out []*listenerv3.Fil
 		}
 		out = append(out, direct)
 	}
+	for _, c := range out {
+		if err := edge.ConfigureTLS(c); err != nil {
+			return nil, err
+		}
+	}
 	return out, nil
 }
 
 // inlineChains returns filter chains of an HTTP or HTTPS listener that contain their connection managers.
-func (g *gateway) inlineChains(l *listener, scoped bool) ([]*listenerv3.FilterChain, error) {
+func (g *gateway) inlineChains(l *listener, scoped bool, over transport) ([]*listenerv3.FilterChain, error) {
 	return g.variants(l, func(part certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
 		hcm, err := g.connectionManager(l, edge)
 		if err == nil && scoped {
@@ -139,6 +148,8 @@ func (g *gateway) inlineChains(l *listener, scoped bool) ([]*listenerv3.FilterCh
 			return nil, err
 		case l.Protocol == protocolHTTP:
 			return envoy.HTTPChain("http", hcm)
+		case over == overQUIC:
+			return envoy.QUICChain(l.id+part.name, part.names(), part.secrets, hcm)
 		}
 		return envoy.HTTPSChain(l.id+part.name, part.names(), part.secrets, l.port.clients.downstream(), hcm)
 	})
@@ -157,15 +168,15 @@ func (g *gateway) trialChains(p *port) ([]*listenerv3.FilterChain, error) {
 }
 
 // addInline adds the chains that an HTTP or HTTPS listener has in a form of its port.
-func (g *gateway) addInline(b *block, l *listener, t resource.Type) error {
+func (g *gateway) addInline(b *block, l *listener, t resource.Type, over transport) error {
 	scoped := l.scopable() && (t == resource.ScopedListener || g.forms == onlyScoped)
 	if !scoped {
 		b.uses = append(b.uses, configName(g.fleet, l))
 	}
-	if err := b.add(g.inlineChains(l, scoped)); err != nil || t != resource.GrownListener || !l.scopable() {
+	if err := b.add(g.inlineChains(l, scoped, over)); err != nil || t != resource.GrownListener || !l.scopable() {
 		return err
 	}
-	chains, err := g.inlineChains(l, true)
+	chains, err := g.inlineChains(l, true, over)
 	for _, chain := range chains {
 		envoy.Supersede(chain)
 	}
@@ -194,5 +205,5 @@ func (g *gateway) check(l *listener) error {
 	case l.Protocol == protocolEastWest:
 		return new(block).add(g.entranceChains())
 	}
-	return new(block).add(g.inlineChains(l, false))
+	return new(block).add(g.inlineChains(l, false, overTCP))
 }

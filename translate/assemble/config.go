@@ -47,6 +47,7 @@ type config struct {
 	name      string
 	scoped    bool   // it belongs to a scope
 	variant   string // the listener variant that its routes use
+	altSvc    []byte // advertises HTTP/3, nil = its listener has none
 	hosts     map[string]*host
 	wildcards map[string]*host // those of hosts that are in all scopes
 	members   map[record.Key]*member
@@ -111,6 +112,7 @@ func newConfig(g *gateway, l *listener, name string, scoped bool) *config {
 		pieces:    make([]piece, size),
 		shares:    make([]share, size),
 		variant:   variantKey(l),
+		altSvc:    g.altSvc(l),
 		hosts:     map[string]*host{},
 		wildcards: map[string]*host{},
 		members:   map[record.Key]*member{},
@@ -387,6 +389,7 @@ func (c *config) joined() (bytes [][]byte, version string) {
 	if c.large > 0 {
 		head = envoy.AllowLargeResponses(head)
 	}
+	head = append(head, c.altSvc...)
 	head = append(head, c.guard.runs().OfConfiguration()...)
 	bytes, hashes := append(make([][]byte, 0, len(c.pieces)+1), head), slices.Clone(head)
 	for i := range c.pieces {

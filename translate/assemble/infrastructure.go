@@ -49,7 +49,7 @@ func (s *State) Infrastructure(k record.Key) (Infrastructure, bool) {
 			out.Closed = append(out.Closed, p)
 		}
 	}
-	return out, true
+	return g.withHTTP3(out), true
 }
 
 // requested returns the addresses that a Gateway requests.
@@ -94,5 +94,10 @@ func (g *gateway) edge() envoy.Edge {
 		EscapedSlashes: e.EscapedSlashes,
 		KeepSlashes:    e.KeepSlashes,
 		Underscores:    e.Underscores,
+
+		TLS:                (*envoy.TLS)(e.TLS),
+		ForwardCertificate: (*envoy.ForwardCertificate)(e.ForwardCertificate),
+		Timeouts:           (*envoy.ClientTimeouts)(e.Timeouts),
+		Keepalive:          (*envoy.ClientKeepalive)(e.Keepalive),
 	}
 }

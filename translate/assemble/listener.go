@@ -115,6 +115,7 @@ func (g *gateway) judge(s *State, set *listenerSet) []*listener {
 	}
 	for i, l := range *listeners {
 		l.read(&records[i], s.secretsOf(g.fleet), &g.budget)
+		g.yieldToHTTP3(s, l)
 		if g.budget.refused {
 			g.budget.refused, g.crowded[set] = false, struct{}{}
 		}

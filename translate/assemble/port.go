@@ -29,6 +29,8 @@ type port struct {
 	shared    []*config // RouteConfigurations of the plaintext listeners
 	directory directory
 	chains    portChains
+	quic      portChains // of the listeners that have HTTP/3
+	http3     http3Verdict
 }
 
 func (g *gateway) portOf(s *State, l *listener) *port {

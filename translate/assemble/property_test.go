@@ -414,12 +414,15 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 		return class(k.Name, pick(r, ours, ours, ours, "other/controller")), nil
 	case record.KindGateway:
 		v, refs := randomGateway(r, k)
+		g := v.(record.Gateway)
+		g.Infrastructure = &record.Infrastructure{}
 		if w.scoped {
-			g := v.(record.Gateway)
-			g.Infrastructure = &record.Infrastructure{ScopedRoutes: pick(r, "", "", "On", "Off")}
-			return g, refs
+			g.Infrastructure.ScopedRoutes = pick(r, "", "", "On", "Off")
 		}
-		return v, refs
+		if len(g.Listeners)%2 == 0 {
+			g.Infrastructure.Edge = &record.Edge{HTTP3: &record.HTTP3{}}
+		}
+		return g, refs
 	case record.KindListenerSet:
 		g, refs := randomGateway(r, k)
 		return record.ListenerSet{Object: record.Object{Kind: "ListenerSet", Namespace: k.Namespace, Name: k.Name,
@@ -566,6 +569,9 @@ func randomGateway(r *rand.Rand, k record.Key) (any, []record.Key) {
 		case 0:
 			l.Protocol = pick(r, "TCP", "UDP", "SCTP")
 			l.Kinds, l.Hostname, l.SecretKeys, l.Filters = []string{l.Protocol + "Route"}, "", nil, nil
+			if l.Protocol == "UDP" && l.Port == 81 {
+				l.Port = 443 // that of HTTP/3
+			}
 		case 1:
 			l.Protocol, l.Passthrough = "TLS", len(l.SecretKeys) == 0
 			l.Port, l.Kinds, l.Filters = 443, []string{"TLSRoute"}, nil

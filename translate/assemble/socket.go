@@ -102,6 +102,9 @@ func (g *gateway) flushPorts() {
 			delete(g.ports, p.name)
 		}
 	}
+	for p := range g.dirtyPorts { // after the UDP ports, whose names these take
+		g.flushQUIC(g.tcpPort(p))
+	}
 	if len(g.dirtyPorts) > 0 {
 		g.dirtyPorts = map[*port]struct{}{}
 	}
@@ -129,14 +132,14 @@ func (g *gateway) buildOwn(p *port) {
 	if p.serving[protocolHTTP] > 0 {
 		own = []*listener{p.plaintext()}
 	}
-	p.chains.own = map[resource.Type]block{}
+	p.chains.own, p.quic.own = map[resource.Type]block{}, g.ownQUIC(p, own)
 	for _, t := range g.forms.listeners() {
 		b := block{index: g.index, parts: g.parts[0], uses: g.usedBy(p)}
 		for _, l := range own {
 			b.uses = append(b.uses, l.secretNames()...)
 			switch { // check has built them before
 			case l.http():
-				_ = g.addInline(&b, l, t)
+				_ = g.addInline(&b, l, t, overTCP)
 			case l.Protocol == protocolEastWest:
 				_ = b.add(g.entranceChains())
 			}
@@ -168,6 +171,9 @@ func (g *gateway) around(p *port, kind string) (head, tail []byte, err error) {
 	address := g.config.ListenAddress
 	m, err := envoy.Listener(p.name, address, p.number, kind == protocolTLS || kind == protocolEastWest,
 		g.edge().ProxyProtocol, nil, nil)
+	if err == nil {
+		g.edge().Keepalive.Configure(m.TcpKeepalive)
+	}
 	if p.udp {
 		m, err = envoy.DatagramListener(p.name, address, p.number, datagramsName(g.fleet, p.number))
 	}
@@ -190,17 +196,22 @@ func (g *gateway) flushSocket(p *port) {
 	if err != nil {
 		return // not expected: check has built it before
 	}
-	buckets := make([]*bucket, 0, len(p.chains.buckets))
+	g.offerSocket(p.name, head, &p.chains, tail)
+}
+
+// offerSocket offers an Envoy listener in all forms.
+func (g *gateway) offerSocket(name string, head []byte, c *portChains, tail []byte) {
+	buckets := make([]*bucket, 0, len(c.buckets))
 	for at := range pieces {
-		if b := p.chains.buckets[at]; b != nil {
+		if b := c.buckets[at]; b != nil {
 			if buckets = append(buckets, b); b.dirty {
 				b.flush()
 			}
 		}
 	}
 	for _, t := range g.forms.listeners() {
-		r := socketOf(head, p.chains.own[t], buckets, tail)
-		r.Type, r.Name = t, p.name
+		r := socketOf(head, c.own[t], buckets, tail)
+		r.Type, r.Name = t, name
 		g.offer(g.inForm(r))
 	}
 }
@@ -252,6 +263,7 @@ func (g *gateway) serveChains(l *listener) {
 		l.block, l.managers, _ = g.blockOf(l) // check has built them before
 	}
 	l.port.chains.put(l.id, l.block)
+	g.serveQUIC(l)
 	for _, m := range l.managers {
 		g.offer(m)
 	}
@@ -264,6 +276,7 @@ func (g *gateway) unserveChains(l *listener) {
 		return
 	}
 	l.port.chains.remove(l.id)
+	l.port.quic.remove(l.id)
 	for _, m := range l.managers {
 		g.withdraw(m.Type, m.Name)
 	}

@@ -241,6 +241,7 @@ func listenerConditions(l *listener, generation int64) []metav1.Condition {
 			"the hostname overlaps with that of another HTTPS listener on this port; requests for the other's hosts "+
 				"are answered with 421", generation))
 	}
+	out = append(out, http3Offered(l, generation)...)
 	out = append(out, others(l.problems, generation, accepted.Type, resolved.Type, conflicted.Type)...)
 	if l.forwards() {
 		return out // whether proxies run it is known only from their ACKs
@@ -253,6 +254,18 @@ func listenerConditions(l *listener, generation int64) []metav1.Condition {
 		message = "this listener answers requests with 500; see its other conditions"
 	}
 	return append(out, condition(string(gatewayv1.ListenerConditionProgrammed), false, reason, message, generation))
+}
+
+// http3Offered returns the condition of a served HTTPS listener whose fleet asks for HTTP/3.
+func http3Offered(l *listener, generation int64) []metav1.Condition {
+	switch v := l.port.http3; {
+	case l.hasHTTP3():
+		return []metav1.Condition{condition(record.ConditionHTTP3, true, "Offered",
+			fmt.Sprintf("the listener has HTTP/3 on UDP port %d", l.Port), generation)}
+	case l.Protocol == protocolHTTPS && l.served() && v.reason != "":
+		return []metav1.Condition{condition(record.ConditionHTTP3, false, v.reason, v.message, generation)}
+	}
+	return nil
 }
 
 // summary returns the reason of the first problem for a condition, and the messages of all of them.

@@ -408,6 +408,9 @@ func (g *gateway) streamBlock(st *stream) (block, error) {
 	}
 	chain, err := envoy.StreamChain(l.id+"/"+st.domain, certified{host: anyHost(st.domain)}.names(), tls, st.name,
 		g.accessLog(g.config))
+	if err == nil {
+		err = g.edge().ConfigureTLS(chain)
+	}
 	if err = b.add([]*listenerv3.FilterChain{chain}, err); err == nil {
 		err = st.addRefusal(&b, chain)
 	}

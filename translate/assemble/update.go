@@ -210,7 +210,7 @@ func (u *update) reattach(k record.Key) {
 // settled reports whether the listeners that were not judged again would be judged as before, and whether their
 // RouteConfigurations can be kept.
 func (u *update) settled() bool {
-	ok := true
+	ok := u.settleHTTP3()
 	for p, before := range u.ports {
 		if p.first != before.first {
 			p.first = u.g.firstOf(p)

@@ -81,8 +81,11 @@ func Supersede(chain *listenerv3.FilterChain) {
 		chain.FilterChainMatch = &listenerv3.FilterChainMatch{}
 	}
 	chain.FilterChainMatch.TransportProtocol = "raw_buffer" // Envoy looks at it after the server name
-	if chain.TransportSocket != nil {
+	switch chain.GetTransportSocket().GetName() {
+	case tlsSocket:
 		chain.FilterChainMatch.TransportProtocol = "tls"
+	case quicSocket:
+		chain.FilterChainMatch.TransportProtocol = "quic"
 	}
 	chain.Name += "#scoped"
 }

@@ -80,6 +80,12 @@ type Edge struct {
 	// Underscores is the treatment of headers such as x_user, "" = DropHeader. A backend that treats x_user as X-User
 	// would trust a client with a value that only a filter may set.
 	Underscores string
+
+	// nil = the defaults.
+	TLS                *TLS
+	ForwardCertificate *ForwardCertificate
+	Timeouts           *ClientTimeouts
+	Keepalive          *ClientKeepalive
 }
 
 // underscores maps the values of Edge.Underscores to Envoy's.
@@ -184,6 +190,9 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 	case e.TrustedHops > 0:
 		remove = envoyHeaders
 	}
+	if e.ForwardCertificate != nil && remove == envoyHeaders {
+		remove += "|" + certificateHeader
+	}
 	config := &headermutationv3.HeaderMutation{Mutations: []*mutationv3.HeaderMutation{{
 		Action: &mutationv3.HeaderMutation_RemoveOnMatch_{
 			RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: regexMatch(remove)},
@@ -221,6 +230,7 @@ func (e Edge) limitClients(m *hcmv3.HttpConnectionManager) {
 		InitialStreamWindowSize:     wrapperspb.UInt32(streamWindow),
 		InitialConnectionWindowSize: wrapperspb.UInt32(connectionWindow),
 	}
+	e.Timeouts.configure(m)
 }
 
 // noHost replaces the missing host of an HTTP/1.0 request. Only routes for all hosts match it, because nobody can own

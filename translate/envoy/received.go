@@ -103,7 +103,7 @@ func (e Edge) whyNoUnderscores(name string) string {
 // whyRemoved returns why configureClientIdentity removes a header, "" = it does not.
 func (e Edge) whyRemoved(name string, filtered bool) string {
 	switch {
-	case rewritten.MatchString(name):
+	case rewritten.MatchString(name), e.ForwardCertificate != nil && strings.EqualFold(name, "x-forwarded-client-cert"):
 	case isEnvoy.MatchString(name):
 		return "the Gateway removes the x-envoy headers of clients: use a header with another name"
 	case isOrigin.MatchString(name) && !filtered && e.TrustedHops == 0 && len(e.TrustedRanges) == 0:

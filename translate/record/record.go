@@ -187,6 +187,12 @@ type Edge struct {
 	EscapedSlashes string         `json:",omitempty"` // "" = the default
 	KeepSlashes    bool           `json:",omitempty"`
 	Underscores    string         `json:",omitempty"` // in header names, "" = the default
+
+	HTTP3              *HTTP3              `json:",omitempty" level:"4"` // nil = none
+	TLS                *TLS                `json:",omitempty" level:"4"`
+	ForwardCertificate *ForwardCertificate `json:",omitempty" level:"4"` // nil = none
+	Timeouts           *ClientTimeouts     `json:",omitempty" level:"4"`
+	Keepalive          *ClientKeepalive    `json:",omitempty" level:"4"`
 }
 
 // Address is an address that a Gateway requests.

@@ -79,6 +79,7 @@ const (
 //
 // +kubebuilder:validation:XValidation:rule="!(has(self.replicas) && has(self.autoscaling))",message="replicas and autoscaling are mutually exclusive"
 // +kubebuilder:validation:XValidation:rule="!(has(self.kind) && self.kind == 'DaemonSet' && (has(self.replicas) || has(self.autoscaling)))",message="a DaemonSet runs one Envoy on each node and cannot have replicas or autoscaling"
+// +kubebuilder:validation:XValidation:rule="!has(self.http3) || has(self.http3.disabled) && self.http3.disabled || !has(self.tls) || !has(self.tls.maxVersion) || self.tls.maxVersion == '1.3'",message="http3 needs TLS 1.3"
 type EnvoyFleetSpec struct {
 	// kind is the kind of workload: Deployment (the default), or DaemonSet, which runs one Envoy on each node.
 	// +kubebuilder:validation:Enum=Deployment;DaemonSet
@@ -127,6 +128,23 @@ type EnvoyFleetSpec struct {
 	// headers configures how unusual headers of requests are handled. After a change, existing connections are closed
 	// once their drain time is over.
 	Headers *Headers `json:"headers,omitempty"`
+	// http3 serves each HTTPS port over QUIC too, on the UDP port with the same number, and tells clients so with the
+	// header Alt-Svc. The condition fleetgate.io/HTTP3 of a listener says why it has none. A change keeps all TCP
+	// connections.
+	HTTP3 *HTTP3 `json:"http3,omitempty"`
+	// tls restricts the handshakes of clients with HTTPS listeners, and with TLS listeners that terminate. After a
+	// change, their existing TCP connections are closed once their drain time is over.
+	TLS *TLS `json:"tls,omitempty"`
+	// forwardClientCertificate sends backends the header X-Forwarded-Client-Cert if the client's certificate passed the
+	// validation in tls.frontend of the Gateway. A client's own header is always removed. After a change, existing
+	// connections are closed once their drain time is over.
+	ForwardClientCertificate *ForwardClientCertificate `json:"forwardClientCertificate,omitempty"`
+	// clientTimeouts limit how long the clients of HTTP and HTTPS listeners may take; 0s means no limit. After a
+	// change, existing connections are closed once their drain time is over.
+	ClientTimeouts *ClientTimeouts `json:"clientTimeouts,omitempty"`
+	// tcpKeepalive configures the probes on the TCP connections of clients. A change replaces the sockets of all TCP
+	// ports, and their existing connections are closed once their drain time is over.
+	TCPKeepalive *TCPKeepalive `json:"tcpKeepalive,omitempty"`
 	// scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route
 	// then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
 	// Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of

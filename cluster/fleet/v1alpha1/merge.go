@@ -35,6 +35,11 @@ func Merge(base, over EnvoyFleetSpec) EnvoyFleetSpec {
 	take(&out.ProxyProtocol, over.ProxyProtocol)
 	take(&out.Path, over.Path)
 	take(&out.Headers, over.Headers)
+	take(&out.HTTP3, over.HTTP3)
+	take(&out.TLS, over.TLS)
+	take(&out.ForwardClientCertificate, over.ForwardClientCertificate)
+	take(&out.ClientTimeouts, over.ClientTimeouts)
+	take(&out.TCPKeepalive, over.TCPKeepalive)
 	take(&out.ScopedRoutes, over.ScopedRoutes)
 	take(&out.ConnectionLimit, over.ConnectionLimit)
 	take(&out.MinReadySeconds, over.MinReadySeconds)
@@ -85,7 +90,7 @@ func (s EnvoyFleetSpec) Validate() error {
 	}
 	errs = append(errs, s.Autoscaling.validate(), s.AccessLog.validate(), s.Drain.validate(), s.Service.validate(),
 		s.Allowed.validate(), s.ClientIPDetection.validate(), s.Path.validate(),
-		s.Headers.validate(), s.validatePlatform())
+		s.Headers.validate(), s.validatePlatform(), s.validateListeners())
 	return errors.Join(errs...)
 }
 

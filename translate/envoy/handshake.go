@@ -1,0 +1,109 @@
+package envoy
+
+import (
+	"slices"
+
+	celexpr "cel.dev/expr"
+	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
+	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
+	xdstypev3 "github.com/cncf/xds/go/xds/type/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// TLS restricts the handshakes of clients. Empty fields have their defaults.
+type TLS struct {
+	MinVersion, MaxVersion string // such as "1.3"
+	CipherSuites, Curves   []string
+}
+
+var tlsVersions = map[string]tlsv3.TlsParameters_TlsProtocol{
+	"1.0": tlsv3.TlsParameters_TLSv1_0, "1.1": tlsv3.TlsParameters_TLSv1_1,
+	"1.2": tlsv3.TlsParameters_TLSv1_2, "1.3": tlsv3.TlsParameters_TLSv1_3,
+}
+
+func (t *TLS) restrict(p *tlsv3.TlsParameters) {
+	if t == nil {
+		return
+	}
+	if t.MinVersion != "" {
+		p.TlsMinimumProtocolVersion = tlsVersions[t.MinVersion]
+	}
+	if len(t.Curves) > 0 {
+		p.EcdhCurves = t.Curves
+	}
+	p.TlsMaximumProtocolVersion, p.CipherSuites = tlsVersions[t.MaxVersion], t.CipherSuites
+}
+
+// ConfigureTLS applies the settings of the edge to a chain, if that terminates TLS over TCP.
+func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
+	if e.TLS == nil && e.ForwardCertificate == nil {
+		return nil
+	}
+	config := unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
+	if config == nil {
+		return nil
+	}
+	e.TLS.restrict(config.CommonTlsContext.TlsParams)
+	if e.ForwardCertificate != nil && config.RequireClientCertificate != nil {
+		// Envoy does not validate the certificate of a resumed session, whose requests would then lack the header.
+		config.DisableStatefulSessionResumption = true
+		config.SessionTicketKeysType = &tlsv3.DownstreamTlsContext_DisableStatelessSessionResumption{
+			DisableStatelessSessionResumption: true}
+	}
+	packed, err := Any(config)
+	chain.TransportSocket.ConfigType = &corev3.TransportSocket_TypedConfig{TypedConfig: packed}
+	return err
+}
+
+// ForwardCertificate passes the validated certificates of clients on, in the header X-Forwarded-Client-Cert.
+type ForwardCertificate struct {
+	Details []string // besides the hash: Subject, URI, DNS, Cert, Chain
+}
+
+// certificateHeader matches that header. Envoy removes a client's own, but not its spellings with underscores.
+const certificateHeader = "x[-_]forwarded[-_]client[-_]cert"
+
+// Configure makes a connection manager write the header. Envoy would write it for any certificate that a client
+// presents, so a matcher asks whether that passed validation. It does so on all ports: whether untrusted certificates
+// are admitted is part of a secret (TrustSecret), which changes before the chains do.
+func (f *ForwardCertificate) Configure(m *hcmv3.HttpConnectionManager) error {
+	if f == nil {
+		return nil
+	}
+	has := func(detail string) bool { return slices.Contains(f.Details, detail) }
+	action, err := Any(&hcmv3.HttpConnectionManager_ForwardClientCertConfig{
+		ForwardClientCertDetails: hcmv3.HttpConnectionManager_SANITIZE_SET,
+		SetCurrentClientCertDetails: &hcmv3.HttpConnectionManager_SetCurrentClientCertDetails{
+			Subject: wrapperspb.Bool(has("Subject")), Uri: has("URI"), Dns: has("DNS"), Cert: has("Cert"),
+			Chain: has("Chain"),
+		},
+	})
+	m.ForwardClientCertMatcher = &xdsmatcherv3.Matcher{MatcherType: &xdsmatcherv3.Matcher_MatcherList_{
+		MatcherList: &xdsmatcherv3.Matcher_MatcherList{Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{
+			Predicate: certificateIsValid(),
+			OnMatch: &xdsmatcherv3.Matcher_OnMatch{OnMatch: &xdsmatcherv3.Matcher_OnMatch_Action{
+				Action: &xdscorev3.TypedExtensionConfig{Name: "forward", TypedConfig: action}}},
+		}}}}}
+	return err
+}
+
+func certificateIsValid() *xdsmatcherv3.Matcher_MatcherList_Predicate {
+	// connection.peer_certificate_valid: this matcher takes no expression as text.
+	connection := &celexpr.Expr{Id: 1,
+		ExprKind: &celexpr.Expr_IdentExpr{IdentExpr: &celexpr.Expr_Ident{Name: "connection"}}}
+	parsed := &celexpr.ParsedExpr{Expr: &celexpr.Expr{Id: 2, ExprKind: &celexpr.Expr_SelectExpr{
+		SelectExpr: &celexpr.Expr_Select{Operand: connection, Field: "peer_certificate_valid"}}}}
+	valid := &xdsmatcherv3.CelMatcher{ExprMatch: &xdstypev3.CelExpression{CelExprParsed: parsed}}
+	return &xdsmatcherv3.Matcher_MatcherList_Predicate{
+		MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{
+			SinglePredicate: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate{
+				Input: &xdscorev3.TypedExtensionConfig{Name: "attributes",
+					TypedConfig: mustAny(&xdsmatcherv3.HttpAttributesCelMatchInput{})},
+				Matcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_CustomMatch{
+					CustomMatch: &xdscorev3.TypedExtensionConfig{Name: "valid", TypedConfig: mustAny(valid)}},
+			}}}
+}

@@ -1,0 +1,65 @@
+package translate
+
+import (
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// withListenerFields adds the ListenerFields of validated parameters to an edge.
+func withListenerFields(e record.Edge, s v1alpha1.EnvoyFleetSpec) record.Edge {
+	if h := s.HTTP3; h != nil && !h.Disabled {
+		e.HTTP3 = &record.HTTP3{Advertised: map[int32]int32{}}
+		for _, p := range h.Ports {
+			e.HTTP3.Advertised[p.Port] = p.AdvertisedPort
+		}
+	}
+	if t := s.TLS; t != nil {
+		e.TLS = &record.TLS{MinVersion: t.MinVersion, MaxVersion: t.MaxVersion, CipherSuites: t.CipherSuites,
+			Curves: t.ECDHCurves}
+	}
+	if f := s.ForwardClientCertificate; f != nil {
+		e.ForwardCertificate = &record.ForwardCertificate{Details: f.Details}
+	}
+	if t := s.ClientTimeouts; t != nil {
+		e.Timeouts = &record.ClientTimeouts{Idle: plainDuration(t.Idle), Request: plainDuration(t.Request),
+			RequestHeaders: plainDuration(t.RequestHeaders), StreamIdle: plainDuration(t.StreamIdle),
+			MaxConnectionAge: plainDuration(t.MaxConnectionAge)}
+	}
+	if k := s.TCPKeepalive; k != nil {
+		//nolint:gosec // validated
+		e.Keepalive = &record.ClientKeepalive{IdleSeconds: uint32(value(k.IdleSeconds)),
+			IntervalSeconds: uint32(value(k.IntervalSeconds)), Probes: uint32(value(k.Probes))}
+	}
+	return e
+}
+
+func plainDuration(d *metav1.Duration) *time.Duration {
+	if d == nil {
+		return nil
+	}
+	return new(d.Duration)
+}
+
+// edgeOfInvalid returns what applies of invalid parameters: their limits on TLS, so that a mistake in another field
+// admits no weaker client. Those of the Gateway's EnvoyFleet come first.
+func (v *view) edgeOfInvalid(g *gatewayFact) *record.Edge {
+	refs := []*parametersRef{gatewayParameters(g)}
+	if c := fact[classFact](v, "GatewayClass", "", string(g.spec.GatewayClassName)); c != nil {
+		refs = append(refs, c.parameters)
+	}
+	for _, ref := range refs {
+		if ref == nil || ref.group != v1alpha1.Group || ref.kind != v1alpha1.Kind || !v.c.cfg.Allows(format.Policies) {
+			continue
+		}
+		f := fact[fleetFact](v, v1alpha1.Kind, ref.namespace, ref.name)
+		if f != nil && f.spec.TLS != nil && f.spec.TLS.Validate() == nil {
+			return edge(v1alpha1.EnvoyFleetSpec{TLS: f.spec.TLS})
+		}
+	}
+	return nil
+}
