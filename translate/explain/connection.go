@@ -120,6 +120,10 @@ func (t *trace) connect() {
 		t.refuse(cmp.Or(why, fmt.Sprintf("no listener has %s port %s", protocol, t.port())))
 		return
 	}
+	if l.GetUdpListenerConfig().GetQuicOptions() != nil {
+		t.refuse("the port expects HTTP/3, whose routes are those of https:// with the same port")
+		return
+	}
 	if t.isEastWest() {
 		t.refuse("the port accepts only the proxies of other member clusters")
 		return
