@@ -187,6 +187,8 @@ func routeProgrammed(s assemble.RouteStatus, p assemble.ParentStatus, converge f
 		c.Reason, c.Message = "Rejected", pending
 	case pending != "":
 		c.Reason, c.Message = "Pending", pending
+	case p.Closed != "":
+		c.Reason, c.Message = record.ReasonNotEnforced, p.Closed
 	case p.Attached:
 		c = converge(p.Fleet).condition(c.Type, c.ObservedGeneration, present)
 		if p.Overruled != "" && !strings.HasSuffix(c.Message, p.Overruled) {
@@ -194,49 +196,6 @@ func routeProgrammed(s assemble.RouteStatus, p assemble.ParentStatus, converge f
 		}
 	}
 	return []metav1.Condition{c}
-}
-
-// maxAncestors returns the API's limit for a kind.
-func maxAncestors(kind string) int {
-	if kind == "XBackend" {
-		return 32
-	}
-	return 16
-}
-
-// Policy composes the status of a policy, or of an XBackend, which has the same shape: an entry for each of our
-// Gateways, followed by those of other controllers, none of which is dropped.
-func Policy(s assemble.PolicyStatus, now metav1.Time, present gatewayv1.PolicyStatus,
-	ours func(gatewayv1.GatewayController) bool) gatewayv1.PolicyStatus {
-	foreign := slices.DeleteFunc(slices.Clone(present.Ancestors),
-		func(a gatewayv1.PolicyAncestorStatus) bool { return ours(a.ControllerName) })
-	out := gatewayv1.PolicyStatus{Ancestors: []gatewayv1.PolicyAncestorStatus{}}
-	for _, a := range s.Ancestors {
-		if len(out.Ancestors)+len(foreign) >= maxAncestors(s.Object.Kind) {
-			break
-		}
-		group, kind, namespace := gatewayv1.Group(gatewayv1.GroupName), gatewayv1.Kind("Gateway"),
-			gatewayv1.Namespace(a.Gateway.Namespace)
-		entry := gatewayv1.PolicyAncestorStatus{
-			AncestorRef: gatewayv1.ParentReference{Group: &group, Kind: &kind, Namespace: &namespace,
-				Name: gatewayv1.ObjectName(a.Gateway.Name)},
-			ControllerName: gatewayv1.GatewayController(a.Controller),
-		}
-		var before []metav1.Condition
-		for _, p := range present.Ancestors {
-			if p.ControllerName == entry.ControllerName && asJSON(p.AncestorRef) == asJSON(entry.AncestorRef) {
-				before = p.Conditions
-			}
-		}
-		want := s.Conditions
-		if a.Conditions != nil {
-			want = a.Conditions
-		}
-		entry.Conditions = merge(before, want, now)
-		out.Ancestors = append(out.Ancestors, entry)
-	}
-	out.Ancestors = append(out.Ancestors, foreign...)
-	return out
 }
 
 func parentConditions(present gatewayv1.RouteStatus, entry gatewayv1.RouteParentStatus) []metav1.Condition {

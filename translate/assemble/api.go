@@ -152,6 +152,7 @@ type ParentStatus struct {
 	Attached   bool               // the fleet's configuration contains the route
 	Pending    string             // why this fleet does not run the newest content, "" = it does
 	Rejected   bool               // the fleet's proxies rejected the newest content
+	Closed     string             // why policies of its listeners admit nobody, "" = they do not
 	Overruled  string             // the routes that are served instead of this one, "" = none; see claim.go
 	Conditions []metav1.Condition // Accepted, ResolvedRefs (fleetgate.io/Programmed is the status writer's)
 }

@@ -18,13 +18,17 @@ type PolicyStatus struct {
 	Object     record.Object
 	Ancestors  []PolicyAncestor // managed Gateways that the policy names, or whose routes lead to its targets; sorted
 	Conditions []metav1.Condition
+	// Unserved is the entry that an AccessPolicy or a TrafficPolicy has instead of Ancestors, if there are none.
+	Unserved *UnservedPolicy
 }
 
 // PolicyAncestor is one Gateway that a policy affects.
 type PolicyAncestor struct {
 	Gateway    record.Key
 	Controller string
-	Conditions []metav1.Condition // set if another policy overrules this one there; nil = the policy's
+	Conditions []metav1.Condition // set if they may differ from those on other Gateways; nil = the policy's
+	// Enforcement is set if only ACKs decide about the condition Programmed, which Conditions then lacks.
+	Enforcement *Enforcement
 }
 
 // PolicyStatus returns the status of a policy.
@@ -37,9 +41,13 @@ func (s *State) PolicyStatus(k record.Key) (PolicyStatus, bool) {
 	}
 	p = s.withCollector(s.withSecret(p))
 	out := PolicyStatus{Object: p.Object, Conditions: policyConditions(p)}
+	if record.HasTargets(p.Object.Kind) {
+		out.Ancestors, out.Unserved = s.enforcement(k, p)
+		return out, true
+	}
 	for _, g := range s.ancestors(s.entries[k]) {
-		out.Ancestors = append(out.Ancestors, PolicyAncestor{g, s.fleets[g].gateway.class.ControllerName,
-			overruledConditions(p, g)})
+		out.Ancestors = append(out.Ancestors, PolicyAncestor{Gateway: g,
+			Controller: s.fleets[g].gateway.class.ControllerName, Conditions: overruledConditions(p, g)})
 	}
 	return out, true
 }
@@ -58,7 +66,7 @@ func (s *State) ancestors(policy *entry) (out []record.Key) {
 	return slices.Compact(out)
 }
 
-// targets returns the Gateways that a policy names, and its Services and XBackends as targetOf returns them.
+// targets returns the records that a policy names, with its Services and XBackends as targetOf returns them.
 func (e *entry) targets() (out []record.Key) {
 	p := liveAs[record.Policy](e)
 	if p == nil {
@@ -71,6 +79,9 @@ func (e *entry) targets() (out []record.Key) {
 	}
 	add(record.KindGateway, p.Gateways)
 	add(record.KindBackend, p.Services)
+	for _, t := range p.Targets {
+		out = append(out, keyOfTarget(e.key, t))
+	}
 	return out
 }
 
@@ -132,6 +143,13 @@ func (s *State) Policies() []record.Key {
 	return sortedRecords(s.policies)
 }
 
+// PoliciesOf returns the records of the policies of one namespace, sorted.
+func (s *State) PoliciesOf(cluster, namespace string) []record.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.SortedFunc(s.policies[space{cluster, namespace}].All(), record.Key.Compare)
+}
+
 // withTLS returns the cluster of a backend as a Gateway uses it: with TLS if the backend's policy requires it, and then
 // with the Gateway's client certificate unless the backend has its own.
 func (s *State) withTLS(r resource.Resource, b *record.Backend, g *gateway) (resource.Resource, bool) {
@@ -172,6 +190,8 @@ func policyConditions(p *record.Policy) []metav1.Condition {
 	message := "the policy is in effect"
 	if p.Object.Kind == kindXBackend {
 		message = "the backend is valid"
+	} else if record.HasTargets(p.Object.Kind) {
+		message = "the policy is valid"
 	}
 	accepted := condition(string(gatewayv1.PolicyConditionAccepted), true, string(gatewayv1.PolicyReasonAccepted),
 		message, generation)

@@ -42,6 +42,7 @@ func runSequence(t *testing.T, seed uint64) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	w := newWorld(t)
 	w.scoped = seed%20 == 0 // each such Gateway has hundreds of resources
+	w.policies = seed%2 == 0
 	s := w.state()
 	client := map[string]map[resourceKey]resource.Resource{}
 	before, selected := allStatuses(s), allSelections(s)
@@ -343,6 +344,9 @@ var (
 // randomEdit writes, changes, pins or removes a record of any kind.
 func randomEdit(r *rand.Rand, w *world) Change {
 	k := randomKey(r)
+	if w.policies && (k.Kind == record.KindPolicy || k.Kind == record.KindExport || k.Cluster != "c") {
+		k = randomOwnPolicy(r)
+	}
 	_, there := w.last[k]
 	switch n := r.IntN(10); {
 	case there && n == 0:
@@ -363,10 +367,10 @@ func randomEdit(r *rand.Rand, w *world) Change {
 		w.last[k] = c
 		return c
 	case there && n < 6:
-		v, refs := randomValue(r, w, k)
+		v, refs := randomRecord(r, w, k)
 		return w.update(k, v, refs...)
 	}
-	v, refs := randomValue(r, w, k)
+	v, refs := randomRecord(r, w, k)
 	return w.put(k, v, refs...)
 }
 

@@ -57,7 +57,8 @@ type tables struct {
 	clustersets map[globalService]clusterset // the merged exports of each Service
 	users       index                        // by backend: the Gateways that refer to it
 	used        index                        // by targetOf: the backends that have users
-	targeting   index                        // by Gateway or targetOf: the policies that target it
+	targeting   index                        // by record or targetOf: the policies that target it
+	carriers    index                        // by policy: the records of which some content lists it
 	classUses   map[record.Key]int           // by class: the number of its fleets
 }
 
@@ -132,6 +133,7 @@ func newTables() tables {
 		users:       index{},
 		used:        index{},
 		targeting:   index{},
+		carriers:    index{},
 		classUses:   map[record.Key]int{},
 	}
 }
@@ -166,7 +168,9 @@ func (s *State) apply(changes []Change, w *work) Delta {
 			s.updateGateway(k, false, w)
 		}
 	}
+	s.markPolicies(w.status, w) // not afterwards, when it has the Gateways that only count other routes
 	s.evaluateAll(w)
+	s.markPolicies(w.routes, w)
 	for k := range w.backends {
 		for g := range s.users[k].All() {
 			w.backend(g, k)
@@ -194,6 +198,7 @@ func (s *State) store(c Change, w *work) {
 		return
 	}
 	if old != nil {
+		s.markPoliciesOf(c.Key, w)
 		s.unindex(old)
 		s.markSet(old, w)
 		s.count(c.Key.Cluster, -1)
@@ -203,6 +208,7 @@ func (s *State) store(c Change, w *work) {
 		s.entries[c.Key] = next
 		s.count(c.Key.Cluster, 1)
 		s.index(next)
+		s.markPoliciesOf(c.Key, w)
 		if c.Key.Kind == record.KindBackend {
 			s.chooseBackend(next)
 		}
@@ -308,6 +314,7 @@ func (s *State) markReferrers(all smallset.Set[record.Key], w *work) {
 func (s *State) markBackend(k record.Key, w *work) {
 	e := s.entries[k]
 	s.chooseBackend(e)
+	s.markPoliciesOf(k, w)
 	w.backends[k] = struct{}{}
 	s.markReferrers(s.referrers[k], w)
 }
@@ -356,6 +363,9 @@ func (s *State) index(e *entry) {
 	for _, r := range e.refs() {
 		s.referrers.Add(r, e.key)
 	}
+	for _, p := range e.listedPolicies() {
+		s.carriers.Add(p, e.key)
+	}
 	switch e.key.Kind {
 	case record.KindGateway:
 		s.gateways.Add(e.key.Cluster, e.key)
@@ -391,6 +401,9 @@ func (s *State) index(e *entry) {
 func (s *State) unindex(e *entry) {
 	for _, r := range e.refs() {
 		s.referrers.Remove(r, e.key)
+	}
+	for _, p := range e.listedPolicies() {
+		s.carriers.Remove(p, e.key)
 	}
 	switch e.key.Kind {
 	case record.KindGateway:

@@ -73,6 +73,7 @@ func gatewayStatus(g *gateway) GatewayStatus {
 	out.Conditions = append([]metav1.Condition{accepted}, others(g.problems, g.record.Object.Generation,
 		accepted.Type)...)
 	out.Conditions = append(out.Conditions, clientCertificateResolved(g)...)
+	out.Conditions = withBarred(out.Conditions, g.listeners, g.record.Object.Generation)
 	out.Conditions = append(out.Conditions, defaultGateway(g.record)...)
 	if insecure(g.record.Frontend) {
 		out.Conditions = append(out.Conditions,
@@ -189,6 +190,7 @@ func listenerSetStatus(g *gateway, set *listenerSet) ListenerSetStatus {
 		Conditions: append([]metav1.Condition{accepted}, others(set.record.Problems, set.record.Object.Generation,
 			accepted.Type)...),
 	}
+	out.Conditions = withBarred(out.Conditions, set.listeners, set.record.Object.Generation)
 	if !out.Valid {
 		out.Conditions = append(out.Conditions, condition(string(gatewayv1.ListenerSetConditionProgrammed), false,
 			accepted.Reason, accepted.Message, set.record.Object.Generation))
@@ -399,6 +401,7 @@ func parentStatus(k record.Key, r *record.Route, o outcome, a *attachment, l liv
 	if len(bindings) == 0 || o.reason != gatewayv1.RouteReasonAccepted {
 		return out
 	}
+	out.Closed = closedBy(bindings)
 	everywhere := false
 	if l.decoded == newest {
 		out.Overruled, everywhere = a.gateway.overruled(k, bindings)

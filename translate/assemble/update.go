@@ -28,10 +28,10 @@ type update struct {
 }
 
 // shape is what the routes of a listener, and the RouteConfigurations of its neighbours, depend on.
-type shape struct{ served, forwards, valid, closed bool }
+type shape struct{ served, forwards, valid, closed, barred bool }
 
 func (l *listener) shape() shape {
-	return shape{l.served(), l.forwards(), l.valid(), l.guard != nil && l.guard.closed}
+	return shape{l.served(), l.forwards(), l.valid(), l.guard != nil && l.guard.closed, l.barred()}
 }
 
 type portBefore struct {

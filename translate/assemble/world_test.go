@@ -62,8 +62,9 @@ type world struct {
 	index uint64
 	last  map[record.Key]Change
 
-	scoped  bool // some Gateways have scoped routes
-	tenants bool // few listeners need a directory, and few certificates exceed the limit
+	scoped   bool // some Gateways have scoped routes
+	policies bool // random records have AccessPolicies and TrafficPolicies
+	tenants  bool // few listeners need a directory, and few certificates exceed the limit
 }
 
 // state returns a State without records. If there are scoped routes, few hosts suffice for them.

@@ -1,0 +1,119 @@
+package status
+
+import (
+	"encoding/json"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// maxAncestors returns the API's limit for a kind.
+func maxAncestors(kind string) int {
+	if kind == "XBackend" {
+		return 32
+	}
+	return 16
+}
+
+// Policy composes the status of a policy, or of an XBackend, which has the same shape: an entry for each of our
+// Gateways, followed by those of other controllers, none of which is dropped.
+func Policy(s assemble.PolicyStatus, now metav1.Time, present gatewayv1.PolicyStatus,
+	ours func(gatewayv1.GatewayController) bool) gatewayv1.PolicyStatus {
+	return EnforcedPolicy(s, nil, now, present, ours)
+}
+
+// EnforcedPolicy is like Policy, and takes the condition Programmed from what Enforcements returns.
+func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, now metav1.Time,
+	present gatewayv1.PolicyStatus, ours func(gatewayv1.GatewayController) bool) gatewayv1.PolicyStatus {
+	foreign := slices.DeleteFunc(slices.Clone(present.Ancestors),
+		func(a gatewayv1.PolicyAncestorStatus) bool { return ours(a.ControllerName) })
+	out := gatewayv1.PolicyStatus{Ancestors: []gatewayv1.PolicyAncestorStatus{}}
+	for _, a := range s.Ancestors {
+		entry := gatewayv1.PolicyAncestorStatus{ControllerName: gatewayv1.GatewayController(a.Controller),
+			AncestorRef: gatewayv1.ParentReference{Group: new(gatewayv1.Group(gatewayv1.GroupName)),
+				Kind: new(gatewayv1.Kind("Gateway")), Namespace: new(gatewayv1.Namespace(a.Gateway.Namespace)),
+				Name: gatewayv1.ObjectName(a.Gateway.Name)}}
+		want, before := s.Conditions, ancestorConditions(present, entry)
+		if a.Conditions != nil {
+			want = a.Conditions
+		}
+		if a.Enforcement != nil {
+			want = withProgrammed(want, fleets[a.Gateway], s.Object.Generation, before)
+		}
+		entry.Conditions = merge(before, want, now)
+		out.Ancestors = append(out.Ancestors, entry)
+	}
+	if u := s.Unserved; u != nil && len(foreign) == 0 { // otherwise another installation serves it, or says the same
+		entry := gatewayv1.PolicyAncestorStatus{AncestorRef: u.Ref, ControllerName: gatewayv1.GatewayController(u.Controller)}
+		entry.Conditions = merge(ancestorConditions(present, entry), u.Conditions, now)
+		out.Ancestors = append(out.Ancestors, entry)
+	}
+	out.Ancestors = append(fit(out.Ancestors, max(maxAncestors(s.Object.Kind)-len(foreign), 0)), foreign...)
+	return out
+}
+
+// fit drops entries if there are too many. It keeps those where the policy is not enforced.
+func fit(all []gatewayv1.PolicyAncestorStatus, room int) []gatewayv1.PolicyAncestorStatus {
+	for i := len(all) - 1; i >= 0 && len(all) > room; i-- {
+		if conditionOf(all[i].Conditions, "Programmed").Status != metav1.ConditionFalse {
+			all = slices.Delete(all, i, i+1)
+		}
+	}
+	return all[:min(len(all), room)]
+}
+
+func ancestorConditions(present gatewayv1.PolicyStatus, entry gatewayv1.PolicyAncestorStatus) []metav1.Condition {
+	want := asJSON(entry.AncestorRef)
+	for _, p := range present.Ancestors {
+		if p.ControllerName == entry.ControllerName && asJSON(p.AncestorRef) == want {
+			return p.Conditions
+		}
+	}
+	return nil
+}
+
+// Enforcements returns, by Gateway, how many proxies have ACKed all that enforces a policy.
+func Enforcements(state StateReader, s assemble.PolicyStatus) map[record.Key]Convergence {
+	out := map[record.Key]Convergence{}
+	for _, a := range s.Ancestors {
+		e := a.Enforcement
+		if e == nil {
+			continue
+		}
+		fleet := record.FleetName(a.Gateway.Cluster, a.Gateway.Namespace, a.Gateway.Name)
+		_, rejects := state.AckedIndex(fleet)
+		for _, part := range e.Parts {
+			if out[a.Gateway] = state.Converged(fleet, e.Index, part); !rejects || out[a.Gateway].Rejected != "" {
+				break // the parts differ only in rejections
+			}
+		}
+	}
+	return out
+}
+
+// policy composes the status of a policy. Unlike a route, it does not stay programmed while proxies lag: what they lack
+// may be a target that was open before, or the revocation of a password.
+func (w *Writer) policy(k record.Key) (composed, bool) {
+	s, ok := w.State.Policy(k)
+	fleets := Enforcements(w.State, s)
+	// A policy is often created with its targets and its Secrets.
+	out := composed{object: s.Object, pending: s.Unserved != nil,
+		build: func(present []byte, now metav1.Time) (any, error) {
+			var p gatewayv1.PolicyStatus
+			err := json.Unmarshal(present, &p)
+			return EnforcedPolicy(s, fleets, now, p, w.isOurs), err
+		}}
+	for _, a := range s.Ancestors {
+		g := a.Gateway
+		out.pending = out.pending || record.HasTargets(s.Object.Kind) && a.Enforcement == nil
+		if c := fleets[g]; a.Enforcement != nil && !c.Live() {
+			out.rejected = out.rejected || c.Rejected != ""
+			out.waits = append(out.waits, wait{record.FleetName(g.Cluster, g.Namespace, g.Name), a.Enforcement.Index})
+		}
+	}
+	return out, ok
+}

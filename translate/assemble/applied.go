@@ -1,0 +1,75 @@
+package assemble
+
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Applied is a policy as an object has it.
+type Applied struct {
+	record.Attached
+	Owner record.Object // the object whose record lists it
+	// ReplacedBy is the AccessPolicy of a section that applies instead of this one, nil = none.
+	ReplacedBy *record.Object
+}
+
+// HostPolicies is what runs before the routes of a host.
+type HostPolicies struct {
+	Applied []Applied // of the Gateway, then of the ListenerSet; for each, the less specific ones first
+	// Filters means that the listener has filters of its own. They follow the AccessPolicies, and all of these then come
+	// before CORS.
+	Filters bool
+	Closed  string // why its policies admit nobody, "" = they do not
+}
+
+// HostPolicies returns the policies of the listener of a Gateway that owns a host on a port, "" = any host.
+func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host string) (out HostPolicies) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	f := s.fleets[gateway]
+	if f == nil {
+		return out
+	}
+	g, name := f.gateway, portName(f.name, port)
+	if udp {
+		name += udpSuffix
+	}
+	if g.ports[name] == nil {
+		return out
+	}
+	l, guard := g.ports[name].owner(anyHost(host)), g.inherited
+	if l != nil {
+		guard = l.guard
+	}
+	if guard == nil {
+		return out
+	}
+	if out.Filters = guard.reroutes; len(guard.problems) > 0 {
+		out.Closed = guard.problems[0].Message
+	}
+	out.Applied = guard.policies.of(g.record.Object, g.record.Policies)
+	if l != nil && l.set != nil {
+		out.Applied = append(out.Applied, guard.policies.of(l.set.record.Object, l.set.record.Policies)...)
+	}
+	return out
+}
+
+// of returns those of an owner's policies that a listener has, and the AccessPolicy that one of them replaces.
+func (p listenerPolicies) of(owner record.Object, policies []record.Attached) (out []Applied) {
+	var guard *record.Attached
+	for i := range policies {
+		if a := &policies[i]; slices.Contains(p.access, a) {
+			guard = a
+		}
+	}
+	for i := range policies { // they are sorted by section
+		switch a := &policies[i]; {
+		case a == guard || slices.Contains(p.traffic, a):
+			out = append(out, Applied{Attached: *a, Owner: owner})
+		case guard != nil && a.Guard != nil && a.Section == "":
+			out = append(out, Applied{Attached: *a, Owner: owner, ReplacedBy: &guard.Policy})
+		}
+	}
+	return out
+}

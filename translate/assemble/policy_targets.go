@@ -1,0 +1,277 @@
+package assemble
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// An AccessPolicy or a TrafficPolicy has an entry in its status for each Gateway that serves one of its targets, or a
+// rule that names it. This file finds these Gateways, and enforced.go says whether they enforce the policy.
+
+// ReasonNotServed is the reason of a policy that is valid, but applies to nothing that a managed Gateway serves.
+const ReasonNotServed = "NotServed"
+
+const conditionProgrammed = string(gatewayv1.GatewayConditionProgrammed)
+
+// UnservedPolicy is the entry in the status of a policy without ancestors. Without it, the author of a policy with a
+// mistyped target would see no status at all.
+type UnservedPolicy struct {
+	Ref        gatewayv1.ParentReference // its first target, or else the policy itself
+	Controller string
+	Conditions []metav1.Condition
+}
+
+// use is a record that a policy applies to, or is meant to.
+type use struct {
+	key    record.Key
+	target *record.Target // nil = the record lists the policy, which does not target it
+}
+
+// keyOfTarget returns the record of a target, or for a Service or an XBackend what targetOf returns.
+func keyOfTarget(policy record.Key, t record.Target) record.Key {
+	k := record.Key{Cluster: policy.Cluster, Namespace: policy.Namespace, Name: t.Name}
+	switch t.Kind {
+	case "Gateway":
+		k.Kind = record.KindGateway
+	case "ListenerSet":
+		k.Kind = record.KindListenerSet
+	case "Service":
+		k.Kind = record.KindBackend
+	case kindXBackend:
+		k.Kind, k.Name = record.KindBackend, kindXBackend+":"+t.Name
+	default:
+		k.Kind, k.Name = record.KindRoute, record.Join(t.Kind, t.Name)
+	}
+	return k
+}
+
+// listedPolicies returns the policies that any content of a record lists.
+func (e *entry) listedPolicies() (out []record.Key) {
+	for _, d := range [...]*decoded{e.cur, e.prev, e.back} {
+		if d == nil || d.err != nil {
+			continue
+		}
+		for _, a := range record.PoliciesIn(d.value) {
+			if record.HasTargets(a.Policy.Kind) {
+				out = append(out, a.Key(e.key.Cluster))
+			}
+		}
+	}
+	return out
+}
+
+// markPolicies marks the policies of some records.
+func (s *State) markPolicies(of set, w *work) {
+	if len(s.policies) == 0 {
+		return
+	}
+	for k := range of { // of may be w.status: policies that are added meanwhile have none
+		s.markPoliciesOf(k, w)
+	}
+}
+
+// markPoliciesOf marks the policies that target a record, or that it lists.
+func (s *State) markPoliciesOf(k record.Key, w *work) {
+	target := k
+	if k.Kind == record.KindBackend {
+		target = targetOf(k)
+	}
+	s.markReferrers(s.targeting[target], w)
+	if e := s.entries[k]; e != nil {
+		for _, p := range e.listedPolicies() {
+			w.status[p] = struct{}{}
+		}
+	}
+}
+
+// usesOf returns what a policy applies to: its targets in their order, and then the other records that list it.
+func (s *State) usesOf(k record.Key, p *record.Policy) (out []use) {
+	for i := range p.Targets {
+		t := &p.Targets[i]
+		key := keyOfTarget(k, *t)
+		if key.Kind != record.KindBackend || s.used[key].Len() == 0 {
+			out = append(out, use{key, t})
+			continue
+		}
+		for _, backend := range slices.SortedFunc(s.used[key].All(), record.Key.Compare) {
+			out = append(out, use{backend, t})
+		}
+	}
+	targets := out
+	for _, carrier := range slices.SortedFunc(s.carriers[k].All(), record.Key.Compare) {
+		if carrier.Kind == record.KindRoute &&
+			!slices.ContainsFunc(targets, func(u use) bool { return u.key == carrier && u.target.Problem == nil }) &&
+			s.routes[carrier].lists(p.Object) {
+			out = append(out, use{key: carrier})
+		}
+	}
+	return out
+}
+
+// lists reports whether the newest content of a route, or one that is served, lists some version of a policy.
+func (r *routeState) lists(policy record.Object) bool {
+	if r == nil {
+		return false
+	}
+	found := len(listed(r.cur, policy)) > 0 || len(listed(r.live.decoded, policy)) > 0
+	for _, l := range r.own {
+		found = found || len(listed(l.decoded, policy)) > 0
+	}
+	return found
+}
+
+// listed returns the entries that a content has for any version of a policy.
+func listed(d *decoded, policy record.Object) []record.Attached {
+	if d == nil || d.err != nil {
+		return nil
+	}
+	return filter(record.PoliciesIn(d.value), func(a record.Attached) bool {
+		return a.Policy.Kind == policy.Kind && a.Policy.Namespace == policy.Namespace && a.Policy.Name == policy.Name
+	})
+}
+
+// serving returns the managed Gateways that serve a record, some of them twice.
+func (s *State) serving(k record.Key) (out []record.Key) {
+	switch e := s.entries[k]; {
+	case k.Kind == record.KindBackend:
+		out = slices.Collect(s.users[k].All())
+	case e == nil:
+	case k.Kind == record.KindGateway:
+		out = append(out, k)
+	case k.Kind == record.KindListenerSet:
+		out = filter(setParents(e), func(g record.Key) bool {
+			return s.fleets[g] != nil && s.fleets[g].gateway.setsByKey[k] != nil &&
+				s.fleets[g].gateway.setsByKey[k].refused == nil
+		})
+	case s.routes[k] != nil:
+		for _, a := range slices.Concat(s.routes[k].shown, s.routes[k].attachments) {
+			if len(a.bindings) > 0 {
+				out = append(out, a.gateway.key)
+			}
+		}
+	}
+	return filter(out, func(g record.Key) bool { return s.fleets[g] != nil })
+}
+
+// enforcement returns the status of a policy on each Gateway, or else its only entry.
+func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncestor, _ *UnservedPolicy) {
+	all, on, served := s.usesOf(k, p), map[record.Key][]use{}, map[*record.Target]bool{}
+	for _, u := range all {
+		for _, g := range s.serving(u.key) {
+			if !slices.Contains(on[g][max(len(on[g])-1, 0):], u) {
+				on[g], served[u.target] = append(on[g], u), true
+			}
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(on), record.Key.Compare) {
+		g := s.fleets[key].gateway
+		here := problemsOn(p, on[key], served)
+		a := PolicyAncestor{Gateway: key, Controller: g.class.ControllerName, Conditions: policyConditions(here)}
+		why := whyRefused(here)
+		if why == nil {
+			a.Enforcement, why = s.enforcedOn(g, p.Object, on[key])
+		}
+		if why != nil {
+			a.Conditions = append(a.Conditions, why.condition(p.Object))
+		}
+		out = append(out, a)
+	}
+	if len(out) > 0 || len(s.config.ControllerNames) == 0 {
+		return out, nil
+	}
+	return nil, s.unserved(p, len(all) > 0)
+}
+
+// problemsOn returns a policy with the problems that concern one Gateway: those of its spec, of its targets there, and
+// of the targets that no Gateway serves.
+func problemsOn(p *record.Policy, uses []use, served map[*record.Target]bool) *record.Policy {
+	out := *p
+	out.Problems = filter(p.Problems, func(q record.Problem) bool {
+		return !slices.ContainsFunc(p.Targets, func(t record.Target) bool {
+			return t.Problem != nil && t.Problem.Message == q.Message
+		})
+	})
+	partly := slices.ContainsFunc(uses, func(u use) bool { return u.target == nil || u.target.Problem == nil })
+	var elsewhere []record.Problem
+	for i := range p.Targets {
+		t := &p.Targets[i]
+		if t.Problem == nil {
+			continue
+		}
+		q := *t.Problem
+		if partly {
+			q.Condition = string(gatewayv1.RouteConditionPartiallyInvalid)
+		}
+		if slices.ContainsFunc(uses, func(u use) bool { return u.target == t }) {
+			out.Problems = append(out.Problems, q)
+		} else if !served[t] {
+			elsewhere = append(elsewhere, q)
+		}
+	}
+	out.Problems = append(out.Problems, elsewhere...)
+	return &out
+}
+
+// whyRefused returns the lapse of a policy that is not accepted, nil = it is.
+func whyRefused(p *record.Policy) *lapse {
+	reason, message, bad := summary(p.Problems, string(gatewayv1.PolicyConditionAccepted))
+	switch {
+	case !bad:
+		return nil
+	case reason == reasonPending: // for the format level
+		reason = record.ReasonNotEnforced
+	}
+	if p.Object.Kind == record.AccessPolicy &&
+		(reason == record.ReasonNotEnforced || reason == string(gatewayv1.PolicyReasonInvalid)) {
+		message = "its targets admit nobody: " + message
+	}
+	return &lapse{reason: reason, message: message}
+}
+
+// unserved returns the entry of a policy that no Gateway serves. used says whether it has a target, or a rule names it.
+func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
+	group, kind, name := "fleetgate.io", p.Object.Kind, p.Object.Name
+	if len(p.Targets) > 0 {
+		switch group, kind, name = gatewayv1.GroupName, p.Targets[0].Kind, p.Targets[0].Name; kind {
+		case "Service":
+			group = ""
+		case kindXBackend:
+			group = gatewayxv1alpha1.GroupName
+		}
+	}
+	why := whyRefused(p)
+	switch {
+	case why != nil:
+	case used:
+		why = &lapse{reason: ReasonNotServed, message: "no Gateway of Fleetgate serves what it applies to: see the " +
+			"status of its targets"}
+	default:
+		why = &lapse{reason: string(gatewayv1.PolicyReasonTargetNotFound), message: "it applies to nothing: add " +
+			"targetRefs, or name it in a filter of type ExtensionRef"}
+	}
+	return &UnservedPolicy{Controller: s.config.ControllerNames[0],
+		Conditions: append(policyConditions(p), why.condition(p.Object)),
+		Ref: gatewayv1.ParentReference{Group: new(gatewayv1.Group(group)), Kind: new(gatewayv1.Kind(kind)),
+			Namespace: new(gatewayv1.Namespace(p.Object.Namespace)), Name: gatewayv1.ObjectName(name)}}
+}
+
+// nameOf returns the kind and the name of the object of a record that policies apply to.
+func nameOf(k record.Key) string {
+	switch k.Kind {
+	case record.KindGateway:
+		return "Gateway " + k.Name
+	case record.KindListenerSet:
+		return "ListenerSet " + k.Name
+	case record.KindRoute:
+		return strings.Replace(k.Name, "/", " ", 1)
+	}
+	kind, name := k.BackendObject()
+	return kind + " " + name
+}
