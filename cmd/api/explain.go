@@ -29,6 +29,8 @@ type Explanation struct {
 	Outcomes []explain.Outcome     `json:"outcomes,omitempty"`
 	Requires []explain.Requirement `json:"requires,omitempty"`
 	Notes    []string              `json:"notes,omitempty"`
+	// Policies apply to the request: from the Gateway's to the rule's, and then those of the backends.
+	Policies []explain.Policy `json:"policies,omitempty"`
 	// Index is what a proxy must have acknowledged to answer like this.
 	Index uint64 `json:"index,omitempty"`
 	// Behind are the proxies that may answer otherwise. Only fleetgate explain sets it, from the leader's view.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/table"
+	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -23,7 +25,8 @@ func newExplainCommand(a *replicaClient) *cobra.Command {
 		Short: "Show which route answers a request, and why",
 		Long: "Show which route answers a request, and how, in every Gateway that has one for it. If none has, it shows\n" +
 			"what the Gateways with that port do instead. The most specific hostname wins, and then the most specific\n" +
-			"match. -o wide also shows the routes that match, but come later.\n\n" +
+			"match. -o wide also shows the routes that match, but come later. A second table shows the policies that\n" +
+			"apply, from the Gateway to the backend.\n\n" +
 			"The scheme of the URL is http, https, tls, tcp or udp, and its port is that of the listener. Its host is\n" +
 			"the server name for TLS, and the header Host unless -H sets another. No request is sent. On Kubernetes,\n" +
 			"your user needs the ClusterRole fleetgate-operate.",
@@ -79,7 +82,13 @@ func (a *replicaClient) explainRequest(ctx context.Context, q api.ExplainQuery, 
 		a.qualify(&found.Items[i], v)
 	}
 	s := scope{clusters: f.cluster == "" && len(v.Clusters) > 1 || f.format == "wide"}
-	return printList(a.out, f.format, found, explanationTable(found.Items, s), "No Gateway has a listener on that port.")
+	err = printList(a.out, f.format, found, explanationTable(found.Items, s), "No Gateway has a listener on that port.")
+	if policies := appliedTable(found.Items, s); err == nil && policies.Len() > 0 && f.format != "json" &&
+		f.format != "yaml" {
+		_, _ = fmt.Fprintln(a.out)
+		return policies.Write(a.out, false)
+	}
+	return err
 }
 
 // knownGateway returns an error if the Gateway of a query does not exist.
@@ -133,4 +142,31 @@ func explanationTable(items []api.Explanation, s scope) *table.Table {
 			orNone(strings.Join(e.Others, "; ")))
 	}
 	return t
+}
+
+// appliedTable has a line for each setting of the policies that apply to a request.
+func appliedTable(items []api.Explanation, s scope) *table.Table {
+	t := &table.Table{Head: s.head("GATEWAY", "POLICY", "TARGET", "SETTING", "VALUE")}
+	for _, e := range items {
+		for _, p := range e.Policies {
+			for _, setting := range settingsToShow(p) {
+				t.Add(s.row(e.Cluster, "", e.Namespace+"/"+e.Gateway, p.String(), p.Target, setting.Field, setting.Value))
+			}
+		}
+	}
+	return t
+}
+
+// settingsToShow returns at least one setting of a policy. The values say whether they count.
+func settingsToShow(p explain.Policy) []explain.Setting {
+	out := slices.Clone(p.Settings)
+	if p.Problem != "" || len(out) == 0 {
+		out = []explain.Setting{{Field: orNone(""), Value: cmp.Or(p.Problem, orNone(""))}}
+	}
+	for i, s := range out {
+		if by := cmp.Or(p.ReplacedBy, s.OverriddenBy); by != "" {
+			out[i].Value += " (overridden by " + by + ")"
+		}
+	}
+	return out
 }

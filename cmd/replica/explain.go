@@ -32,7 +32,7 @@ func (r *replica) explainRequest(ctx context.Context, q api.ExplainQuery) ([]api
 		}
 		e := api.Explanation{Cluster: k.Cluster, Namespace: k.Namespace, Gateway: k.Name, Listener: a.Listener,
 			Hostname: a.Hostname, Route: a.Route, Answer: a.String(), Others: a.Others, Outcomes: a.Outcomes,
-			Requires: a.Requires, Notes: a.Notes,
+			Requires: a.Requires, Notes: a.Notes, Policies: a.Policies,
 			Index: r.pipe.due(record.FleetName(k.Cluster, k.Namespace, k.Name), a.Index)}
 		switch {
 		case a.Route != "":

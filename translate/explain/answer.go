@@ -26,6 +26,7 @@ type Answer struct {
 	Others   []string
 	Outcomes []Outcome
 	Requires []Requirement
+	Policies []Policy // from the Gateway to the rule, and then those of the backends
 	Notes    []string
 	Index    uint64 // highest log index of the resources that the answer is based on
 }
@@ -50,6 +51,7 @@ type Outcome struct {
 	Status   int      `json:"status,omitempty"`
 	Location string   `json:"location,omitempty"`
 	Reason   string   `json:"reason,omitempty"`
+	Body     string   `json:"body,omitempty"` // of a fixed response: its first 200 bytes
 	// Host and Path, with the query, are what the backend gets, if that is not what the client sent.
 	Host string `json:"host,omitempty"`
 	Path string `json:"path,omitempty"`
@@ -72,12 +74,20 @@ const (
 	ProxyProtocol     Requirement = "ProxyProtocol"
 	ClientCertificate Requirement = "ClientCertificate"
 	Authorization     Requirement = "Authorization"
+	AllowedAddress    Requirement = "AllowedAddress"
+	Credentials       Requirement = "Credentials"
+	Claims            Requirement = "Claims"
+	WithinLimits      Requirement = "WithinLimits"
 )
 
 var conditions = map[Requirement]string{
 	ProxyProtocol:     "the connection begins with a PROXY header",
 	ClientCertificate: "the client has a trusted certificate",
 	Authorization:     "external authorization allows it",
+	AllowedAddress:    "the client's address is allowed (--from sets it)",
+	Credentials:       "the client has valid credentials",
+	Claims:            "its token has the required claims",
+	WithinLimits:      "no rate limit is reached",
 }
 
 // String describes the outcomes in words.
@@ -115,6 +125,9 @@ func (o Outcome) String() string {
 		text = fmt.Sprintf("redirects (%d) to %s", o.Status, o.Location)
 	case Respond:
 		text = fmt.Sprintf("answers %d", o.Status)
+		if o.Body != "" {
+			text += fmt.Sprintf(" with %q", o.Body)
+		}
 	case Close:
 		text = "no connection"
 	}

@@ -53,6 +53,7 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 	}
 	k := record.Key{Kind: record.KindBackend, Name: parts[2]}
 	k.Cluster, k.Namespace, _ = record.SplitName(parts[0] + "/" + parts[1] + "/")
+	t.showBackend(k)
 	groups, _, exists := t.endpoints(cluster)
 	if !exists {
 		missing.Backend, missing.Reason = backendOf(k), t.backendProblem(k, "does not exist, or cannot be used")
@@ -68,6 +69,12 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 // stream concludes what becomes of the connections or datagrams that are sent to the cluster of a listener. Its
 // endpoints have one group for each backend of the route that is served.
 func (t *trace) stream(cluster string) {
+	host := t.hostPolicies("")
+	t.show(host.Applied)
+	if why := cmp.Or(host.Closed, t.pass(host.Applied)); why != "" {
+		t.refuse(why)
+		return
+	}
 	groups, parts, _ := t.endpoints(cluster)
 	var key record.Key
 	for part := range parts.All() {
@@ -83,6 +90,12 @@ func (t *trace) stream(cluster string) {
 	}
 	t.answer.Route = routeName(key)
 	t.noteVersion(key)
+	own := t.rulePolicies(key, 0)
+	t.show(own)
+	if why := t.pass(own); why != "" {
+		t.refuse(why)
+		return
+	}
 	total := 0.0
 	for _, rule := range route.Rules {
 		for _, share := range rule.Stream {
@@ -105,6 +118,7 @@ func (t *trace) stream(cluster string) {
 }
 
 func (t *trace) reachStream(k record.Key, groups []*endpointv3.LocalityLbEndpoints) Outcome {
+	t.showBackend(k)
 	b := backendOf(k)
 	b.Endpoints = ready(slices.DeleteFunc(slices.Clone(groups),
 		func(g *endpointv3.LocalityLbEndpoints) bool { return g.Locality.GetZone() != record.ClusterName(k) }))
@@ -148,7 +162,7 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 	var messages []string
 	if route, ok := served.Value.(*record.Route); ok {
 		for _, p := range route.Problems {
-			if p.Rule == rule {
+			if p.Rule == rule || p.Reason == record.ReasonNotEnforced {
 				messages = append(messages, p.Message)
 			}
 		}

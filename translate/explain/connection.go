@@ -29,6 +29,7 @@ type trace struct {
 	state   *assemble.State
 	gateway record.Key
 	fleet   string
+	client  netip.Addr // as AccessPolicies see it; the zero value = unknown
 	answer  Answer
 	err     error // of the first resource that could not be decoded
 }
@@ -38,7 +39,7 @@ var errChanged = errors.New("the configuration is changing: try again")
 
 // Gateway returns what the Envoys of a Gateway do with a probe, once they have all that they are served.
 func Gateway(state *assemble.State, gateway record.Key, p Probe) (Answer, error) {
-	t := &trace{Probe: p, state: state, gateway: gateway,
+	t := &trace{Probe: p, state: state, gateway: gateway, client: p.From,
 		fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)}
 	t.connect()
 	return t.answer, t.err
@@ -104,6 +105,12 @@ func (t *trace) refuse(reason string) { t.conclude(100, Outcome{Action: Close, R
 func (t *trace) require(r Requirement) {
 	if !slices.Contains(t.answer.Requires, r) {
 		t.answer.Requires = append(t.answer.Requires, r)
+	}
+}
+
+func (t *trace) note(text string) {
+	if !slices.Contains(t.answer.Notes, text) {
+		t.answer.Notes = append(t.answer.Notes, text)
 	}
 }
 

@@ -37,6 +37,7 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 		q.Host, q.Header["host"] = q.Host[:dot], authority.Host[:dot]+authority.Host[dot+1:]
 	}
 	removeHeaders(m, q.Header)
+	t.client = t.clientOf(m, q.Header["x-forwarded-for"])
 	t.addHeaders(m, q.Header)
 	config := m.GetRouteConfig()
 	if config == nil {

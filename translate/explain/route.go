@@ -8,12 +8,13 @@ import (
 	"strconv"
 	"strings"
 
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
-	"google.golang.org/protobuf/types/known/anypb"
 
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -55,9 +56,9 @@ func (t *trace) route(config *routev3.RouteConfiguration, q Request) {
 		t.conclude(100, Outcome{Action: Respond, Status: 404, Reason: "no route matches"})
 		return
 	}
-	t.authorize(envoy.ListenerSlot(0), s.host.TypedPerFilterConfig, config.TypedPerFilterConfig)
-	if slices.Contains(t.answer.Requires, Authorization) {
-		t.answer.Notes = append(t.answer.Notes, "headers that the listener's filters set may lead to another route")
+	var host assemble.HostPolicies
+	if !isForeign(s.Routes[0]) {
+		host = t.hostPolicies(s.Domain)
 	}
 	// Envoy draws one number for each request, and takes the first route whose fraction is above it. The bootstrap
 	// of a proxy sets the fraction of the directory to all requests.
@@ -71,7 +72,12 @@ func (t *trace) route(config *routev3.RouteConfiguration, q Request) {
 		}
 		if limit > taken {
 			_, everywhere := config.TypedPerFilterConfig[envoy.LocationFilter]
-			t.act(100*float64(limit-taken)/million, r, q, everywhere)
+			share := 100 * float64(limit-taken) / million
+			if early := t.filter(host, r, q); early != nil {
+				t.conclude(share, *early)
+			} else {
+				t.act(share, r, q, everywhere)
+			}
 			taken = limit
 		}
 	}
@@ -98,25 +104,49 @@ func (t *trace) noteVersion(route record.Key) {
 	}
 }
 
-// authorize requires authorization if the most specific configuration of a slot has a filter.
-func (t *trace) authorize(slot string, levels ...map[string]*anypb.Any) {
-	for _, filters := range levels {
-		if config, ok := filters[slot]; ok {
-			if unpack[compositev3.CompositePerRoute](config) != nil {
-				t.require(Authorization)
-			}
-			return
+// filter follows a request through the filters of its listener and its route, in the order of envoy.Filters. It returns
+// an outcome if the request ends there.
+func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) *Outcome {
+	var own []assemble.Applied
+	from, known := t.originOf(r)
+	if known {
+		own = t.rulePolicies(from.key, from.rule)
+	}
+	all := slices.Concat(host.Applied, own)
+	if t.show(all); r.Name == closedRoute {
+		return nil
+	}
+	_, cors := r.TypedPerFilterConfig[envoy.CORSFilter]
+	preflight := cors && r.GetRoute() != nil && isPreflight(q)
+	if host.Filters || !preflight {
+		if why := t.passHost(host); why != "" {
+			return &Outcome{Action: Respond, Status: 403, Reason: why}
 		}
 	}
+	if preflight {
+		return &Outcome{Action: Respond, Status: 200, Reason: "it is a CORS preflight, " + allowance(r, q)}
+	}
+	if len(r.TypedPerFilterConfig) == 0 { // an invalid rule runs none of its policies
+		all, own = host.Applied, nil
+	}
+	if why := tooLarge(all, q); why != "" {
+		return &Outcome{Action: Respond, Status: 413, Reason: why}
+	}
+	if why := t.pass(own); why != "" {
+		return &Outcome{Action: Respond, Status: 403, Reason: why}
+	}
+	before, after := t.served(from.key).StepsOf(from.rule)
+	if unpack[compositev3.CompositePerRoute](r.TypedPerFilterConfig[envoy.RouteSlot(before+after)]) != nil {
+		t.require(Authorization) // the rule has more slots than its policies take
+	}
+	return nil
 }
+
+// closedRoute is the name of the only route of a host whose listener cannot run its policies or filters.
+const closedRoute = "fleetgate/filter-cannot-run"
 
 // act concludes what a route does with its share of the requests. plain means that all routes use the LocationFilter.
 func (t *trace) act(percent float64, r *routev3.Route, q Request, plain bool) {
-	if _, cors := r.TypedPerFilterConfig[envoy.CORSFilter]; cors && r.GetRoute() != nil && isPreflight(q) {
-		t.conclude(percent, Outcome{Action: Respond, Status: 200, Reason: "it is a CORS preflight, " + allowance(r, q)})
-		return
-	}
-	t.authorize(envoy.RouteSlot(0), r.TypedPerFilterConfig)
 	switch action := r.Action.(type) {
 	case *routev3.Route_Redirect:
 		to := location(action.Redirect, q)
@@ -132,8 +162,19 @@ func (t *trace) act(percent float64, r *routev3.Route, q Request, plain bool) {
 		}
 	default:
 		status := int(r.GetDirectResponse().GetStatus())
-		t.conclude(percent, Outcome{Action: Respond, Status: status, Reason: t.whyDirect(r, status, q)})
+		t.conclude(percent, Outcome{Action: Respond, Status: status, Reason: t.whyDirect(r, status, q),
+			Body: beginning(r.GetDirectResponse().GetBody())})
 	}
+}
+
+// beginning returns the first bytes of a body.
+func beginning(body *corev3.DataSource) string {
+	const longest = 200
+	text := body.GetInlineString() + string(body.GetInlineBytes())
+	if len(text) > longest {
+		text = text[:longest] + "..."
+	}
+	return strings.ToValidUTF8(text, "")
 }
 
 func isPreflight(q Request) bool {
@@ -152,7 +193,7 @@ func allowance(r *routev3.Route, q Request) string {
 // whyDirect returns why a route answers with a fixed status.
 func (t *trace) whyDirect(r *routev3.Route, status int, q Request) string {
 	if o, ok := t.originOf(r); ok {
-		return t.ruleProblem(o.key, o.rule)
+		return t.whyFixed(o, r)
 	}
 	switch status {
 	case 404:
@@ -161,6 +202,22 @@ func (t *trace) whyDirect(r *routev3.Route, status int, q Request) string {
 		return "the host belongs to another listener than the one that the TLS handshake selected"
 	}
 	return cmp.Or(t.listenerProblem(q.Host), "a filter of the listener cannot run")
+}
+
+// whyFixed returns why a rule answers by itself.
+func (t *trace) whyFixed(o origin, r *routev3.Route) string {
+	if strings.Contains(r.Name[strings.LastIndex(r.Name, "/"):], "policy-") && len(r.TypedPerFilterConfig) > 0 {
+		return "the path belongs to the login of its AccessPolicy, which answers valid requests before that"
+	}
+	route := t.served(o.key)
+	invalid := slices.ContainsFunc(route.Problems, func(p record.Problem) bool { return p.Rule == o.rule })
+	for _, a := range route.Policies {
+		if !invalid && slices.Contains(a.Rules, o.rule) &&
+			slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == "directResponse" }) {
+			return objectName(a.Policy.Kind, a.Policy.Namespace, a.Policy.Name) + " has a fixed response"
+		}
+	}
+	return t.ruleProblem(o.key, o.rule)
 }
 
 var redirectStatus = map[routev3.RedirectAction_RedirectResponseCode]int{

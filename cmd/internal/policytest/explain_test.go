@@ -1,0 +1,141 @@
+package policytest
+
+import (
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// explained returns the explanation of a request as rig.request takes it. from is "" if the address is unknown.
+func (r *rig) explained(from, line string, headers ...string) explain.Answer {
+	r.t.Helper()
+	method, target, _ := strings.Cut(line, " ")
+	host, path, _ := strings.Cut(target, "/")
+	probe := explain.Probe{Method: method, Header: headers,
+		URL: &url.URL{Scheme: "http", Host: fmt.Sprint(host, ":", r.port), Path: "/" + path}}
+	probe.From, _ = netip.ParseAddr(from)
+	a, err := explain.Gateway(r.state, record.Key{Cluster: r.cluster, Namespace: "shop", Kind: record.KindGateway,
+		Name: "edge"}, probe)
+	r.must(err)
+	return a
+}
+
+// explainsAsEnvoy checks that Envoy and the explanation agree on a status, which depends on nothing else.
+func (r *rig) explainsAsEnvoy(want int, line string, headers ...string) {
+	r.t.Helper()
+	r.becomes(fmt.Sprint(want), line, headers...)
+	a := r.explained("127.0.0.1", line, headers...)
+	got := a.Outcomes[0].Status
+	if a.Outcomes[0].Action == explain.Forward {
+		got = 200
+	}
+	if got != want || len(a.Requires) > 0 {
+		r.t.Errorf("%s %q: Envoy answers %d, but the explanation is: %s", line, headers, want, a)
+	}
+}
+
+func shownPolicies(a explain.Answer) (out []string) {
+	for _, p := range a.Policies {
+		text := p.Name + " on " + p.Target
+		for _, s := range p.Settings {
+			text += fmt.Sprintf(": %s=%s", s.Field, s.Value)
+			if by := s.OverriddenBy + p.ReplacedBy; by != "" {
+				text += " < " + by
+			}
+		}
+		out = append(out, text)
+	}
+	return out
+}
+
+func TestExplainPolicies(t *testing.T) {
+	t.Parallel()
+	r := start(t, twoListeners+namedRules+route("a")+route("public")+
+		policy("AccessPolicy", "edge", "Gateway/edge", loopback)+
+		policy("AccessPolicy", "public", "Gateway/edge/public", nobody)+
+		policy("AccessPolicy", "tenant", "ListenerSet/tenant", "addresses: {deny: [127.0.0.1]}")+
+		policy("AccessPolicy", "route", "HTTPRoute/rules", nobody)+
+		policy("AccessPolicy", "health", "HTTPRoute/rules/health", loopback)+
+		policy("AccessPolicy", "named", "", loopback)+
+		policy("TrafficPolicy", "small", "Gateway/edge", "maxRequestBody: 10")+
+		policy("TrafficPolicy", "large", "HTTPRoute/rules/health", "maxRequestBody: 1Ki"))
+	for target, want := range map[string]int{"a.example/": 200, "public.example/": 403, "tenant.example/": 403,
+		"rules.example/": 403, "rules.example/health": 200, "rules.example/named": 403, "other.example/": 404} {
+		r.explainsAsEnvoy(want, "GET "+target)
+	}
+	r.explainsAsEnvoy(200, "OPTIONS rules.example/cors", "origin: https://app.example",
+		"access-control-request-method: PUT")
+	r.explainsAsEnvoy(403, "GET public.example/", "x-forwarded-for: 192.0.2.1")
+
+	const edge = "edge on Gateway shop/edge: addresses.allow=127.0.0.0/8"
+	const small = "small on Gateway shop/edge: maxRequestBody=10"
+	const whole = "route on HTTPRoute shop/rules: addresses.allow=192.0.2.0/24"
+	for target, want := range map[string][]string{
+		"rules.example/health": {edge, small + " < TrafficPolicy shop/large", whole + " < AccessPolicy shop/health",
+			"health on HTTPRoute shop/rules, rule health: addresses.allow=127.0.0.0/8",
+			"large on HTTPRoute shop/rules, rule health: maxRequestBody=1Ki"},
+		"rules.example/named": {edge, small, whole,
+			"named on HTTPRoute shop/rules, rule 1 (ExtensionRef): addresses.allow=127.0.0.0/8"},
+		"public.example/": {edge + " < AccessPolicy shop/public", small,
+			"public on Gateway shop/edge, listener public: addresses.allow=192.0.2.0/24"},
+		"tenant.example/": {edge, small, "tenant on ListenerSet shop/tenant: addresses.deny=127.0.0.1"},
+	} {
+		a := r.explained("", "GET "+target)
+		if got := shownPolicies(a); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", target, got, want)
+		}
+		if !slices.Equal(a.Requires, []explain.Requirement{explain.AllowedAddress}) {
+			t.Errorf("%s from an unknown address: %s", target, a)
+		}
+	}
+	for target, want := range map[string]int{"a.example/": 413, "rules.example/health": 0} {
+		if a := r.explained("127.0.0.1", "POST "+target, "content-length: 11"); a.Outcomes[0].Status != want {
+			t.Errorf("11 bytes to %s: %s", target, a)
+		}
+	}
+
+	r.apply(`---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: a}
+spec:
+  parentRefs: [{name: edge}]
+  hostnames: [a.example]
+  rules:
+  - filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, http: {}, backendRef: {name: web, port: 80}}}]
+    backendRefs: [{name: web, port: 80}]
+` + policy("AccessPolicy", "a", "HTTPRoute/a", loopback))
+	if a := r.explained("127.0.0.1", "GET a.example/"); !slices.Equal(a.Requires,
+		[]explain.Requirement{explain.Authorization}) {
+		t.Errorf("ExternalAuth behind a policy: %s", a)
+	}
+}
+
+// TestExplainTakesTheAddressThatEnvoyTakes, behind load balancers.
+func TestExplainTakesTheAddressThatEnvoyTakes(t *testing.T) {
+	t.Parallel()
+	fleet := func(trusted string) string {
+		return "---\napiVersion: fleetgate.io/v1alpha1\nkind: EnvoyFleet\nmetadata: {name: edge}\nspec: {" +
+			"clientIPDetection: {xForwardedFor: {" + trusted + "}}}\n"
+	}
+	for _, trusted := range []string{"numTrustedHops: 2", "trustedCIDRs: [127.0.0.0/8, 10.0.0.0/8]"} {
+		r := start(t, fleet(trusted)+`---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge}
+spec:
+  gatewayClassName: envoy
+  infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: edge}}
+  listeners: [{name: http, port: $PORT, protocol: HTTP}]
+`+route("a")+policy("AccessPolicy", "a", "HTTPRoute/a", nobody))
+		r.explainsAsEnvoy(200, "GET a.example/", "x-forwarded-for: 198.51.100.1, 192.0.2.1, 10.0.0.1")
+		r.explainsAsEnvoy(403, "GET a.example/", "x-forwarded-for: 192.0.2.1, 198.51.100.1, 10.0.0.1")
+		r.explainsAsEnvoy(403, "GET a.example/")
+	}
+}

@@ -1,0 +1,180 @@
+package explain
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Policy is an AccessPolicy, a TrafficPolicy or a RouteFilter that applies to a request.
+type Policy struct {
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	// Target is what it applies by, such as "Gateway infra/edge" or "HTTPRoute shop/orders, rule health".
+	Target   string    `json:"target"`
+	Settings []Setting `json:"settings,omitempty"`
+	Problem  string    `json:"problem,omitempty"` // why it admits nobody
+	// ReplacedBy is the AccessPolicy of a listener or a rule that applies instead.
+	ReplacedBy string `json:"replacedBy,omitempty"`
+}
+
+// Setting is a field of a policy.
+type Setting struct {
+	Field string `json:"field"`
+	Value string `json:"value"`
+	// OverriddenBy is the more specific TrafficPolicy whose value counts instead.
+	OverriddenBy string `json:"overriddenBy,omitempty"`
+}
+
+// String returns the kind, the namespace and the name of the policy.
+func (p Policy) String() string { return objectName(p.Kind, p.Namespace, p.Name) }
+
+func objectName(kind, namespace, name string) string { return kind + " " + namespace + "/" + name }
+
+var sections = map[string]string{"Gateway": "listener", "ListenerSet": "listener", "Service": "port"}
+
+// policyOf describes a policy of an object.
+func policyOf(a assemble.Applied) Policy {
+	out := Policy{Kind: a.Policy.Kind, Namespace: a.Policy.Namespace, Name: a.Policy.Name,
+		Target: objectName(a.Owner.Kind, a.Owner.Namespace, a.Owner.Name)}
+	if section, ok := sections[a.Owner.Kind]; a.Section != "" && ok {
+		out.Target += ", " + section + " " + a.Section
+	} else if a.Section != "" {
+		out.Target += ", rule " + a.Section
+	}
+	for _, s := range a.Settings {
+		out.Settings = append(out.Settings, Setting{Field: s.Field, Value: s.Value})
+	}
+	if a.Guard != nil && a.Guard.Problem != nil {
+		out.Problem = a.Guard.Problem.Message
+	}
+	if by := a.ReplacedBy; by != nil {
+		out.ReplacedBy = objectName(by.Kind, by.Namespace, by.Name)
+	}
+	return out
+}
+
+// show adds policies to the answer, which are ordered from the least to the most specific.
+func (t *trace) show(all []assemble.Applied) {
+	for _, a := range all {
+		if p := policyOf(a); !t.shows(p) {
+			override(t.answer.Policies, p, "")
+			t.answer.Policies = append(t.answer.Policies, p)
+		}
+	}
+}
+
+func (t *trace) shows(p Policy) bool {
+	return slices.ContainsFunc(t.answer.Policies, func(q Policy) bool {
+		return p.String() == q.String() && p.Target == q.Target
+	})
+}
+
+// override marks the settings of TrafficPolicies that a more specific one has too. where follows its name.
+func override(policies []Policy, by Policy, where string) {
+	for _, p := range policies {
+		for i, s := range p.Settings {
+			if p.Kind == record.TrafficPolicy && by.Kind == record.TrafficPolicy && by.has(s.Field) {
+				p.Settings[i].OverriddenBy = by.String() + where
+			}
+		}
+	}
+}
+
+func (p Policy) has(field string) bool {
+	return slices.ContainsFunc(p.Settings, func(s Setting) bool { return s.Field == field })
+}
+
+// served returns the route that a record's key names, as the fleet is served it, or an empty one.
+func (t *trace) served(k record.Key) *record.Route {
+	served, _ := t.state.InEffect(t.fleet, k)
+	if route, ok := served.Value.(*record.Route); ok {
+		return route
+	}
+	return &record.Route{}
+}
+
+// rulePolicies returns the policies of a rule: those of its route, and then its own.
+func (t *trace) rulePolicies(k record.Key, rule int) []assemble.Applied {
+	route := t.served(k)
+	var whole, own []assemble.Applied
+	var replacing *record.Object
+	for _, a := range route.Policies {
+		applied, here := assemble.Applied{Attached: a, Owner: route.Object}, slices.Contains(a.Rules, rule)
+		switch targeted := t.targets(a, route.Object); {
+		case targeted && a.Section == "" && (here || a.Guard != nil):
+			whole = append(whole, applied)
+		case here && targeted:
+			if own = append(own, applied); a.Guard != nil {
+				replacing = &a.Policy
+			}
+		case here:
+			applied.Section = fmt.Sprint(rule, " (ExtensionRef)")
+			own = append(own, applied)
+		}
+	}
+	for i, a := range whole {
+		if !slices.Contains(a.Rules, rule) {
+			whole[i].ReplacedBy = replacing
+		}
+	}
+	return append(slices.DeleteFunc(whole, func(a assemble.Applied) bool {
+		return a.ReplacedBy == nil && !slices.Contains(a.Rules, rule)
+	}), own...)
+}
+
+// targets reports whether a policy of a route applies by its targetRefs, and not because a rule names it.
+func (t *trace) targets(a record.Attached, route record.Object) bool {
+	if a.Guard == nil {
+		return a.Policy.Kind == record.TrafficPolicy
+	}
+	return t.hasTarget(a, route)
+}
+
+// hasTarget reports whether a policy that an object lists targets that object, as far as its record tells.
+func (t *trace) hasTarget(a record.Attached, o record.Object) bool {
+	served, _ := t.state.InEffect(t.fleet, a.Key(t.gateway.Cluster))
+	p, ok := served.Value.(*record.Policy)
+	return !ok || a.Policy.Namespace == o.Namespace &&
+		slices.Contains(p.Targets, record.Target{Kind: o.Kind, Name: o.Name, Section: a.Section})
+}
+
+// showBackend adds the policies of a backend to the answer. Its record lists those of the route first.
+func (t *trace) showBackend(k record.Key) {
+	served, _ := t.state.InEffect(t.fleet, k)
+	owner := record.Object{Namespace: k.Namespace}
+	owner.Kind, owner.Name = k.BackendObject()
+	first := len(t.answer.Policies)
+	for _, a := range record.PoliciesIn(served.Value) {
+		p := policyOf(assemble.Applied{Attached: a, Owner: owner})
+		if !t.hasTarget(a, owner) {
+			t.complete(p, a.Section)
+		} else if !t.shows(p) {
+			override(slices.DeleteFunc(slices.Clone(t.answer.Policies[:first]), ofBackend), p, " for "+owner.Name)
+			override(t.answer.Policies[first:], p, "")
+			t.answer.Policies = append(t.answer.Policies, p)
+		}
+	}
+}
+
+func ofBackend(p Policy) bool {
+	return strings.HasPrefix(p.Target, "Service ") || strings.HasPrefix(p.Target, "XBackend ")
+}
+
+// complete adds the settings for backends to a policy of the route that is shown already.
+func (t *trace) complete(p Policy, rule string) {
+	for i := range t.answer.Policies {
+		shown := &t.answer.Policies[i]
+		target, section, _ := strings.Cut(shown.Target, ", rule ")
+		if shown.String() != p.String() || section != rule || !strings.Contains(target, "Route ") {
+			continue
+		}
+		p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return shown.has(s.Field) })
+		shown.Settings = append(shown.Settings, p.Settings...)
+		override(t.answer.Policies[:i], p, "")
+	}
+}
