@@ -20,8 +20,9 @@ func newDriftCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drift [KIND/NAME]",
 		Short: "Show what differs between member clusters",
-		Long: "Show the Gateways, ListenerSets and routes that are not served alike in all member clusters that have\n" +
-			"their namespace. It compares what is served, which is an earlier version after a rollback or a rejection.\n" +
+		Long: "Show the Gateways, ListenerSets, routes, AccessPolicies and TrafficPolicies that are not served alike in\n" +
+			"all member clusters that have their namespace.\n\n" +
+			"It compares what is served, which is an earlier version after a rollback or a rejection.\n" +
 			"The most common version is compared with the others. A namespace that only one cluster has is left out,\n" +
 			"unless you name it or an object in it. On Kubernetes, your user needs the ClusterRole fleetgate-operate.\n\n" +
 			"The exit code is 2 if there are differences.",
@@ -61,7 +62,8 @@ func newDriftCommand(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-var driftKinds = []string{"gateway", "listenerset", "httproute", "grpcroute", "tlsroute", "tcproute", "udproute"}
+var driftKinds = []string{"gateway", "listenerset", "httproute", "grpcroute", "tlsroute", "tcproute", "udproute",
+	"accesspolicy", "trafficpolicy"}
 
 // knownObject returns an error if no member cluster has the object that a query names.
 func (a *replicaClient) knownObject(ctx context.Context, q api.HistoryQuery) error {

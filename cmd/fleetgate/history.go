@@ -32,7 +32,7 @@ func newHistoryCommand(a *replicaClient) *cobra.Command {
 	f.add(cmd, "json, yaml, wide")
 	f.addFilters(cmd)
 	fs := cmd.Flags()
-	fs.StringVar(&q.Host, "host", "", "only what may serve this host, with its Services and certificates")
+	fs.StringVar(&q.Host, "host", "", "only what may serve this host, with its Services, certificates and policies")
 	fs.DurationVar(&since, "since", 0, "only changes of this last period, such as 1h (default: all)")
 	fs.IntVar(&q.Limit, "limit", 50, "how many changes to show at most")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

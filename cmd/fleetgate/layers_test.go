@@ -76,7 +76,7 @@ var internal = map[string][]string{
 		"cluster/store", "translate/event"},
 	"cluster/store": {"cluster/atomicfile", "cluster/scope", "translate/format", "translate/parallel", "translate/record",
 		"translate/smallset"},
-	"translate/changes":  {"translate/record"},
+	"translate/changes":  {"translate/envoy", "translate/record"},
 	"translate/explain":  {"translate/assemble", "translate/envoy", "translate/record", "xds/resource"},
 	"translate/record":   {"translate/format"},
 	"translate/format":   {},

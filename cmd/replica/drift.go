@@ -19,13 +19,15 @@ import (
 func drift(ctx context.Context, state *assemble.State, q api.HistoryQuery) ([]api.Drift, error) {
 	objects := map[record.Key]bool{}       // without their cluster
 	spaces := map[string]map[string]bool{} // the clusters that have a namespace
-	for _, k := range state.Keys(record.KindNamespace, record.KindRoute, record.KindGateway, record.KindListenerSet) {
+	for _, k := range state.Keys(record.KindNamespace, record.KindRoute, record.KindGateway, record.KindListenerSet,
+		record.KindPolicy) {
 		if spaces[k.Namespace] == nil {
 			spaces[k.Namespace] = map[string]bool{}
 		}
 		spaces[k.Namespace][k.Cluster] = true
 		kind, namespace, name := translate.ObjectOf(k)
-		if k.Kind != record.KindNamespace && cmp.Or(q.Namespace, namespace) == namespace &&
+		compared := k.Kind != record.KindNamespace && (k.Kind != record.KindPolicy || record.HasTargets(kind))
+		if compared && cmp.Or(q.Namespace, namespace) == namespace &&
 			strings.EqualFold(cmp.Or(q.Kind, kind), kind) && cmp.Or(q.Name, name) == name {
 			k.Cluster = ""
 			objects[k] = true

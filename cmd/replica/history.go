@@ -80,6 +80,8 @@ func history(ctx context.Context, db *store.Store, q api.HistoryQuery) ([]api.Ch
 			}
 		case p.Note != "":
 			c.Differences = []string{p.Note}
+		case p.Key.Kind == record.KindSecret && kind == record.AccessPolicy:
+			c.Differences = []string{credentialsChange(p, after)}
 		case p.Was == nil:
 			c.Action = api.Created
 		case p.Deleted:
@@ -93,17 +95,38 @@ func history(ctx context.Context, db *store.Store, q api.HistoryQuery) ([]api.Ch
 	return found, err
 }
 
-// usedFor returns the records, such as certificates and backends, that those which may serve a host refer to now.
+// credentialsChange describes a change of the sealed credentials of an AccessPolicy, which come and go with its use.
+func credentialsChange(p store.Past, after []byte) string {
+	var s record.Secret
+	switch {
+	case p.Deleted:
+		return "credentials: no longer in use"
+	case record.Unmarshal(after, &s) == nil && s.Problem != nil:
+		return "credentials: cannot be used"
+	case p.Was == nil:
+		return "credentials: in use"
+	}
+	return "credentials: changed"
+}
+
+// usedFor returns the records, such as certificates, backends and policies, that those which may serve a host refer to
+// now.
 func usedFor(db *store.Store, host string) (used map[store.Key]bool, err error) {
 	if host == "" {
 		return nil, nil
 	}
 	used = map[store.Key]bool{}
 	err = db.Scan(func(r *store.Record) error {
-		if mayServe(r.Key.Kind, payloadOf(routeVersionsOf(r).served()), host) {
-			for ref := range r.Refs() {
-				used[ref] = true
-			}
+		payload := payloadOf(routeVersionsOf(r).served())
+		if !mayServe(r.Key.Kind, payload, host) {
+			return nil
+		}
+		for ref := range r.Refs() {
+			used[ref] = true
+		}
+		value, _ := record.Decode(r.Key.Kind, payload) // mayServe has decoded it
+		for _, a := range record.PoliciesIn(value) {
+			used[a.Key(r.Key.Cluster)] = true
 		}
 		return nil
 	})

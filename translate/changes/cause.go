@@ -2,6 +2,7 @@ package changes
 
 import (
 	"encoding/json"
+	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -20,22 +21,55 @@ func causeOf(kind record.Kind, before, after []byte) []string {
 		if record.Unmarshal(before, &a) == nil && record.Unmarshal(after, &b) == nil {
 			return backendCause(a, b)
 		}
+	case record.KindGateway, record.KindListenerSet:
+		var a, b listening
+		if record.Unmarshal(before, &a) == nil && record.Unmarshal(after, &b) == nil && a.Object == b.Object {
+			return listeningCause(a, b)
+		}
 	}
 	return nil
 }
 
+// listening is what the records of Gateways and ListenerSets have in common.
+type listening struct {
+	Object   record.Object
+	Problems []record.Problem
+	Policies []record.Attached
+}
+
+// listeningCause returns the policies that changed a Gateway or a ListenerSet, with the problems that they cause.
+func listeningCause(a, b listening) []string {
+	out := policyCause(a.Policies, b.Policies)
+	if len(out) == 0 {
+		return nil
+	}
+	return append(out, differingSets("problems", messages(a.allProblems()), messages(b.allProblems()))...)
+}
+
+func (l listening) allProblems() []record.Problem {
+	out := slices.Clone(l.Problems)
+	for _, a := range l.Policies {
+		if a.Guard != nil && a.Guard.Problem != nil {
+			out = append(out, *a.Guard.Problem)
+		}
+	}
+	return out
+}
+
 // routeCause returns what the author changed, or else the problems that a change of another object caused or solved.
+// With both it names the policies that changed.
 func routeCause(a, b record.Route) []string {
+	policies := policyCause(a.Policies, b.Policies)
 	var specA, specB any
 	if json.Unmarshal(a.Spec, &specA) == nil && json.Unmarshal(b.Spec, &specB) == nil {
 		if edits := differences("", specA, specB); len(edits) > 0 {
-			return edits
+			return append(edits, policies...)
 		}
 	}
 	if a.Object != b.Object {
 		return nil
 	}
-	return differingSets("problems", messages(a.Problems), messages(b.Problems))
+	return append(policies, differingSets("problems", messages(a.Problems), messages(b.Problems))...)
 }
 
 func messages(problems []record.Problem) (out []any) {
@@ -51,7 +85,7 @@ func messages(problems []record.Problem) (out []any) {
 func backendCause(a, b record.Backend) []string {
 	switch {
 	case a.Missing == b.Missing:
-		return nil
+		return policyCause(a.Policies, b.Policies)
 	case a.Missing:
 		return []string{"can be used again"}
 	case b.Problem != nil:

@@ -51,16 +51,19 @@ func tree(kind record.Kind, payload []byte) (any, error) {
 		return routeTree(*v)
 	case *record.Backend:
 		return backendTree(*v)
+	case *record.Policy:
+		return policyTree(*v)
 	case *record.Secret, *record.Endpoints, nil:
 		return record.Hash(payload), nil
 	}
-	return asTree(v)
+	out, err := asTree(v)
+	return withPolicies(out, record.PoliciesIn(v)), err
 }
 
 // routeTree shows each match as the Envoy route that it became.
 func routeTree(r record.Route) (any, error) {
 	var rules []any
-	for _, rule := range r.Rules {
+	for i, rule := range r.Rules {
 		var matches []any
 		for _, m := range rule.Matches {
 			match, err := messageTree(m.Bytes, &routev3.Route{})
@@ -69,6 +72,7 @@ func routeTree(r record.Route) (any, error) {
 			}
 			if fields, ok := match.(map[string]any); ok {
 				delete(fields, "name") // it contains the position of the rule
+				withoutPolicyFilters(fields, &r, i)
 			}
 			matches = append(matches, match)
 		}
@@ -83,7 +87,7 @@ func routeTree(r record.Route) (any, error) {
 	if fields, ok := out.(map[string]any); ok {
 		fields["rules"] = rules
 	}
-	return out, err
+	return withPolicies(out, r.Policies), err
 }
 
 func backendTree(b record.Backend) (any, error) {
@@ -96,7 +100,7 @@ func backendTree(b record.Backend) (any, error) {
 	if fields, ok := out.(map[string]any); ok {
 		fields["cluster"] = cluster
 	}
-	return out, err
+	return withPolicies(out, b.Policies), err
 }
 
 func messageTree(b []byte, m proto.Message) (any, error) {

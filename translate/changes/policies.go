@@ -1,0 +1,141 @@
+package changes
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A policy is compiled into the records of its targets. The history shows an edit of it once, as a change of the
+// policy, and the targets name it as their cause.
+
+// policyTree shows a policy as its spec, if the record has that.
+func policyTree(p record.Policy) (any, error) {
+	var fields map[string]any
+	if json.Unmarshal(p.Spec, &fields) != nil || fields == nil {
+		return asTree(p)
+	}
+	fields["problems"] = messages(p.Problems)
+	return keepZeros(fields), nil
+}
+
+// keepZeros spells out false and empty objects. In a policy they are settings, which differ from an omitted field.
+func keepZeros(v any) any {
+	switch v := v.(type) {
+	case bool:
+		return text(v)
+	case []any:
+		for i := range v {
+			v[i] = keepZeros(v[i])
+		}
+	case map[string]any:
+		if len(v) == 0 {
+			return "{}"
+		}
+		for name := range v {
+			v[name] = keepZeros(v[name])
+		}
+	}
+	return v
+}
+
+// label returns the kind and the name of a policy, with the section that it applies to.
+func label(a record.Attached) string {
+	if a.Section == "" {
+		return a.Policy.Kind + " " + a.Policy.Name
+	}
+	return a.Policy.Kind + " " + a.Policy.Name + " (for " + a.Section + ")"
+}
+
+// policyCause returns the policies that came, went or changed between two versions of a record.
+func policyCause(before, after []record.Attached) (out []string) {
+	find := func(in []record.Attached, a record.Attached) int {
+		return slices.IndexFunc(in, func(b record.Attached) bool { return label(a) == label(b) })
+	}
+	for _, b := range after {
+		at := find(before, b)
+		if at < 0 {
+			out = append(out, label(b)+": now applies")
+			continue
+		}
+		a := before[at]
+		edits := differences("", settingsTree(a), settingsTree(b))
+		switch {
+		case a.Policy != b.Policy && (record.HasTargets(b.Policy.Kind) || len(edits) == 0):
+			out = append(out, label(b)+": changed")
+		case len(edits) > 0: // a RouteFilter has no entry of its own, and neither has the ConfigMap of a policy
+			for _, edit := range edits {
+				out = append(out, label(b)+": "+edit)
+			}
+		case a.Guard != nil && b.Guard != nil && a.Guard.Digest != b.Guard.Digest, configs(a) != configs(b):
+			out = append(out, label(b)+": an object that it refers to changed")
+		}
+	}
+	for _, a := range before {
+		if find(after, a) < 0 {
+			out = append(out, label(a)+": no longer applies")
+		}
+	}
+	return out
+}
+
+func settingsTree(a record.Attached) map[string]any {
+	out := map[string]any{}
+	for _, s := range a.Settings {
+		if earlier, ok := out[s.Field]; ok {
+			s.Value = text(earlier) + "; " + s.Value
+		}
+		out[s.Field] = s.Value
+	}
+	return out
+}
+
+func configs(a record.Attached) (out string) {
+	for _, s := range a.Settings {
+		out += string(s.Config) + string(s.Action)
+	}
+	return out
+}
+
+// withPolicies replaces the policies in the tree of a record by their names and settings. Their compiled form differs
+// between member clusters, and tells a reader nothing.
+func withPolicies(tree any, policies []record.Attached) any {
+	fields, ok := tree.(map[string]any)
+	if !ok {
+		return tree
+	}
+	delete(fields, "Access")
+	delete(fields, "Policies")
+	var names, settings []any
+	for _, a := range policies {
+		names = append(names, label(a))
+		for _, s := range a.Settings {
+			settings = append(settings, label(a)+" "+s.Field+"="+s.Value)
+		}
+	}
+	if len(policies) > 0 {
+		fields["policies"], fields["policySettings"] = names, settings
+	}
+	return fields
+}
+
+// withoutPolicyFilters leaves in the tree of a match only the filters that its rule has by itself.
+func withoutPolicyFilters(match map[string]any, r *record.Route, rule int) {
+	all, _ := match["typedPerFilterConfig"].(map[string]any)
+	if len(r.Policies) == 0 || all == nil {
+		return
+	}
+	own := map[string]any{}
+	for _, name := range []string{envoy.HeadersFilter, envoy.LocationFilter, envoy.CORSFilter, envoy.SessionFilter} {
+		if all[name] != nil {
+			own[name] = all[name]
+		}
+	}
+	before, after := r.StepsOf(rule)
+	for i := before; all[envoy.RouteSlot(i+after)] != nil; i++ {
+		own[envoy.RouteSlot(i-before)] = all[envoy.RouteSlot(i)]
+	}
+	match["typedPerFilterConfig"] = own
+}
