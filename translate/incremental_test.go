@@ -14,6 +14,7 @@ import (
 	certificatesv1 "k8s.io/api/certificates/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
+	quantity "k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -21,6 +22,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -86,6 +88,8 @@ var reached = []string{
 	"export ", "Managed: true", "NoService", "InvalidServiceType", "ServiceImport:v1/80/own-retry",
 	"ServiceImport:v1/0/tcp",
 	"previous_priorities", "Entrance:", "Network: eu", "192.0.2.1",
+	"addresses.allow", "addresses.deny", "maxRequestBody", "cannot be enforced", "does not exist, so nobody may enter",
+	"Section: ",
 }
 
 func note(t *testing.T, seen map[string]int, records map[record.Key]Put) {
@@ -127,6 +131,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	if seed%3 == 0 {
 		w.cfg.NamespaceBudget = 1 // each call compiles one route per namespace
 	}
+	w.cfg.KeepSpecs = seed%7 == 0
 	if seed%5 == 0 {
 		w.cfg.Limits = Limits{Routes: 2, Gateways: 1, ListenerSets: 1}
 	}
@@ -155,7 +160,8 @@ func (w *world) change() event.Event {
 		"HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute",
 		"HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "Namespace", "ListenerSet", "ConfigMap",
 		"ClusterTrustBundle", "BackendTLSPolicy", "XBackend", "XBackend", "XBackendTrafficPolicy", "XTelemetryPolicy",
-		"ServiceExport", "ServiceImport", "Service", "Service", "EndpointSlice", "EndpointSlice", "Secret", "ReferenceGrant")
+		"ServiceExport", "ServiceImport", "Service", "Service", "EndpointSlice", "EndpointSlice", "Secret", "ReferenceGrant",
+		kindAccess, kindAccess, kindTrafficPolicy)
 	o := w.make(kind)
 	e := eventOf(kind, o)
 	in := input{kind, e.Namespace, e.Name}
@@ -343,6 +349,13 @@ func (w *world) make(kind string) event.Object {
 					Hostname: "x.example"}
 			}),
 		}
+	case *policyv1.AccessPolicy:
+		o.Spec = policyv1.AccessPolicySpec{TargetRefs: w.targets(), Addresses: maybe(r,
+			policyv1.Addresses{Allow: []string{"192.0.2.0/24"}}, policyv1.Addresses{Deny: []string{"192.0.2.7"}},
+			policyv1.Addresses{Allow: []string{"office"}})}
+	case *policyv1.TrafficPolicy:
+		o.Spec = policyv1.TrafficPolicySpec{TargetRefs: w.targets(),
+			MaxRequestBody: maybe(r, quantity.MustParse("1Mi"), quantity.MustParse("0"), quantity.MustParse("-1"))}
 	case *gatewayxv1alpha1.XBackend:
 		o.Name = pick(r, "v1", "v2")
 		o.Spec = gatewayxv1alpha1.BackendSpec{Type: pick(r, gatewayxv1alpha1.BackendTypeExternalHostname,
@@ -652,6 +665,8 @@ func (w *world) filter() gatewayv1.HTTPRouteFilter {
 		f.Type = pick(r, gatewayv1.HTTPRouteFilterExtensionRef, gatewayv1.HTTPRouteFilterExternalAuth,
 			gatewayv1.HTTPRouteFilterExternalAuth)
 	}
+	f.ExtensionRef = maybe(r, gatewayv1.LocalObjectReference{Group: policyv1.Group, Kind: kindAccess,
+		Name: pick[gatewayv1.ObjectName](r, "x", "y")})
 	f.RequestHeaderModifier = maybe(r, w.headers())
 	f.ResponseHeaderModifier = maybe(r, w.headers())
 	f.RequestRedirect = maybe(r, gatewayv1.HTTPRequestRedirectFilter{
@@ -777,4 +792,18 @@ func (w *world) secret(o *corev1.Secret) {
 	}
 	o.Data = map[string][]byte{corev1.TLSCertKey: certificates()[cert].cert,
 		corev1.TLSPrivateKeyKey: certificates()[key].key}
+}
+
+// targets returns the targets of an AccessPolicy or a TrafficPolicy.
+func (w *world) targets() []gatewayv1.LocalPolicyTargetReferenceWithSectionName {
+	return some(w.r, 3, func() (out gatewayv1.LocalPolicyTargetReferenceWithSectionName) {
+		out.Group, out.Name = gatewayv1.GroupName, pick[gatewayv1.ObjectName](w.r, "x", "y")
+		out.Kind = pick[gatewayv1.Kind](w.r, "HTTPRoute", "HTTPRoute", "HTTPRoute", "Gateway", "Gateway", "ListenerSet",
+			"GRPCRoute", "TCPRoute", "Service")
+		if out.Kind == "Service" {
+			out.Group, out.Name = "", pick[gatewayv1.ObjectName](w.r, "v1", "v2")
+		}
+		out.SectionName = maybe[gatewayv1.SectionName](w.r, "n", "n", "l1", "p")
+		return out
+	})
 }
