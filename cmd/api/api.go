@@ -118,8 +118,8 @@ type ListenerSet struct {
 	MemberState
 }
 
-// Policy is a policy with its status for each ancestor. Its ancestors are the Gateways with routes to the policy's
-// targets.
+// Policy is a policy with its status for each ancestor. Its ancestors are the Gateways that serve the policy's
+// targets. An AccessPolicy or a TrafficPolicy without any has its first target, or itself, as "Kind namespace/name".
 type Policy struct {
 	Cluster    string   `json:"cluster"`
 	Kind       string   `json:"kind"`
@@ -129,6 +129,7 @@ type Policy struct {
 	Generation int64    `json:"generation"`
 	Ancestors  []Parent `json:"ancestors"`
 	Where      string   `json:"where,omitempty"` // file:line
+	MemberState
 }
 
 // Export is a ServiceExport.
@@ -183,7 +184,7 @@ func (r Route) IsLive() bool {
 type Parent struct {
 	Parent     string      `json:"parent"`
 	Conditions []Condition `json:"conditions"`
-	// Controller is set for the parent of a route if another controller wrote this status.
+	// Controller is set if another controller wrote this status.
 	Controller string `json:"controller,omitempty"`
 }
 

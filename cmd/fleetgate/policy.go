@@ -1,12 +1,14 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/table"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // newPolicyCommand returns `fleetgate policy`.
@@ -24,11 +26,15 @@ func policies() listing[api.Policy] {
 		at: func(p api.Policy) (string, string) { return p.Cluster, p.Namespace }, table: policyTable}
 }
 
-// policyTable has one line for each policy and ancestor. A policy on Services without any route has no ancestor, and
-// therefore no status.
+// policyTable has one line for each policy and ancestor. A policy of the Gateway API on Services without any route has
+// no ancestor, and therefore no status. Only Fleetgate's own kinds have the condition Programmed.
 func policyTable(items []api.Policy, now time.Time, s scope) *table.Table {
 	t := &table.Table{Head: s.head("KIND", "NAME", "ANCESTOR", "ACCEPTED", "RESOLVEDREFS", "AGE"),
 		WideHead: []string{"REASON"}}
+	own := slices.ContainsFunc(items, func(p api.Policy) bool { return record.HasTargets(p.Kind) })
+	if own {
+		t.Head = slices.Insert(t.Head, len(t.Head)-1, "PROGRAMMED")
+	}
 	for _, p := range items {
 		ancestors := p.Ancestors
 		if len(ancestors) == 0 {
@@ -38,6 +44,9 @@ func policyTable(items []api.Policy, now time.Time, s scope) *table.Table {
 			cells := s.row(p.Cluster, p.Namespace, p.Kind, p.Name, a.Parent,
 				api.FindCondition(a.Conditions, "Accepted").Status,
 				api.FindCondition(a.Conditions, "ResolvedRefs").Status, table.Age(now, p.Created))
+			if own {
+				cells = slices.Insert(cells, len(cells)-1, api.FindCondition(a.Conditions, "Programmed").Status)
+			}
 			t.Add(cells, firstFalse(a.Conditions))
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 	"github.com/fleetgate/fleetgate/cmd/rollout"
 	"github.com/fleetgate/fleetgate/translate/kinds"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // errNotYet means that the expected state was not reached within the timeout.
@@ -57,7 +58,7 @@ func poll(ctx context.Context, timeout time.Duration, ask func(context.Context) 
 var waitKinds = func() map[string]string {
 	out := map[string]string{"gtw": "Gateway", "lset": "ListenerSet"}
 	for _, k := range kinds.All() {
-		if k.Proxied() {
+		if k.Proxied() || record.HasTargets(k.Name) {
 			out[strings.ToLower(k.Name)], out[k.Resource] = k.Name, k.Name
 		}
 	}
@@ -77,12 +78,13 @@ func newWaitCommand(a *replicaClient) *cobra.Command {
 	var f waitFlags
 	cmd := &cobra.Command{
 		Use:   "wait (KIND/NAME | -f FILE|DIR|-)",
-		Short: "Wait until all proxies run a Gateway, ListenerSet or route",
+		Short: "Wait until all proxies run a Gateway, ListenerSet, route or policy",
 		Long: "Wait until all proxies of the fleet run the latest version of an object, in every member cluster\n" +
 			"that has it. With -f, the object must also be the same as in the manifests, so an older version does\n" +
 			"not count. The command ends early if the object cannot become live: the manifest is invalid, or a\n" +
 			"proxy rejected it. Nothing counts as live in a cluster that is paused or not being read, nor does a\n" +
-			"Gateway or ListenerSet with a listener that has a problem.\n\n" +
+			"Gateway or ListenerSet with a listener that has a problem. An AccessPolicy or a TrafficPolicy that\n" +
+			"is still invalid, conflicted or without its target when the timeout expires cannot become live.\n\n" +
 			"Exit codes: 0 the object is live, 1 the timeout expired, 2 the object cannot become live, 3 no\n" +
 			"replica answers, 4 there is no leader.",
 		Example: "  fleetgate wait httproute/nginx-route -n default\n  kubectl apply -f shop/ && fleetgate wait -f " +
@@ -128,7 +130,7 @@ func (f *waitFlags) targets(args []string, a *replicaClient) ([]rollout.Target, 
 		kind, name, ok := strings.Cut(args[0], "/")
 		if !ok || name == "" || waitKinds[strings.ToLower(kind)] == "" {
 			return nil, usageError{fmt.Errorf("%q: want KIND/NAME, where KIND is gateway, listenerset, httproute, "+
-				"grpcroute, tlsroute, tcproute or udproute", args[0])}
+				"grpcroute, tlsroute, tcproute, udproute, accesspolicy or trafficpolicy", args[0])}
 		}
 		t.Kind, t.Name = waitKinds[strings.ToLower(kind)], name
 		return []rollout.Target{t}, nil
@@ -159,7 +161,7 @@ func targetsIn(manifests gitops.Files, t rollout.Target, a *replicaClient) ([]ro
 		}
 	}
 	if len(out) == 0 {
-		return nil, usageError{errors.New("-f: the manifests contain no Gateway, ListenerSet or route")}
+		return nil, usageError{errors.New("-f: the manifests contain no Gateway, ListenerSet or route, and no policy")}
 	}
 	return out, nil
 }
@@ -182,7 +184,7 @@ func (a *replicaClient) viewOfTarget(ctx context.Context, t rollout.Target) (api
 
 // waitFor waits for one object, and prints the result. left is what remains of the timeout, which is for all objects.
 func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFlags, left time.Duration) error {
-	leaderless, last := false, "no replica has answered yet"
+	leaderless, misapplied, last := false, false, "no replica has answered yet"
 	verb := map[string]string{"live": "live", "delete": "deleted", "rollback": "rolled back"}[f.condition]
 	known := time.Now().Add(min(left/2, 3*time.Second)) // a namespace that was just created takes a moment to be read
 	err := poll(ctx, left, func(ctx context.Context) (bool, error) {
@@ -199,7 +201,7 @@ func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFla
 		var o rollout.Outcome
 		o, last = t.Judge(v)
 		last = escape.Line(last)
-		leaderless = v.Leader == ""
+		leaderless, misapplied = v.Leader == "", t.Misapplied(v)
 		if o == rollout.Impossible {
 			return false, fmt.Errorf("%w: %s cannot become %s: %s", errFindings, t, verb, last)
 		}
@@ -208,6 +210,8 @@ func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFla
 	switch {
 	case errors.Is(err, errNotYet) && leaderless:
 		return fmt.Errorf("%s after %s: %s: %w", t, f.timeout, last, errNoLeader)
+	case errors.Is(err, errNotYet) && misapplied:
+		return fmt.Errorf("%w: %s is not in effect: %s", errFindings, t, last)
 	case errors.Is(err, errNotYet) && t.Deleted:
 		return fmt.Errorf("%s still exists after %s: %s; see fleetgate status", t, f.timeout, last)
 	case errors.Is(err, errNotYet):

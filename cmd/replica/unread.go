@@ -35,6 +35,9 @@ func (r *replica) findUnread(v *api.View) {
 	for i, rt := range v.Routes {
 		ask(rt.Cluster, rt.Kind, rt.Namespace, rt.Name, &v.Routes[i].MemberState)
 	}
+	for i, p := range v.Policies {
+		ask(p.Cluster, p.Kind, p.Namespace, p.Name, &v.Policies[i].MemberState)
+	}
 	asking.Wait()
 }
 

@@ -140,6 +140,7 @@ func (r statusView) addAttached(v *api.View, q api.Query) {
 		}
 		if selects(q, api.Policies, k) {
 			if p, ok := r.viewPolicy(k); ok {
+				p.MemberState = r.newest(k.Cluster, p.Kind, p.Namespace, p.Name, q.Specs)
 				v.Policies = append(v.Policies, p)
 			}
 		}
@@ -388,8 +389,14 @@ func (r statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 		Created:    r.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
 		Generation: s.Object.Generation, Ancestors: []api.Parent{}, Where: r.where(k.Cluster, s.Object)}
 	for _, a := range st.Ancestors {
-		out.Ancestors = append(out.Ancestors, api.Parent{Parent: refName(a.AncestorRef, s.Object.Namespace),
-			Conditions: api.Conditions(a.Conditions)})
+		ancestor := api.Parent{Parent: refName(a.AncestorRef, s.Object.Namespace), Conditions: api.Conditions(a.Conditions)}
+		if kind := a.AncestorRef.Kind; kind != nil && *kind != "Gateway" {
+			ancestor.Parent = string(*kind) + " " + ancestor.Parent
+		}
+		if !r.isOurs(a.ControllerName) {
+			ancestor.Controller = string(a.ControllerName)
+		}
+		out.Ancestors = append(out.Ancestors, ancestor)
 	}
 	return out, true
 }

@@ -31,6 +31,7 @@ func (r *replica) attachedKeys(q api.Query) (out []record.Key) {
 	}
 	for _, cluster := range r.pipe.clusters() {
 		out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindListenerSet, Name: q.Name})
+		out = append(out, r.pipe.assembled().PoliciesOf(cluster, q.Namespace)...)
 	}
-	return append(out, r.pipe.assembled().Policies()...)
+	return out
 }

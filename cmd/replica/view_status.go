@@ -68,9 +68,12 @@ func (r statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus
 	return st
 }
 
+// policyStatus also composes the status of a policy that has the condition Programmed, because the written one may be
+// older than a change of its targets or its credentials.
 func (r statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
-	if r.read(k.Cluster, s.Object, &st) {
-		return status.Policy(s, metav1.Time{}, st, r.isOurs)
+	if r.read(k.Cluster, s.Object, &st) ||
+		record.HasTargets(s.Object.Kind) && r.leading.Load() && r.pipe.complete.has(k.Cluster) {
+		return status.EnforcedPolicy(s, status.Enforcements(r.replica, s), metav1.Time{}, st, r.isOurs)
 	}
 	return st
 }

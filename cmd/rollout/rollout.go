@@ -11,7 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
-// Target is the object of a rollout: a Gateway, a ListenerSet or a route.
+// Target is the object of a rollout: a Gateway, a ListenerSet, a route, an AccessPolicy or a TrafficPolicy.
 type Target struct {
 	Kind, Namespace, Name string // Namespace "" = any
 	Cluster               string // member cluster, "" = every one that has the object
@@ -139,7 +139,7 @@ func servedObjects(v api.View) []served {
 		}
 		out = append(out, o)
 	}
-	return out
+	return append(out, servedPolicies(v)...)
 }
 
 // judge returns whether proxies run the newest generation of the object.

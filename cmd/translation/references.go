@@ -10,6 +10,7 @@ import (
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // reference is a field of one object that names another.
@@ -45,7 +46,7 @@ func referencesOf(o member.Object) []reference {
 	case gvk.Kind == "ServiceExport":
 		service := member.Ref{Kind: "Service", Namespace: o.GetNamespace(), Name: o.GetName()}
 		return []reference{{Ref: service, role: uses}}
-	case gvk.Group == gatewayv1.GroupName || gvk.Group == gatewayxv1alpha1.GroupName:
+	case gvk.Group == gatewayv1.GroupName || gvk.Group == gatewayxv1alpha1.GroupName || record.HasTargets(gvk.Kind):
 		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // the object was made from such a map
 		return referencesIn(fields["spec"], 0, o.GetNamespace())
 	}

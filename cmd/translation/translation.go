@@ -70,8 +70,8 @@ type Policy struct {
 	Kind       string          `json:"kind"`
 	Namespace  string          `json:"namespace"`
 	Name       string          `json:"name"`
-	Ancestors  []string        `json:"ancestors"`  // namespace/name of the Gateways with routes to its targets
-	Conditions []api.Condition `json:"conditions"` // the same for each ancestor
+	Ancestors  []string        `json:"ancestors"`  // namespace/name of the Gateways that serve its targets
+	Conditions []api.Condition `json:"conditions"` // if they differ: those of the first ancestor with a problem
 }
 
 // Export is a ServiceExport.
@@ -210,7 +210,7 @@ func (t *Translation) statuses(state *assemble.State, cluster string, objects []
 	for _, k := range state.Policies() {
 		s, _ := state.PolicyStatus(k)
 		p := Policy{Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
-			Ancestors: []string{}, Conditions: api.Conditions(s.Conditions)}
+			Ancestors: []string{}, Conditions: policyConditions(s)}
 		for _, a := range s.Ancestors {
 			p.Ancestors = append(p.Ancestors, a.Gateway.Namespace+"/"+a.Gateway.Name)
 		}
@@ -223,13 +223,29 @@ func (t *Translation) statuses(state *assemble.State, cluster string, objects []
 	}
 }
 
-// parentConditions returns the conditions of a parent. If another route is served instead of this one, it adds that no
-// proxy would run it.
+// policyConditions returns the conditions that say best whether a policy would be in effect.
+func policyConditions(s assemble.PolicyStatus) []api.Condition {
+	if s.Unserved != nil {
+		return api.Conditions(s.Unserved.Conditions)
+	}
+	for _, a := range s.Ancestors {
+		if out := api.Conditions(a.Conditions); record.HasTargets(s.Object.Kind) && api.FirstBad(out) != nil {
+			return out
+		}
+	}
+	return api.Conditions(s.Conditions)
+}
+
+// parentConditions returns the conditions of a parent. If another route is served instead of this one, or its listener
+// is closed, it adds that no proxy would run it.
 func parentConditions(p assemble.ParentStatus, generation int64) []api.Condition {
 	out := api.Conditions(p.Conditions)
 	if p.Overruled != "" && !p.Attached {
 		out = append(out, api.Condition{Type: api.ConditionProgrammed, Status: "False", Reason: "Overruled",
 			Message: p.Overruled, ObservedGeneration: generation})
+	} else if p.Closed != "" {
+		out = append(out, api.Condition{Type: api.ConditionProgrammed, Status: "False", Reason: record.ReasonNotEnforced,
+			Message: p.Closed, ObservedGeneration: generation})
 	}
 	return out
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/suggest"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Unchecked is an object, a part of one, or a file, of which it is unknown whether it would work.
@@ -213,10 +215,13 @@ var forOthers = Unchecked{Reason: otherController, Message: "it applies only to 
 func (a *auditor) auditPolicies() {
 	a.t.Policies = slices.DeleteFunc(a.t.Policies, func(p Policy) bool {
 		ref := member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
-		others := len(p.Ancestors) == 0 && a.concernsOthers(a.references[ref])
+		others := len(p.Ancestors) == 0 && !record.HasTargets(p.Kind) && a.concernsOthers(a.references[ref])
 		a.checked[ref.String()] = !others
 		return others
 	})
+	for i := range a.t.Policies {
+		a.auditUnserved(&a.t.Policies[i])
+	}
 	for _, o := range a.Objects {
 		switch ref := refOf(o); {
 		case a.checked[ref.String()] || !strings.HasSuffix(ref.Kind, "Policy") && ref.Kind != "XBackend":
@@ -226,6 +231,20 @@ func (a *auditor) auditPolicies() {
 			a.add(ref.String(), "", Unchecked{Reason: unused, Message: "no Gateway of Fleetgate uses it"})
 		}
 	}
+}
+
+// auditUnserved accounts for a valid policy whose targets exist, but are not served as far as the manifests tell. If
+// that is a mistake, the targets report it. An AccessPolicy protects nothing on the Gateway of another controller.
+func (a *auditor) auditUnserved(p *Policy) {
+	bad, ref := api.FirstBad(p.Conditions), member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
+	if bad == nil || bad.Reason != assemble.ReasonNotServed ||
+		p.Kind == record.AccessPolicy && a.concernsOthers(a.references[ref]) {
+		return
+	}
+	a.add(ref.String(), "", Unchecked{Reason: unused, Message: bad.Message})
+	p.Conditions = slices.DeleteFunc(p.Conditions, func(c api.Condition) bool {
+		return c.Reason == assemble.ReasonNotServed
+	})
 }
 
 // auditReferences names the stand-ins that checked objects refer to, and collects the objects that they lack.

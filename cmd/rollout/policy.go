@@ -1,0 +1,37 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+func servedPolicies(v api.View) (out []served) {
+	for _, p := range v.Policies {
+		o := served{cluster: p.Cluster, kind: p.Kind, namespace: p.Namespace, name: p.Name, where: p.Where, gone: p.Gone,
+			newest: max(p.Newest, p.Generation), spec: p.SpecHash, programmed: "Programmed", unread: p.Unread}
+		for _, a := range p.Ancestors {
+			if a.Controller == "" {
+				o.parts = append(o.parts, a.Conditions)
+			}
+		}
+		out = append(out, o)
+	}
+	return out
+}
+
+// Misapplied reports whether the target is a policy that is invalid, loses against another one or lacks a target.
+// Judge calls that Pending, since a change of another object may still be on its way.
+func (t Target) Misapplied(v api.View) bool {
+	if t.Deleted {
+		return false
+	}
+	for _, o := range t.objects(api.View{Policies: v.Policies}) {
+		if slices.ContainsFunc(slices.Concat(o.parts...), func(c api.Condition) bool {
+			return c.Bad() && c.ObservedGeneration >= o.newest && (c.Type != o.programmed || c.Reason == "TargetNotFound")
+		}) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,45 @@
+package translation
+
+import (
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+func TestPoliciesThatAreNotInEffect(t *testing.T) {
+	const (
+		api1    = "---\napiVersion: gateway.networking.k8s.io/v1\n"
+		gateway = api1 + "kind: Gateway\nmetadata: {name: gw}\n" +
+			"spec: {gatewayClassName: envoy, listeners: [{name: http, port: 80, protocol: HTTP}]}\n"
+		route = api1 + "kind: HTTPRoute\nmetadata: {name: r}\nspec: {parentRefs: [{name: gw}]}\n"
+	)
+	policy := func(name, target string) string {
+		if target != "" {
+			target = "targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: " + target + "}], "
+		}
+		return "---\napiVersion: fleetgate.io/v1alpha1\nkind: AccessPolicy\nmetadata: {name: " + name + "}\nspec: {" +
+			target + "addresses: {allow: [10.0.0.0/8]}}\n"
+	}
+	for name, c := range map[string]struct{ class, manifests, want string }{
+		"in effect":                {"envoy", gateway + policy("p", "r"), ""},
+		"a mistyped target":        {"envoy", gateway + policy("p", "typo"), "TargetNotFound"},
+		"no target":                {"envoy", gateway + policy("p", ""), "TargetNotFound"},
+		"a rival":                  {"envoy", gateway + policy("p", "r") + policy("q", "r"), "Conflicted"},
+		"another controller":       {"envoy=example.com/other", gateway + policy("p", "r"), "NotServed"},
+		"the Gateway is elsewhere": {"envoy", policy("p", "r"), ""},
+	} {
+		out, err := New(map[string][]byte{"in.yaml": []byte(route + c.manifests)}, Config{Cluster: "dev",
+			ControllerNames: []string{"fleetgate.io/gatewayclass-controller"}, Classes: []string{c.class},
+			Assume: []string{"Gateway/default/gw"}})
+		if err != nil || len(out.Policies) == 0 {
+			t.Fatalf("%s: %v, %+v", name, err, out)
+		}
+		got := ""
+		if bad := api.FirstBad(out.Policies[len(out.Policies)-1].Conditions); bad != nil {
+			got = bad.Reason
+		}
+		if got != c.want || out.Bad() != (c.want != "") {
+			t.Errorf("%s: got %q and bad = %v, want %q", name, got, out.Bad(), c.want)
+		}
+	}
+}
