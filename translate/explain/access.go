@@ -35,7 +35,7 @@ func (t *trace) pass(policies []assemble.Applied) (refusal string) {
 			return policyOf(a).String() + " does not allow the address " + t.client.String()
 		}
 		for _, s := range a.Settings {
-			if r, ok := requirements[s.Field[:strings.IndexAny(s.Field+".", ".[")]]; ok {
+			if r, ok := requirements[s.Field[:strings.IndexAny(s.Field+".", ".[")]]; ok && !t.streams {
 				t.require(r)
 			}
 		}

@@ -69,6 +69,7 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 // stream concludes what becomes of the connections or datagrams that are sent to the cluster of a listener. Its
 // endpoints have one group for each backend of the route that is served.
 func (t *trace) stream(cluster string) {
+	t.streams = true
 	host := t.hostPolicies("")
 	t.show(host.Applied)
 	if why := cmp.Or(host.Closed, t.pass(host.Applied)); why != "" {

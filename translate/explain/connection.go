@@ -30,6 +30,7 @@ type trace struct {
 	gateway record.Key
 	fleet   string
 	client  netip.Addr // as AccessPolicies see it; the zero value = unknown
+	streams bool       // the listener forwards bytes or datagrams, so only addresses are checked
 	answer  Answer
 	err     error // of the first resource that could not be decoded
 }

@@ -209,14 +209,6 @@ func (t *trace) whyFixed(o origin, r *routev3.Route) string {
 	if strings.Contains(r.Name[strings.LastIndex(r.Name, "/"):], "policy-") && len(r.TypedPerFilterConfig) > 0 {
 		return "the path belongs to the login of its AccessPolicy, which answers valid requests before that"
 	}
-	route := t.served(o.key)
-	invalid := slices.ContainsFunc(route.Problems, func(p record.Problem) bool { return p.Rule == o.rule })
-	for _, a := range route.Policies {
-		if !invalid && slices.Contains(a.Rules, o.rule) &&
-			slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == "directResponse" }) {
-			return objectName(a.Policy.Kind, a.Policy.Namespace, a.Policy.Name) + " has a fixed response"
-		}
-	}
 	return t.ruleProblem(o.key, o.rule)
 }
 
