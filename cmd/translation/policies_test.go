@@ -43,3 +43,21 @@ func TestPoliciesThatAreNotInEffect(t *testing.T) {
 		}
 	}
 }
+
+// TestStandInsForCredentials: repositories seldom contain the Secrets of their policies.
+func TestStandInsForCredentials(t *testing.T) {
+	for _, authentication := range []string{"basic: {secretRef: {name: x}}", "basic: {secretRef: {name: x, key: users}}",
+		"apiKey: {secretRef: {name: x}}", "jwt: {issuer: 'https://login.example', keys: {configMapRef: {name: x}}}"} {
+		manifest := "apiVersion: fleetgate.io/v1alpha1\nkind: AccessPolicy\nmetadata: {name: p}\n" +
+			"spec: {authentication: {" + authentication + "}}\n"
+		for want, assume := range map[string][]string{"False": nil, "True": {"Secret/*/x", "ConfigMap/*/x"}} {
+			out, err := New(map[string][]byte{"in.yaml": []byte(manifest)}, Config{Cluster: "dev", Assume: assume})
+			if err != nil || len(out.Policies) != 1 {
+				t.Fatalf("%s: %v, %+v", authentication, err, out)
+			}
+			if got := api.FindCondition(out.Policies[0].Conditions, "Accepted"); got.Status != want {
+				t.Errorf("%s, assuming %q: %+v", authentication, assume, out.Policies[0].Conditions)
+			}
+		}
+	}
+}

@@ -20,6 +20,7 @@ type reference struct {
 	group   string
 	section string
 	port    int32
+	datum   datum
 }
 
 type role int
@@ -46,9 +47,13 @@ func referencesOf(o member.Object) []reference {
 	case gvk.Kind == "ServiceExport":
 		service := member.Ref{Kind: "Service", Namespace: o.GetNamespace(), Name: o.GetName()}
 		return []reference{{Ref: service, role: uses}}
-	case gvk.Group == gatewayv1.GroupName || gvk.Group == gatewayxv1alpha1.GroupName || record.HasTargets(gvk.Kind):
+	case gvk.Group == gatewayv1.GroupName || gvk.Group == gatewayxv1alpha1.GroupName:
 		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // the object was made from such a map
 		return referencesIn(fields["spec"], 0, o.GetNamespace())
+	case record.HasTargets(gvk.Kind) || gvk.Kind == "RouteFilter":
+		fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
+		return append(referencesIn(fields["spec"], 0, o.GetNamespace()),
+			dataReferencesIn(fields["spec"], "", "spec", o.GetNamespace())...)
 	}
 	return nil
 }
@@ -65,7 +70,7 @@ func referencesIn(value any, as role, namespace string) (out []reference) {
 			text := func(name string) string { s, _ := value[name].(string); return s }
 			port, _ := value["port"].(int64)
 			ref := member.Ref{Kind: text("kind"), Namespace: cmp.Or(text("namespace"), namespace), Name: text("name")}
-			out = append(out, reference{ref, as, text("group"), text("sectionName"), int32(port)})
+			out = append(out, reference{ref, as, text("group"), text("sectionName"), int32(port), datum{}})
 		}
 		for _, name := range slices.Sorted(maps.Keys(value)) {
 			out = append(out, referencesIn(value[name], roles[name], namespace)...)

@@ -66,7 +66,10 @@ func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte)
 	if origin == "" {
 		return
 	}
-	in.origins[r.Ref] = origin
+	if in.origins[r.Ref] = origin; r.datum.field != "" {
+		in.addData(r, pair)
+		return
+	}
 	switch r.Kind {
 	case "Secret":
 		in.standIn(&corev1.Secret{Type: corev1.SecretTypeTLS, Data: pair}, r.Ref)
