@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 )
@@ -42,7 +43,10 @@ func Validate(t testing.TB, name string, bootstrap []byte) error {
 // Start runs Envoy with a bootstrap in JSON until the test ends. It returns once Envoy has logged text.
 func Start(t testing.TB, bootstrap, text string, args ...string) {
 	t.Helper()
-	cmd := exec.Command(Path(t), append([]string{"--disable-hot-restart", "--concurrency", "1", "-l", "info", "-c",
+	if !slices.Contains(args, "--concurrency") {
+		args = append(slices.Clip(args), "--concurrency", "1")
+	}
+	cmd := exec.Command(Path(t), append([]string{"--disable-hot-restart", "-l", "info", "-c",
 		write(t, "bootstrap.json", []byte(bootstrap))}, args...)...)
 	out := &output{text: []byte(text), found: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = out, out

@@ -70,6 +70,8 @@ type options struct {
 	cluster   string
 	compiler  func(*translate.Config)
 	bootstrap func(*rig, *xds.BootstrapConfig)
+	edit      func(bootstrap []byte) []byte
+	flags     []string // of Envoy
 }
 
 // start runs a rig with manifests, and returns when its Envoy serves them.
@@ -99,7 +101,11 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	}
 	text, err := xds.Bootstrap(bootstrap)
 	r.must(err)
-	realenvoy.Start(t, string(text), "starting workers", "--drain-time-s", "0", "--drain-strategy", "immediate")
+	if o.edit != nil {
+		text = o.edit(text)
+	}
+	realenvoy.Start(t, string(text), "starting workers",
+		append(o.flags, "--drain-time-s", "0", "--drain-strategy", "immediate")...)
 	r.acknowledged()
 	r.until("Envoy is ready", func() bool { return strings.HasPrefix(r.adminPage("/ready"), "LIVE") })
 	return r
