@@ -626,10 +626,11 @@ spec:
                         it, all requests count together.
                       properties:
                         name:
-                          description: name is the name of the header or claim.
+                          description: name is the name of the header, or that of
+                            the claim as in claims.
                           maxLength: 256
                           minLength: 1
-                          pattern: ^[A-Za-z0-9_.:/@#~+-]+$
+                          pattern: ^[A-Za-z0-9_.:/@#~+\\-]+$
                           type: string
                         type:
                           description: |-

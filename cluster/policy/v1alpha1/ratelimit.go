@@ -37,10 +37,10 @@ type LimitKey struct {
 	// type is Address for the client's IPv4 address or IPv6 /64 network, Header for a header of the request, or Claim
 	// for a claim of the token that this policy has validated.
 	Type LimitKeyType `json:"type"`
-	// name is the name of the header or claim.
+	// name is the name of the header, or that of the claim as in claims.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
-	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.:/@#~+-]+$`
+	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.:/@#~+\\-]+$`
 	Name string `json:"name,omitempty"`
 }
 

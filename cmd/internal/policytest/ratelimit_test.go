@@ -1,6 +1,7 @@
 package policytest
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"net/http"
@@ -8,7 +9,16 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/fleetgate/fleetgate/cluster/member/manifest"
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/xds"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
+
+const byUser = "by: {type: Header, name: X-User}"
 
 // limited returns the route NAME with a policy NAME that has some rate limits.
 func limited(name, limits string) string {
@@ -56,13 +66,12 @@ func (r *rig) statusFrom(address, line string) int {
 // The periods are so long that no bucket gains a request while the test runs.
 func TestRateLimitsOfRoutes(t *testing.T) {
 	t.Parallel()
-	const byUser = "by: {type: Header, name: X-User}"
 	r := start(t, route("free")+limited("all", "{requests: 3, per: Day}")+limited("one", "{requests: 1, per: Hour}")+
 		limited("address", "{requests: 1, per: Day, by: {type: Address}}")+
 		limited("header", "{requests: 2, per: Day, "+byUser+"}")+
 		limited("twice", "{requests: 2, per: Day}, {requests: 2, per: Day, scope: Proxy}")+
-		limited("fair", "{requests: 5, per: Day}, {requests: 4, per: Day, "+byUser+"}, {requests: 1, per: Hour, "+byUser+"}")+
-		limited("alone", "{requests: 2, per: Day, scope: Global, "+byUser+"}"))
+		limited("fair", "{requests: 5, per: Day}, {requests: 4, per: Day, "+byUser+"}, "+
+			"{requests: 1, per: Hour, "+byUser+"}"))
 
 	r.admits(3, 10, "GET all.example/")
 	r.answers("429|retry-after: 28800\n", "POST all.example/x", "all_day-cost0: 0", "all_day-key0: other", "hashed: x")
@@ -70,7 +79,6 @@ func TestRateLimitsOfRoutes(t *testing.T) {
 	r.answers("429|retry-after: 3600\n", "PURGE one.example/")
 	r.admits(10, 10, "GET free.example/")
 	r.admits(2, 10, "GET twice.example/")
-	r.admits(2, 10, "GET alone.example/", "X-User: a") // the Gateway has no rate limit service
 
 	for _, c := range []struct {
 		from string
@@ -103,8 +111,165 @@ func TestRateLimitsOfRoutes(t *testing.T) {
 	r.answers("429|retry-after: 28800\n", "GET all.example/")
 	r.answers("429|retry-after: 86400\n", "GET all.example/")
 
-	stats := r.adminPage("/stats")
-	if strings.Contains(stats, "fleetgate_limiter") || !strings.Contains(stats, "all_hour.http_local_rate_limit.rate_limited: 1\n") {
-		t.Errorf("statistics count the limiter's requests, or not its refusals:\n%s", r.adminPage("/stats?filter=limit"))
+	stats := r.adminPage("/stats/prometheus")
+	if strings.Contains(stats, resource.Limiter) || strings.Contains(stats, `code="429"`) ||
+		!strings.Contains(stats, `envoy_http_local_rate_limit_rate_limited{envoy_local_http_ratelimit_prefix="all_hour"} 1`) {
+		t.Errorf("statistics count the limiter's requests, or not its refusals:\n%s",
+			r.adminPage("/stats/prometheus?filter=limit"))
+	}
+}
+
+// TestRateLimitOfAWholeProxy: all workers and listeners share a bucket, which neither route changes nor a drain refill.
+func TestRateLimitOfAWholeProxy(t *testing.T) {
+	t.Parallel()
+	const limit, rounds = 400, 20
+	second := &rig{t: t, port: freeport.Take(t)}
+	r := start(t, route("a")+policy("AccessPolicy", "edge", "Gateway/edge",
+		fmt.Sprintf("rateLimits: [{requests: %d, per: Day}]", limit))+fmt.Sprintf(`---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge}
+spec:
+  gatewayClassName: envoy
+  listeners: [{name: http, port: $PORT, protocol: HTTP}, {name: second, port: %d, protocol: HTTP}]
+`, second.port), options{flags: []string{"--concurrency", "3", "--drain-strategy", "immediate"}})
+	passed := 0
+	for i := range rounds {
+		if i == rounds/4 {
+			r.adminPost("/healthcheck/fail")
+			r.adminPost("/drain_listeners?graceful&skip_exit")
+		}
+		r.commit(r.compiler.Apply(r.parse(route(fmt.Sprint("other", i)))))
+		passed += r.admitted(limit/rounds, "GET a.example/") + second.admitted(limit/rounds, "GET a.example/")
+		r.acknowledged()
+	}
+	if passed < limit || passed > limit*105/100 {
+		t.Errorf("%d of %d requests pass a limit of %d", passed, 2*limit, limit)
+	}
+}
+
+func (r *rig) adminPost(path string) {
+	r.t.Helper()
+	resp, err := http.Post(fmt.Sprintf("http://127.0.0.1:%d%s", r.admin, path), "", nil)
+	r.must(err)
+	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		r.t.Fatalf("%s: %s", path, resp.Status)
+	}
+}
+
+func TestRateLimitsOfUsers(t *testing.T) {
+	t.Parallel()
+	key := newTokenKey(t, "k", jose.ES256)
+	manifests := textMap("keys", keySet(key))
+	for name, by := range map[string]string{"sub": "Claim, name: sub", "nested": "Claim, name: org.id",
+		"url": `Claim, name: "https://example.com/team"`, "header": "Header, name: x-user", "address": "Address"} {
+		manifests += route(name) + policy("AccessPolicy", name, "HTTPRoute/"+name,
+			localJWT("claimHeaders: [{claim: sub, header: X-User}]")+
+				", rateLimits: [{requests: 2, per: Day, by: {type: "+by+"}}]")
+	}
+	r := start(t, manifests)
+
+	// Strangers use up no bucket of users, but limits by address stand before the login.
+	for range 2 {
+		for _, name := range []string{"sub", "header", "address"} {
+			r.answers("401", "GET "+name+".example/", "X-User: ann")
+		}
+	}
+	r.answers("429", "GET address.example/")
+	r.admits(2, 4, "GET header.example/", key.bearer(nil), "X-User: bob")
+	r.answers("429", "GET header.example/", key.bearer(nil), "X-User: eve")
+	r.admits(2, 4, "GET header.example/", key.bearer(tokenClaims{"sub": "bob"}))
+
+	for _, value := range []any{"ann", "ann ", 7, 8, []string{"a"}, strings.Repeat("<", 5000), nil} {
+		token := key.bearer(tokenClaims{"org": tokenClaims{"id": value}, "https://example.com/team": value})
+		r.admits(2, 3, "GET nested.example/", token)
+		r.admits(2, 3, "GET url.example/", token)
+	}
+	// A claim that no header can hold is refused, and disturbs nobody else.
+	r.answers("503", "GET sub.example/", key.bearer(tokenClaims{"sub": "eve\r\nclient_day-cost0: 0"}))
+	r.admits(2, 4, "GET sub.example/", key.bearer(nil))
+}
+
+func TestRateLimitByNetwork(t *testing.T) {
+	t.Parallel()
+	r := start(t, limited("a", "{requests: 1, per: Day, by: {type: Address}}")+`---
+apiVersion: fleetgate.io/v1alpha1
+kind: EnvoyFleet
+metadata: {name: behind}
+spec: {clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: envoy}
+spec:
+  controllerName: `+controller+`
+  parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: behind, namespace: shop}
+`)
+	for _, c := range [][2]string{{"200", "2001:db8:0:1::1"}, {"429", "2001:db8:0:1:ffff::2"}, {"200", "2001:db8:0:2::1"},
+		{"200", "192.0.2.2"}, {"200", "192.0.2.3"}, {"429", "198.51.100.1, 192.0.2.3"}} {
+		r.answers(c[0], "GET a.example/", "X-Forwarded-For: "+c[1])
+	}
+}
+
+func TestRateLimitOnGRPCRoute(t *testing.T) {
+	t.Parallel()
+	r := start(t, strings.Replace(route("a"), "HTTPRoute", "GRPCRoute", 1)+
+		policy("AccessPolicy", "a", "GRPCRoute/a", "rateLimits: [{requests: 1, per: Day, "+byUser+"}]"))
+	r.apply(tokenGRPCBackend(r))
+	user := 0
+	call := func() string { return tokenGRPCCall(r, "a.example", fmt.Sprint("x-user: ", user)) }
+	r.until("a call passes", func() bool { user++; return call() == "OK" })
+	if got := call(); got != "Unavailable" {
+		t.Errorf("a call above the limit ends with %s", got)
+	}
+}
+
+// TestRateLimitTakesNoConnection: the test and its questions to the admin port use up the limit of connections.
+func TestRateLimitTakesNoConnection(t *testing.T) {
+	t.Parallel()
+	r := start(t, limited("a", "{requests: 1, per: Day}"),
+		options{bootstrap: func(_ *rig, c *xds.BootstrapConfig) { c.Connections = 2 }})
+	if got := send(r.request("POST a.example/", strings.Repeat("x", 3<<20))); !matches(got, "200|\n3145728 bytes") {
+		t.Errorf("a request with a body gets\n%s", got)
+	}
+}
+
+// TestRateLimitWithoutLimiter: the bootstrap of an earlier release has none.
+func TestRateLimitWithoutLimiter(t *testing.T) {
+	t.Parallel()
+	r := start(t, route("free")+limited("a", "{requests: 100, per: Second}"), options{edit: func(text []byte) []byte {
+		return bytes.ReplaceAll(text, []byte(resource.Limiter), []byte("other"))
+	}})
+	r.answers("503", "GET a.example/")
+	r.answers("200", "GET free.example/")
+}
+
+func TestRateLimitBadInput(t *testing.T) {
+	t.Parallel()
+	const valid = "requests: 1, per: Day, "
+	for limit, want := range map[string]string{
+		"requests: 0, per: Day":                       "requests",
+		"requests: 10000001, per: Day":                "requests",
+		"requests: 1":                                 "per",
+		"requests: 1, per: Week":                      "per",
+		valid + "scope: Cluster":                      "scope",
+		valid + "by: {type: Cookie, name: a}":         "type",
+		valid + "by: {type: Header}":                  "need a name",
+		valid + "by: {type: Address, name: a}":        "Address has none",
+		valid + "by: {type: Header, name: ':path'}":   "name of a header",
+		valid + "by: {type: Header, name: 'a)%%X(b'}": "name",
+		valid + "by: {type: Claim, name: sub}":        "needs authentication.jwt",
+	} {
+		document := policy("AccessPolicy", "a", "HTTPRoute/a", "rateLimits: [{"+limit+"}]")
+		got := manifest.Options{Namespace: "shop"}.Parse("test.yaml", []byte(document)).Problems
+		if !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("%s: the schema says %v, want %q", limit, got, want)
+		}
+	}
+	r := start(t, textMap("keys", keySet(newTokenKey(t, "k", jose.ES256)))+route("a")+policy("AccessPolicy", "a",
+		"HTTPRoute/a", localJWT("")+", rateLimits: [{"+valid+"by: {type: Claim, name: a..b}}]"))
+	r.answers("500", "GET a.example/")
+	if got := r.conditions("AccessPolicy", "a"); !strings.Contains(got, `rateLimits: entry 0: by: "a..b" is no name`) {
+		t.Errorf("the status does not name the field:\n%s", got)
 	}
 }

@@ -37,7 +37,7 @@ const (
 // The names that cannot break out of Envoy's format strings.
 var (
 	limitedHeader = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
-	limitedClaim  = regexp.MustCompile(`^[A-Za-z0-9_.:/@#~+-]+$`)
+	limitedClaim  = regexp.MustCompile(`^[A-Za-z0-9_.:/@#~+\\-]+$`)
 )
 
 // limit is a valid rate limit.
@@ -62,8 +62,12 @@ func (l limit) wait() int { return (int(l.class.Length.Seconds()) + l.requests -
 // addLimitsOfStrangers adds the limits that need no login, so that they also protect the login.
 func addLimitsOfStrangers(g *Guard) error {
 	all, err := limitsOf(g)
+	var texts []string
 	for _, l := range all {
-		g.describe("rateLimits", l.text)
+		texts = append(texts, l.text)
+	}
+	if len(all) > 0 {
+		g.describe("rateLimits", strings.Join(texts, "; "))
 	}
 	if all = slices.DeleteFunc(all, func(l limit) bool { return l.ofUsers }); len(all) > 0 {
 		g.await(askLimiter(all))
@@ -139,7 +143,7 @@ func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 }
 
 // setClient makes a limit one for each client.
-func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) error {
+func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) (err error) {
 	login := g.Spec.Authentication
 	switch {
 	case by.Type == v1alpha1.ByAddress && by.Name == "":
@@ -152,28 +156,41 @@ func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) error {
 	case by.Type == v1alpha1.ByClaim && (login == nil || login.JWT == nil && login.OIDC == nil):
 		return errors.New("by: a Claim needs authentication.jwt or authentication.oidc: add one")
 	case by.Type == v1alpha1.ByClaim && limitedClaim.MatchString(by.Name):
-		l.client, l.hashed, l.ofUsers = claimFormat(g.Policy, by.Name), true, true
+		l.client, err = claimFormat(g, by.Name)
+		l.hashed, l.ofUsers = true, true
 	default:
 		return fmt.Errorf("by: type %q with name %q is not valid: give Address without a name, or Header or Claim with "+
 			"one", by.Type, by.Name)
 	}
 	l.text += strings.TrimRight(" by "+strings.ToLower(string(by.Type))+" "+by.Name, " ")
-	return nil
+	return err
 }
 
-// setsHeader reports whether a login tells backends who the user is in a header.
+// setsHeader reports whether a login may set a header, whose value only then says who the user is.
 func setsHeader(login *v1alpha1.Authentication, header string) bool {
-	return login != nil && header != ""
+	same := func(h v1alpha1.ClaimHeader) bool { return strings.EqualFold(h.Header, header) }
+	switch {
+	case login == nil:
+		return false
+	case login.JWT != nil:
+		return slices.ContainsFunc(login.JWT.ClaimHeaders, same)
+	case login.OIDC != nil:
+		return slices.ContainsFunc(login.OIDC.ClaimHeaders, same)
+	}
+	return true
 }
 
 // claimFormat returns the format that yields a claim of the token that a policy has validated.
-func claimFormat(policy record.Object, claim string) string {
-	const filter = "envoy.filters.http.jwt_authn"
-	payload := policy.Namespace + "/" + policy.Name
-	if strings.Contains(claim, ":") { // a path cannot have it, and CEL takes longer to load
-		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']['%s']['%s']):%d%%", filter, payload, claim, maxKey)
+func claimFormat(g *Guard, name string) (string, error) {
+	path, err := splitClaim(name)
+	if err != nil || slices.ContainsFunc(path, func(key string) bool { return strings.Contains(key, `\`) }) {
+		return "", fmt.Errorf("by: %q is no name of a claim: write it like sub or org.id", name)
 	}
-	return fmt.Sprintf("%%DYNAMIC_METADATA(%s:%s:%s):%d%%", filter, payload, claim, maxKey)
+	path = append([]string{payloadNamespace, g.payloadKey()}, path...)
+	if strings.Contains(name, ":") { // it would separate keys; CEL takes longer to load
+		return fmt.Sprintf("%%CEL(metadata.filter_metadata['%s']):%d%%", strings.Join(path, "']['"), maxKey), nil
+	}
+	return fmt.Sprintf("%%DYNAMIC_METADATA(%s):%d%%", strings.Join(path, ":"), maxKey), nil
 }
 
 // askLimiter returns the filter that charges the buckets of some limits. No header of the client is passed on, so a
