@@ -59,7 +59,7 @@ func accessVersion(p *attach.Policy) string {
 
 func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 	problems := v.guard(p).Problems
-	out.Problems = append(out.Problems, problems...)
+	out.Problems = slices.Concat(out.Problems, problems, uncounted(v, p))
 	if len(problems) > 0 && !slices.ContainsFunc(problems, isRefusal) {
 		out.Problems = append(out.Problems, accepted(string(gatewayv1.PolicyReasonInvalid),
 			"a reference cannot be resolved, so nobody may enter its targets; see ResolvedRefs"))

@@ -48,6 +48,8 @@ type Config struct {
 	Level int
 	// KeepSpecs puts the spec of each route into its record (record.Route.Spec).
 	KeepSpecs bool
+	// RateLimitServices are those of the group. nil means that they are unknown, so no policy is said to lack one.
+	RateLimitServices *RateLimitServices
 }
 
 // Allows reports whether records may use what a format level introduced.

@@ -57,7 +57,7 @@ func compileGateway(v *view, k record.Key) compiled {
 			fmt.Sprintf("GatewayClass %q does not exist: create it, or name another in spec.gatewayClassName", class)))
 		return compiled{value: out}
 	}
-	out.Tracing = compileTracing(v, f.object)
+	out.Tracing, out.RateLimitService = compileTracing(v, f.object), v.c.cfg.rateLimitService()
 	return compiled{value: out, refs: refsOfGateway(out)}
 }
 

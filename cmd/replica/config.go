@@ -23,6 +23,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/loopback"
+	"github.com/fleetgate/fleetgate/translate"
 )
 
 // Config is the configuration of a replica. It is created only by LoadConfig, so its values are already validated.
@@ -71,6 +72,8 @@ type Config struct {
 	ClustersFrom    []clustersFrom
 	AccessPrograms  map[string]string // programs that obtain credentials, by the access provider of a ClusterProfile
 	Limits          limits
+
+	RateLimits translate.RateLimitServices
 
 	ListenAddress    string // address that Envoy's listeners bind
 	AccessLog        string // file to which every Envoy logs requests, "" = none
@@ -224,6 +227,12 @@ func settings() []setting {
 			"have it, and :: is both families everywhere", fallback: "0.0.0.0", set: setIP},
 		{name: "access-log", usage: "file to which every Envoy logs requests, such as /dev/stdout",
 			set: text(func(c *Config) *string { return &c.AccessLog })},
+		{name: "rate-limit-service", usage: "[CLUSTER=]grpc://HOST:PORT, or grpcs:// for TLS: where Envoys reach the " +
+			"service for global rate limits; without CLUSTER, those of all other clusters", list: true,
+			set: func(c *Config, v []string) error { return c.RateLimits.SetAddresses(v) }},
+		{name: "rate-limit-ca", usage: "the text of the PEM certificates that Envoys trust for a grpcs:// " +
+			"--rate-limit-service (default: those of their system)",
+			set: func(c *Config, v []string) error { return c.RateLimits.SetTrust(v[0]) }},
 		{name: "log-format", usage: "text or json", fallback: "json", set: setLogFormat},
 		{name: "log-level", usage: "debug, info, warn or error", fallback: "info",
 			set: func(c *Config, v []string) error { return c.LogLevel.UnmarshalText([]byte(v[0])) }},

@@ -431,7 +431,7 @@ func (r *replica) build() {
 		Request: r.want, SlicesFollow: r.slicesFollow, Hears: r.isFollowing,
 		Addresses: r.configuredAddresses,
 		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.key.Seal, Version: r.key.Version,
-			Committed: r.committedPayload, KeepSpecs: true,
+			Committed: r.committedPayload, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
 			Limits: r.cfg.Limits.ofNamespaces()},
 	})
 	r.leader = &shard.Leader{Store: r.db, Proposer: r.group, Weights: r.manager.Weights, Logger: r.log, Now: time.Now,

@@ -383,7 +383,8 @@ func insideCluster(address string) bool {
 
 // shared lists the optional settings that must be the same on all replicas of a group.
 var shared = []string{"access-log", "access-program", "clusters-from", "controller-name", "heartbeat-timeout", "limit",
-	"listen-address", "log-format", "log-level", "proxy-image-pull-secret", "rollout-order"}
+	"listen-address", "log-format", "log-level", "proxy-image-pull-secret", "rate-limit-ca", "rate-limit-service",
+	"rollout-order"}
 
 // sharedSettings returns the environment variables of this replica that contain shared settings.
 func sharedSettings(getenv func(string) (string, bool)) map[string]string {

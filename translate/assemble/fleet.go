@@ -144,7 +144,7 @@ func (f *fleet) desired(s *State) map[resourceKey]resource.Resource {
 			put(r)
 		}
 	}
-	for _, r := range f.identity() {
+	for _, r := range append(f.identity(), f.gateway.rateLimitCluster()...) {
 		put(r)
 	}
 	for _, r := range f.allExported(s) {

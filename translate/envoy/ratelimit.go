@@ -1,4 +1,46 @@
 package envoy
 
+import (
+	"strings"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
 // RateLimitCluster is the name of the cluster of the service that counts requests for global rate limits.
 const RateLimitCluster = "fleetgate_ratelimit"
+
+// rateLimitPause is how long a proxy stops asking an address of the service after five failures in a row. Otherwise
+// each request would wait for a service that hangs.
+const rateLimitPause = 5 * time.Second
+
+// RateLimitService returns RateLimitCluster. trust is as in BackendTLS.
+func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, error) {
+	c := edsCluster(RateLimitCluster, clusterv3.Cluster_ROUND_ROBIN)
+	resolveByDNS(c)
+	c.LoadAssignment = LoadAssignment(RateLimitCluster, []Endpoint{at})
+	// An operator chose the name, so the system's servers resolve it. A proxy that starts does not wait for them.
+	c.TypedDnsResolverConfig = &corev3.TypedExtensionConfig{Name: "envoy.network.dns_resolver.cares",
+		TypedConfig: mustAny(&caresv3.CaresDnsResolverConfig{})}
+	c.WaitForWarmOnInit = wrapperspb.Bool(false)
+	c.OutlierDetection = &clusterv3.OutlierDetection{Interval: durationpb.New(time.Second),
+		BaseEjectionTime: durationpb.New(rateLimitPause), MaxEjectionTime: durationpb.New(rateLimitPause),
+		MaxEjectionPercent: wrapperspb.UInt32(100), EnforcingSuccessRate: wrapperspb.UInt32(0)}
+	c.CommonLbConfig = &clusterv3.Cluster_CommonLbConfig{HealthyPanicThreshold: &typev3.Percent{}}
+	// After a pause, the next request gets a new connection, in case the network has dropped this one.
+	c.CloseConnectionsOnHostHealthFailure = true
+	if tls {
+		var err error
+		c.TransportSocket, err = UpstreamTLS(BackendTLS{ServerName: strings.TrimSuffix(at.Address, "."), Trust: trust,
+			Protocols: []string{"h2"}})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return c, setProtocol(c, HTTP2, nil)
+}

@@ -136,6 +136,8 @@ type Gateway struct {
 	// (see AccessOf).
 	Policies []Attached `json:",omitempty" level:"4"`
 	Access   string     `json:",omitempty" level:"4"`
+	// RateLimitService counts its requests for global rate limits, nil = none.
+	RateLimitService *RateLimitService `json:",omitempty" level:"4"`
 }
 
 // Tracing configures how the spans of a Gateway's requests are reported.

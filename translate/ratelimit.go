@@ -1,0 +1,110 @@
+package translate
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// RateLimitServices says where the proxies of each cluster reach the service for global rate limits. Records of
+// Gateways carry the address, so edge replicas need no setting. The zero value means that no cluster has one.
+type RateLimitServices struct {
+	byCluster map[string]*record.RateLimitService // "" = of all others
+	trust     []byte
+}
+
+// SetAddresses sets the addresses, each of the form [CLUSTER=]grpc://HOST:PORT, or with grpcs for TLS.
+func (s *RateLimitServices) SetAddresses(values []string) error {
+	s.byCluster = map[string]*record.RateLimitService{}
+	for _, v := range values {
+		cluster, address, named := strings.Cut(v, "=")
+		if !named {
+			cluster, address = "", v
+		}
+		service, err := parseRateLimitService(address)
+		if err != nil {
+			return err
+		}
+		if s.byCluster[cluster] != nil {
+			return fmt.Errorf("%q is a second address for the same clusters: remove one", v)
+		}
+		s.byCluster[cluster] = service
+	}
+	return nil
+}
+
+func parseRateLimitService(address string) (*record.RateLimitService, error) {
+	malformed := fmt.Errorf("%q: write grpc://HOST:PORT, or grpcs://HOST:PORT for TLS", address)
+	u, err := url.Parse(address)
+	if err != nil || address != "grpc://"+u.Host && address != "grpcs://"+u.Host {
+		return nil, malformed
+	}
+	port, err := strconv.ParseUint(u.Port(), 10, 16)
+	out := &record.RateLimitService{Host: strings.ToLower(u.Hostname()), Port: uint16(port), TLS: u.Scheme == "grpcs"}
+	ip, _ := netip.ParseAddr(out.Host)
+	switch isName := len(validation.IsDNS1123Subdomain(strings.TrimSuffix(out.Host, "."))) == 0; {
+	case err != nil || port == 0 || !isName && !ip.IsValid():
+		return nil, malformed
+	case out.TLS && ip.IsValid():
+		return nil, fmt.Errorf("%q: TLS needs the name that the certificate has, not an IP address", address)
+	}
+	return out, nil
+}
+
+// SetTrust sets the PEM certificates that proxies trust for addresses with TLS.
+func (s *RateLimitServices) SetTrust(text string) error {
+	s.trust = nil
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err != nil || block.Type != "CERTIFICATE" {
+			return errors.New("it has a PEM block that is no certificate: remove that")
+		}
+		s.trust = append(s.trust, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
+	}
+	if s.trust == nil {
+		return errors.New("it has no PEM certificate: give the text, not the name of a file")
+	}
+	return nil
+}
+
+// rateLimitService returns the service of the cluster's Gateways, nil = none.
+func (c Config) rateLimitService() *record.RateLimitService {
+	all := c.RateLimitServices
+	if all == nil || !c.Allows(format.Policies) {
+		return nil
+	}
+	service := cmp.Or(all.byCluster[c.Cluster], all.byCluster[""])
+	if service == nil || !service.TLS {
+		return service
+	}
+	out := *service
+	out.Trust = all.trust
+	return &out
+}
+
+// uncounted returns the problem of an AccessPolicy whose global limits no service counts, if it is one.
+func uncounted(v *view, p *attach.Policy) []record.Problem {
+	cfg := v.c.cfg
+	global := func(l policyv1.RateLimit) bool { return l.Scope == policyv1.ScopeGlobal }
+	if cfg.RateLimitServices == nil || cfg.rateLimitService() != nil || !cfg.Allows(format.Policies) ||
+		!slices.ContainsFunc(specOf[policyv1.AccessPolicySpec](p).RateLimits, global) {
+		return nil
+	}
+	return []record.Problem{{Condition: string(gatewayv1.RouteConditionPartiallyInvalid), Reason: "NoRateLimitService",
+		Rule: -1, Message: "rateLimits: each proxy counts on its own, because cluster " + cfg.Cluster + " has no rate " +
+			"limit service: have the chart's value rateLimits or --rate-limit-service set, or use scope Proxy"}}
+}
