@@ -48,7 +48,7 @@ placement:
   topologySpreadConstraints:
   - {maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {a: b}}}
   priorityClassName: system-cluster-critical
-rights: {references: [default, kube-system]}` + podValues + serviceValues, ""},
+rights: {references: [default, kube-system]}` + podValues + serviceValues + rateLimitValues, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			chart := output(t, render(t, test.values))
@@ -92,6 +92,10 @@ func TestChartRefusesValues(t *testing.T) {
 		"{storage: {size: 10 GB}}":   "/storage/size",
 		"{imagePullPolicy: Always}":  "'imagePullPolicy'",
 		"{rights: {references: No}}": "/rights/references",
+
+		"{rateLimits: {address: 'limits.example:8081'}}":           "/rateLimits/address",
+		"{rateLimits: {ca: ca.crt}}":                               "/rateLimits/ca",
+		"{rateLimits: {enabled: true, serviceType: LoadBalancer}}": "rateLimits.allowFrom is empty",
 
 		"{namespace: Gateways}":                                "/namespace",
 		"{imagePullSecrets: [registry]}":                       "/imagePullSecrets/0",

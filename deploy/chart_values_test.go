@@ -32,15 +32,30 @@ xdsService:
   ipFamilyPolicy: PreferDualStack
   ipFamilies: [IPv4]`
 
+const rateLimitValues = `
+rateLimits:
+  enabled: true
+  address: grpcs://limits.example:8081
+  ca: "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----"
+  image: registry.example/ratelimit:1
+  valkeyImage: registry.example/valkey:2
+  replicas: 4
+  tlsSecret: limits
+  serviceType: LoadBalancer
+  serviceAnnotations: {internal: "true"}
+  allowFrom: [10.0.0.0/8]`
+
 func TestValuesReachTheirFields(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs helm, which make test fetches")
 	}
-	all := objects(t, output(t, render(t, "namespace: gateways\nrights: {references: [shop]}"+podValues+serviceValues)))
+	all := objects(t, output(t, render(t, "namespace: gateways\nrights: {references: [shop]}"+podValues+serviceValues+
+		rateLimitValues)))
 	const (
 		set, service = "StatefulSet gateways/fleetgate", "Service gateways/fleetgate-elsewhere"
 		pod          = ".spec.template.spec"
 		env          = pod + `.containers[0].env[?(@.name=="FLEETGATE_%s")].value`
+		limits       = " gateways/fleetgate-ratelimit"
 	)
 	for _, c := range []struct{ object, path, want string }{
 		{set, pod + ".imagePullSecrets[*].name", "registry mirror"},
@@ -61,6 +76,19 @@ func TestValuesReachTheirFields(t *testing.T) {
 		{service, ".spec['type','loadBalancerClass','externalTrafficPolicy']", "LoadBalancer example.com/lb Local"},
 		{service, ".spec['ipFamilyPolicy','ipFamilies']", `PreferDualStack ["IPv4"]`},
 		{service, ".spec.loadBalancerSourceRanges[*]", "10.0.0.0/8 2001:db8::/32"},
+		{set, fmt.Sprintf(env, "RATE_LIMIT_SERVICE"),
+			"grpcs://limits.example:8081,home=grpcs://fleetgate-ratelimit.gateways.svc:8081"},
+		{set, fmt.Sprintf(env, "RATE_LIMIT_CA"), "-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----"},
+		{"Deployment" + limits, ".spec.replicas", "4"},
+		{"Deployment" + limits, pod + ".containers[0].image", "registry.example/ratelimit:1"},
+		{"Deployment" + limits, pod + ".volumes[1].secret.secretName", "limits"},
+		{"Deployment gateways/fleetgate-valkey", pod + ".containers[0].image", "registry.example/valkey:2"},
+		{"Deployment gateways/fleetgate-valkey", pod + ".imagePullSecrets[*].name", "registry mirror"},
+		{"Deployment gateways/fleetgate-valkey", pod + ".securityContext",
+			`{"runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}}`},
+		{"Service" + limits, ".spec['type','loadBalancerSourceRanges']", `LoadBalancer ["10.0.0.0/8"]`},
+		{"Service" + limits, ".metadata.annotations['internal','owner']", "true ops"},
+		{"NetworkPolicy" + limits, ".spec.ingress[0].from[1].ipBlock.cidr", "10.0.0.0/8"},
 	} {
 		var got strings.Builder
 		path := jsonpath.New(c.object)

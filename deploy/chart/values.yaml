@@ -59,6 +59,26 @@ xdsService:
   ipFamilyPolicy: ""
   ipFamilies: []
 
+# The service that counts requests for rate limits with scope Global: see deploy/docs/rate-limits.md.
+rateLimits:
+  # Installs envoyproxy/ratelimit and Valkey, for the Envoys of this cluster.
+  enabled: false
+  # grpc://HOST:PORT, or grpcs:// for TLS: a service of your own. With enabled, where other clusters reach this one.
+  address: ""
+  # PEM certificates that Envoys trust for TLS; "" = those of their system.
+  ca: ""
+  # The others apply with enabled.
+  image: envoyproxy/ratelimit:3fb70258
+  valkeyImage: valkey/valkey:9.1.0-alpine
+  replicas: 2 # of envoyproxy/ratelimit
+  # A Secret of type kubernetes.io/tls, for fleetgate-ratelimit.NAMESPACE.svc and the host of address; "" = no TLS.
+  tlsSecret: ""
+  # Of the Service fleetgate-ratelimit.
+  serviceType: ClusterIP
+  serviceAnnotations: {}
+  # Address ranges that may connect beside the Envoys that Fleetgate runs in this cluster. A LoadBalancer needs some.
+  allowFrom: []
+
 rights:
   # Namespaces in which it may read the Secrets and ConfigMaps that Gateways and policies refer to; [] = all.
   references: []

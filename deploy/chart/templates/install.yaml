@@ -10,6 +10,7 @@ Values that earlier charts lacked may be missing, because helm upgrade --reuse-v
 {{- end }}
 {{- include "fleetgate.metadata" (list $object.metadata $.Values.commonLabels $.Values.commonAnnotations) }}
 {{- if eq $object.kind "StatefulSet" }}
+{{- include "fleetgate.rateLimitSettings" (list $object $.Values $namespace) }}
 {{- include "fleetgate.replicas" (list $object $.Values) }}
 {{- end }}
 {{- if and (eq $object.kind "ClusterRoleBinding") (eq $object.metadata.name "fleetgate-references") $.Values.rights.references }}
