@@ -7,6 +7,8 @@ LINT   := $(CACHE)/bin/golangci-lint-2.15.0
 SUM    := $(CACHE)/bin/gotestsum-1.13.0
 GEN    := $(CACHE)/bin/controller-gen-0.23.0
 HELM   := $(CACHE)/helm-4.1.3/helm
+VALKEY := $(CACHE)/valkey-9.1.0/bin/valkey-server
+LIMITS := $(CACHE)/ratelimit-3fb70258/ratelimit
 # Code that is newer than this commit must pass the linter.
 BASE   := 7663c32
 SYFT   := $(CACHE)/syft-1.44.0/syft
@@ -59,7 +61,7 @@ check: lint $(ENVOY) ## What a change must pass: lint, go vet, unit tests; under
 test: $(GO) $(LINT) $(SUM) ## All that must hold, and what CI runs: lint, unit tests, a tenth of `measure`, the conformance suite and the labs (PACKAGES=./xds/... for some)
 	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test $(PACKAGES)
 
-tools: $(ENVOY) $(KUBE) $(HELM) ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm
+tools: $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
 
 lab: $(GO) $(ENVOY) $(KUBE) ## The labs on a local Kubernetes, from install to uninstall
 	$(GO) test -v -timeout 30m ./loadtest/promises/lab
@@ -67,8 +69,8 @@ lab: $(GO) $(ENVOY) $(KUBE) ## The labs on a local Kubernetes, from install to u
 oldest: $(GO) $(ENVOY) $(KUBE) ## The first lab on the oldest supported Kubernetes and Gateway API, which it fetches
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestMeasureOldestVersions$$' ./loadtest/promises/lab
 
-measure: build $(ENVOY) $(KUBE) ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
-	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m -v -run '^TestMeasure' ./translate/assemble ./cluster/member/kube ./loadtest/...
+measure: build tools ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m -v -run '^TestMeasure' ./translate/assemble ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -timeout 24h ./cluster/sim -sim.owners -sim.seeds $(or $(SEEDS),10000)
 	$(FUZZ)
 
@@ -120,6 +122,13 @@ $(HELM):
 
 $(SYFT):
 	@$(PYTHON) deploy/fetch.py syft $(@D)
+
+$(VALKEY):
+	@$(PYTHON) deploy/fetch.py valkey $(dir $(@D))
+
+$(LIMITS): | $(GO)
+	@echo "build: envoyproxy/ratelimit (once)"
+	@GOBIN=$(@D) $(GO) install github.com/envoyproxy/ratelimit/src/service_cmd@v1.4.1-0.20260122083618-3fb702589d36 && mv $(@D)/service_cmd $@
 
 $(KUBE): | $(GO)
 	@$(GO) run ./loadtest/kube build

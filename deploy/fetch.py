@@ -6,6 +6,7 @@
     python3 deploy/fetch.py syft DIRECTORY                 syft, which writes the SBOMs of a release
     python3 deploy/fetch.py oauth2-proxy DIRECTORY         oauth2-proxy, for the test of forward authentication
     python3 deploy/fetch.py kubernetes DIRECTORY           the control plane of the oldest supported Kubernetes
+    python3 deploy/fetch.py valkey DIRECTORY               Valkey, in which tests count requests for global rate limits
 
 Wheels are pinned in deploy/tools.txt, packages of conda-forge here. The latter stay available after a newer one is out.
 """
@@ -29,6 +30,8 @@ SYFT = ("syft ==1.44.0 hfc2019e_0", "52dd0df33a38f6c4d226431bba6da36e6af9a7ed85d
 OAUTH2_PROXY = ("oauth2-proxy ==7.15.1 ha8f183a_0", "8783036839c1f9ea9bf7225aa0c2ac33243628e574385eea63865077d99835f5")
 KUBERNETES = ("kubernetes-server ==1.30.3 haa56f51_0",
               "f56586392571c56af013cdf364167ae8dc7d7ab93acc06bab90d5133f62a60f6")
+VALKEY = ("valkey-server ==9.1.0 h519b1b1_0", "0246587170f378baf8f72175e680b049abe39cf5ce412b6f1635fa12f93a1806")
+OPENSSL = ("openssl ==3.6.5 h781a0a9_0", "9c1533f1cf784f0e250919c0c9762d0b0e6bc727a79290ffb7cea1ceca1d038c")
 
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 LOADERS = {"amd64": "lib64/ld-linux-x86-64.so.2", "arm64": "lib/ld-linux-aarch64.so.1"}
@@ -105,5 +108,8 @@ elif sys.argv[1] == "oauth2-proxy":
 elif sys.argv[1] == "kubernetes":
     programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"]
     from_conda_forge(KUBERNETES, "linux-64", {f"bin/{name}": pathlib.Path(sys.argv[2]) / name for name in programs})
+elif sys.argv[1] == "valkey":
+    for package, paths in (OPENSSL, ["lib/libssl.so.3", "lib/libcrypto.so.3"]), (VALKEY, ["bin/valkey-server"]):
+        from_conda_forge(package, "linux-64", {path: pathlib.Path(sys.argv[2]) / path for path in paths})
 else:
     from_conda_forge(HELM, "linux-64", {"bin/helm": pathlib.Path(sys.argv[2]) / "helm"})
