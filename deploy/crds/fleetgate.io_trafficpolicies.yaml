@@ -55,6 +55,36 @@ spec:
           spec:
             description: TrafficPolicySpec holds independent settings.
             properties:
+              circuitBreaker:
+                description: circuitBreaker limits what each proxy asks of a backend
+                  at once. Requests beyond it are answered with 503.
+                properties:
+                  maxConnections:
+                    description: maxConnections is the number of connections. Further
+                      requests wait, and further TCP connections are closed.
+                    format: int32
+                    minimum: 1
+                    type: integer
+                  maxPendingRequests:
+                    description: maxPendingRequests is the number of requests that
+                      wait for a connection.
+                    format: int32
+                    minimum: 1
+                    type: integer
+                  maxRequests:
+                    description: maxRequests is the number of requests in progress.
+                    format: int32
+                    minimum: 1
+                    type: integer
+                  maxRetries:
+                    description: |-
+                      maxRetries is the number of retries in progress. The default is 1024. The retry budget of an
+                      XBackendTrafficPolicy replaces it.
+                    format: int32
+                    maximum: 1024
+                    minimum: 0
+                    type: integer
+                type: object
               compression:
                 description: |-
                   compression lists the algorithms that compress responses, in order of preference. An empty list switches off
@@ -69,6 +99,25 @@ spec:
                 maxItems: 3
                 type: array
                 x-kubernetes-list-type: set
+              connectTimeout:
+                description: connectTimeout is how long a proxy waits for a connection
+                  to an endpoint, including TLS. The default is 5s.
+                maxLength: 28
+                pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                type: string
+                x-kubernetes-validations:
+                - message: must be between 10ms and 2m
+                  rule: duration(self) >= duration('10ms') && duration(self) <= duration('2m')
+              connectionIdleTimeout:
+                description: |-
+                  connectionIdleTimeout is how long a proxy keeps an HTTP connection to an endpoint without requests. It should be
+                  shorter than the backend's own. The default is 1500ms, and 1m for HTTP/2.
+                maxLength: 28
+                pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                type: string
+                x-kubernetes-validations:
+                - message: must be between 100ms and 1h
+                  rule: duration(self) >= duration('100ms') && duration(self) <= duration('1h')
               errorPages:
                 description: |-
                   errorPages replace the bodies of errors, be they a backend's or the proxy's. Together they have at most 32 KiB.
@@ -129,6 +178,159 @@ spec:
                 description: grpcWeb translates the gRPC-Web requests of browsers
                   to gRPC.
                 type: boolean
+              healthCheck:
+                description: healthCheck makes each proxy check each endpoint. One
+                  that fails gets no traffic, unless all fail.
+                properties:
+                  healthyThreshold:
+                    description: healthyThreshold is the number of successes in a
+                      row that bring it back. The default is 1.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                  host:
+                    description: host is the Host header. The default is the backend's
+                      hostname if it has one, else NAME.NAMESPACE.
+                    maxLength: 259
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$
+                    type: string
+                  interval:
+                    description: interval is the time between two checks of an endpoint
+                      by one proxy. The default is 5s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 1h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('1h')
+                  path:
+                    description: path is the path of the request. The default is /.
+                    maxLength: 1024
+                    pattern: ^/[!-~]*$
+                    type: string
+                  service:
+                    description: service is the gRPC service to ask about. By default,
+                      the question is about the whole server.
+                    maxLength: 253
+                    pattern: ^[!-~]+$
+                    type: string
+                  statuses:
+                    description: statuses are those of a healthy endpoint. The default
+                      is 200 to 399.
+                    items:
+                      format: int32
+                      maximum: 599
+                      minimum: 200
+                      type: integer
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  timeout:
+                    description: timeout is how long a check may take. The default
+                      is 1s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 10ms and 1500ms
+                      rule: duration(self) >= duration('10ms') && duration(self) <=
+                        duration('1500ms')
+                  type:
+                    description: |-
+                      type is HTTP for a GET request, GRPC for grpc.health.v1, or TCP for a connection. None lifts the check of a less
+                      specific policy.
+                    enum:
+                    - HTTP
+                    - GRPC
+                    - TCP
+                    - None
+                    type: string
+                  unhealthyThreshold:
+                    description: unhealthyThreshold is the number of failures in a
+                      row that take an endpoint out. The default is 2.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                required:
+                - type
+                type: object
+                x-kubernetes-validations:
+                - message: path and statuses need type HTTP
+                  rule: self.type == 'HTTP' || !(has(self.path) || has(self.statuses))
+                - message: service needs type GRPC
+                  rule: self.type == 'GRPC' || !has(self.service)
+                - message: host needs type HTTP or GRPC
+                  rule: self.type in ['HTTP', 'GRPC'] || !has(self.host)
+              loadBalancing:
+                description: loadBalancing says how an endpoint is chosen. The default
+                  is LeastRequest, and RoundRobin for TCP and TLS routes.
+                properties:
+                  by:
+                    description: by is what ConsistentHash keeps on one endpoint.
+                      Requests that lack it go to a random one.
+                    properties:
+                      lifetime:
+                        description: lifetime makes proxies set the cookie if a request
+                          lacks it. With 0s, it lasts for the browser's session.
+                        maxLength: 28
+                        pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be at most 9600h
+                          rule: duration(self) <= duration('9600h')
+                      name:
+                        description: name is the name of the header, cookie or query
+                          parameter.
+                        maxLength: 256
+                        pattern: ^[-A-Za-z0-9!#$%&'*+.^_|~]+$
+                        type: string
+                      type:
+                        description: type is the kind of key. Address is that of the
+                          client.
+                        enum:
+                        - Header
+                        - Cookie
+                        - QueryParameter
+                        - Address
+                        type: string
+                    required:
+                    - type
+                    type: object
+                    x-kubernetes-validations:
+                    - message: type Address has no name, and all others need one
+                      rule: (self.type == 'Address') != has(self.name)
+                    - message: lifetime needs type Cookie
+                      rule: self.type == 'Cookie' || !has(self.lifetime)
+                  slowStart:
+                    description: slowStart is the time in which the share of a new
+                      endpoint grows from a tenth to the full one.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 1h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('1h')
+                  type:
+                    description: type is the algorithm.
+                    enum:
+                    - LeastRequest
+                    - RoundRobin
+                    - Random
+                    - ConsistentHash
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-validations:
+                - message: type ConsistentHash needs by, and no other type has it
+                  rule: (self.type == 'ConsistentHash') == has(self.by)
+                - message: slowStart needs type LeastRequest or RoundRobin
+                  rule: self.type in ['LeastRequest', 'RoundRobin'] || !has(self.slowStart)
               maxRequestBody:
                 anyOf:
                 - type: integer
@@ -138,6 +340,47 @@ spec:
                   lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
+              outlierDetection:
+                description: outlierDetection makes each proxy avoid, for a while,
+                  endpoints whose requests fail.
+                properties:
+                  consecutiveErrors:
+                    description: |-
+                      consecutiveErrors is the number of 5xx responses and failed connections in a row that eject an endpoint. The
+                      default is 5. 0 lifts the detection of a less specific policy.
+                    format: int32
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                  ejectionTime:
+                    description: |-
+                      ejectionTime is the length of the first ejection. Each further one in a row is longer by as much, up to ten times
+                      this value. The default is 30s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 1h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('1h')
+                  maxEjectedPercent:
+                    description: |-
+                      maxEjectedPercent is the largest share of the endpoints that is ejected at once. One endpoint always can be. The
+                      default is 50.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                type: object
+              proxyProtocol:
+                description: |-
+                  proxyProtocol is the version of the PROXY protocol by which each connection tells the backend the client's
+                  address. None lifts the setting of a less specific policy.
+                enum:
+                - V1
+                - V2
+                - None
+                type: string
               streamIdleTimeout:
                 description: |-
                   streamIdleTimeout ends a request, gRPC stream or WebSocket that is silent in both directions for so long. The
@@ -203,6 +446,38 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              tcpKeepalive:
+                description: tcpKeepalive says how proxies notice that the endpoint
+                  of a silent connection is gone.
+                properties:
+                  idle:
+                    description: idle is how long a connection is silent before the
+                      first probe. The default is 2m.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 2h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('2h')
+                  interval:
+                    description: interval is the time between probes. The default
+                      is 30s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 2h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('2h')
+                  probes:
+                    description: probes is the number of unanswered probes that close
+                      the connection. The default is 4.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                type: object
               upgrades:
                 description: |-
                   upgrades lists the protocols that requests may switch to, besides WebSocket. An empty list switches off those of
