@@ -72,14 +72,15 @@ func backendName(service string, port int32, consumer string) string {
 	return record.Join(service, strconv.Itoa(int(port)), consumer)
 }
 
-// splitBackend parses a name made by backendName. ok is false if another version wrote the name in a different format.
+// splitBackend parses a name made by backendName or ruleCompiler.variant. ok is false if another version wrote the name
+// in a different format.
 func splitBackend(name string) (service string, port int32, consumer string, ok bool) {
 	parts := strings.Split(name, "/")
-	if len(parts) != 3 {
+	if len(parts) < 3 {
 		return "", 0, "", false
 	}
 	n, err := strconv.ParseUint(parts[1], 10, 16)
-	consumer = strings.TrimSuffix(parts[2], mirrorSuffix)
+	consumer = strings.TrimSuffix(parts[len(parts)-1], mirrorSuffix)
 	return parts[0], int32(n), consumer, err == nil && slices.Contains(consumers, consumer)
 }
 
@@ -160,9 +161,17 @@ func (f *serviceFact) port(number int32, consumer string) (port servicePort, rea
 	return f.ports[i], ""
 }
 
-// compileBackend compiles the Envoy cluster of a (service, port, consumer). The record is marked Missing if the port
-// does not exist.
+// compileBackend compiles the record of a backend: its cluster, and the policies that assembly applies to it.
 func compileBackend(v *view, k record.Key) compiled {
+	out := compileCluster(v, k)
+	b := out.value.(record.Backend)
+	b.Policies = backendPolicies(v, k)
+	return compiled{value: b, refs: out.refs}
+}
+
+// compileCluster compiles the Envoy cluster of a (service, port, consumer). The record is marked Missing if the port
+// does not exist.
+func compileCluster(v *view, k record.Key) compiled {
 	switch in := backendObject(k); in.kind {
 	case kindXBackend:
 		return compileXBackend(v, k, in.name)
@@ -242,6 +251,7 @@ func (v *view) usableEndpoints(k record.Key, service *serviceFact, all []*sliceF
 		return out
 	}
 	if ready := collect(all); len(ready) > 0 || !v.c.cfg.Allows(format.Terminating) {
+		v.addHints(ready, all, port)
 		return v.permittedEndpoints(k, ready)
 	}
 	leaving := make([]*sliceFact, len(all))

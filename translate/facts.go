@@ -89,6 +89,8 @@ type sliceFact struct {
 	ports       []slicePort
 	addresses   []string // of ready endpoints
 	terminating []string // addresses of endpoints that are terminating, and still serve
+	// hints are by address, nil = none has any.
+	hints map[string]*discoveryv1.EndpointHints
 }
 
 type slicePort struct {
@@ -245,6 +247,7 @@ func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
 		f.ports = append(f.ports, port)
 	}
 	for _, e := range s.Endpoints {
+		f.noteHints(&e)
 		into := &f.addresses
 		if c := e.Conditions; !trueByDefault(c.Ready) {
 			if !trueByDefault(c.Serving) || !value(c.Terminating) {

@@ -56,7 +56,7 @@ var internal = map[string][]string{
 		"cluster/policy/v1alpha1", "translate/event", "translate/kinds"},
 	"translate": {"cluster/fleet/v1alpha1", "translate/address", "translate/envoy", "translate/event",
 		"cluster/policy/v1alpha1", "translate/format", "translate/internal/attach", "translate/internal/feature",
-		"translate/kinds", "translate/record", "translate/smallset"},
+		"translate/kinds", "translate/record", "translate/smallset", "xds/resource"},
 	"translate/kinds": {"cluster/fleet/v1alpha1", "cluster/policy/v1alpha1", "translate/event",
 		"translate/record"},
 	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/credential", "translate/envoy",

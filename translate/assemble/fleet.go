@@ -244,6 +244,9 @@ func (s *State) backend(k record.Key, g *gateway) []resource.Resource {
 		if cluster, ok = s.withMembers(cluster, k, b, g); !ok {
 			return nil
 		}
+		if cluster, ok = g.tuned(cluster, k, b); !ok {
+			return nil
+		}
 		endpoints := s.importedEndpoints(k, b, g.fleet, s.endpoints(g.fleet))
 		if !s.detourNamed(k, b.Import) {
 			return []resource.Resource{cluster, endpoints}
@@ -254,6 +257,9 @@ func (s *State) backend(k record.Key, g *gateway) []resource.Resource {
 		return []resource.Resource{cluster}
 	}
 	if cluster, ok = s.withTLS(cluster, b, g); !ok {
+		return nil
+	}
+	if cluster, ok = g.tuned(cluster, k, b); !ok {
 		return nil
 	}
 	out := []resource.Resource{cluster}

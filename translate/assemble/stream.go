@@ -314,7 +314,8 @@ func (st *stream) cluster(g *gateway, s *State) (resource.Resource, *clusterv3.C
 			out.Uses = withUses(out.Uses, socket.tls)
 		}
 	}
-	return out, c, nil
+	err := st.tune(c, g, s, &out)
+	return out, c, err
 }
 
 // endpoints returns the endpoints of the winner's backends. Each backend is a locality with its weight.

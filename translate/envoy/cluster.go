@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
@@ -15,6 +16,7 @@ import (
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
@@ -50,7 +52,9 @@ func HostCluster(name, hostname string, port uint32, protocol Protocol,
 
 // HostEndpoint returns an endpoint whose hostname the proxies resolve. The trailing dot prevents the proxy's DNS search
 // domains from turning the name into that of a Service in another namespace.
-func HostEndpoint(hostname string, port uint32) Endpoint { return Endpoint{hostname + ".", port} }
+func HostEndpoint(hostname string, port uint32) Endpoint {
+	return Endpoint{Address: hostname + ".", Port: port}
+}
 
 // resolveByDNS replaces EDS with DNS: proxies resolve the endpoints of the cluster, and refresh them according to the
 // TTL. They use IPv6 only if there is no IPv4 address, because a proxy without IPv6 connectivity would otherwise fail
@@ -71,10 +75,11 @@ func setOptions(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions) error {
 	if err != nil {
 		return err
 	}
-	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{
-		"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": options}
+	c.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: options}
 	return nil
 }
+
+const httpOptionsName = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions"
 
 // edsCluster returns the settings that all our clusters share.
 func edsCluster(name string, policy clusterv3.Cluster_LbPolicy) *clusterv3.Cluster {
@@ -167,6 +172,19 @@ func http2ToBackends() *corev3.Http2ProtocolOptions {
 type Endpoint struct {
 	Address string // IP address, or a DNS name in a HostEndpoint
 	Port    uint32
+	Hints   string // keys for its metadata, separated by spaces: they name the proxies that should prefer it
+}
+
+// metadata returns the metadata with the hints of an endpoint, nil = it has none.
+func (e Endpoint) metadata() *corev3.Metadata {
+	if e.Hints == "" {
+		return nil
+	}
+	hints := &structpb.Struct{Fields: map[string]*structpb.Value{}}
+	for hint := range strings.FieldsSeq(e.Hints) {
+		hints.Fields[hint] = structpb.NewBoolValue(true)
+	}
+	return &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{"hints": hints}}
 }
 
 // LoadAssignment returns the endpoints of a cluster, sorted and without duplicates. With an empty set, Envoy answers
@@ -186,6 +204,7 @@ func LoadAssignment(cluster string, endpoints []Endpoint) *endpointv3.ClusterLoa
 		all.LbEndpoints = append(all.LbEndpoints, &endpointv3.LbEndpoint{
 			HostIdentifier: &endpointv3.LbEndpoint_Endpoint{Endpoint: &endpointv3.Endpoint{Address: socket(e.Address,
 				e.Port)}},
+			Metadata: e.metadata(),
 		})
 	}
 	out.Endpoints = []*endpointv3.LocalityLbEndpoints{all}

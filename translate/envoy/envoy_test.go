@@ -174,7 +174,8 @@ func TestLookUpStream(t *testing.T) {
 // TestStreamAssignment checks the splicing against the protos: parts keep their weights, and the share of a part
 // without endpoints is refused.
 func TestStreamAssignment(t *testing.T) {
-	two := must(Marshal(LoadAssignment("a", []Endpoint{{"10.0.0.1", 80}, {"10.0.0.2", 80}})))(t)
+	two := must(Marshal(LoadAssignment("a", []Endpoint{{Address: "10.0.0.1", Port: 80},
+		{Address: "10.0.0.2", Port: 80}})))(t)
 	none := must(Marshal(LoadAssignment("b", nil)))(t)
 	got := &endpointv3.ClusterLoadAssignment{}
 	if err := proto.Unmarshal(StreamAssignment("s", []StreamPart{{"a", 9, two}, {"b", 1, none}, {"gone", 2, nil}}),
@@ -186,7 +187,8 @@ func TestStreamAssignment(t *testing.T) {
 		name      string
 		weight    uint32
 		endpoints []Endpoint
-	}{{"a", 9, []Endpoint{{"10.0.0.1", 80}, {"10.0.0.2", 80}}}, {"refused", 3, []Endpoint{{"127.0.0.1", 0}}}} {
+	}{{"a", 9, []Endpoint{{Address: "10.0.0.1", Port: 80}, {Address: "10.0.0.2", Port: 80}}},
+		{"refused", 3, []Endpoint{{Address: "127.0.0.1", Port: 0}}}} {
 		group := LoadAssignment("", p.endpoints).Endpoints[0]
 		group.Locality = &corev3.Locality{Zone: p.name}
 		group.Metadata = &corev3.Metadata{FilterMetadata: map[string]*structpb.Struct{
@@ -220,7 +222,8 @@ func TestEmptyAssignment(t *testing.T) {
 	if a := LoadAssignment("c", nil); len(a.Endpoints) != 0 || a.ClusterName != "c" {
 		t.Errorf("got %v", a)
 	}
-	a := LoadAssignment("c", []Endpoint{{"10.0.0.2", 80}, {"10.0.0.1", 80}, {"10.0.0.2", 80}})
+	a := LoadAssignment("c", []Endpoint{{Address: "10.0.0.2", Port: 80}, {Address: "10.0.0.1", Port: 80},
+		{Address: "10.0.0.2", Port: 80}})
 	if n := len(a.Endpoints[0].LbEndpoints); n != 2 {
 		t.Errorf("%d endpoints after removing duplicates, want 2", n)
 	}

@@ -30,7 +30,8 @@ func partOfMember(name string) *corev3.Metadata {
 // TestImportAssignment: the proxy's own cluster keeps its priority even without endpoints, so that the others keep
 // theirs.
 func TestImportAssignment(t *testing.T) {
-	one, two := []Endpoint{{"10.0.0.1", 80}}, []Endpoint{{"10.1.0.1", 80}, {"10.1.0.2", 80}}
+	one := []Endpoint{{Address: "10.0.0.1", Port: 80}}
+	two := []Endpoint{{Address: "10.1.0.1", Port: 80}, {Address: "10.1.0.2", Port: 80}}
 	group := func(cluster string, priority uint32, endpoints []Endpoint) *endpointv3.LocalityLbEndpoints {
 		out := &endpointv3.LocalityLbEndpoints{}
 		if len(endpoints) > 0 {
@@ -65,9 +66,9 @@ func TestImportAssignment(t *testing.T) {
 // TestStreamOfImport: streams go to other clusters only if the proxy's own one has no endpoints. Endpoints that need
 // TLS are marked.
 func TestStreamOfImport(t *testing.T) {
-	in := map[string][]Endpoint{"east": {{"10.0.0.1", 80}}, "north": {{"10.1.0.1", 80}}, "west": {{"10.2.0.1", 80}}}
+	in := map[string][]Endpoint{"east": {{Address: "10.0.0.1", Port: 80}}, "north": {{Address: "10.1.0.1", Port: 80}}, "west": {{Address: "10.2.0.1", Port: 80}}}
 	for own, want := range map[string][]Endpoint{"east": in["east"],
-		"south": {{"10.0.0.1", 80}, {"10.1.0.1", 80}, {"10.2.0.1", 80}}} {
+		"south": {{Address: "10.0.0.1", Port: 80}, {Address: "10.1.0.1", Port: 80}, {Address: "10.2.0.1", Port: 80}}} {
 		got := &endpointv3.ClusterLoadAssignment{}
 		if err := proto.Unmarshal(StreamOfImport(importMembers(t, own, in)), got); err != nil {
 			t.Fatal(err)

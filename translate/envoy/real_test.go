@@ -46,7 +46,7 @@ func TestRealEnvoyAccepts(t *testing.T) {
 				must(Cluster("h2", HTTP2, nil))(t),
 				must(Cluster(CollectorCluster, HTTP2, nil))(t),
 				{Name: "xds", ClusterDiscoveryType: &clusterv3.Cluster_Type{Type: clusterv3.Cluster_STATIC},
-					LoadAssignment:                LoadAssignment("xds", []Endpoint{{"127.0.0.1", 1}}),
+					LoadAssignment:                LoadAssignment("xds", []Endpoint{{Address: "127.0.0.1", Port: 1}}),
 					TypedExtensionProtocolOptions: must(Cluster("h2", HTTP2, nil))(t).TypedExtensionProtocolOptions},
 			},
 		},

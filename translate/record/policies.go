@@ -22,6 +22,8 @@ type Setting struct {
 	Filter string `json:",omitempty"` // the HTTP filter that Config is for
 	Config []byte `json:",omitempty"` // google.protobuf.Any
 	Action []byte `json:",omitempty"` // envoy.config.route.v3.RouteAction: fields for routes that forward
+	// Cluster is an envoy.config.cluster.v3.Cluster with the fields that it changes for backends: see envoy.Tune.
+	Cluster []byte `json:",omitempty"`
 }
 
 // Guard is what an AccessPolicy makes requests pass.

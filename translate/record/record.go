@@ -379,7 +379,8 @@ type Backend struct {
 	// Import is set if the backend is a ServiceImport. Assembly then takes the endpoints and the protocol from the exports
 	// of the member clusters, and Bytes lacks the protocol. nil = the backend belongs to one cluster.
 	Import *Import `json:",omitempty"`
-	// Policies are the TrafficPolicies that apply to it.
+	// Policies are the TrafficPolicies of its route, rule, Service and port, in this order: for each field, the last one
+	// wins. Assembly applies them to the cluster, with those of the Gateway for the remaining fields.
 	Policies []Attached `json:",omitempty" level:"4"`
 }
 

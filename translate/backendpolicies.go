@@ -1,0 +1,115 @@
+package translate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The backend fields of a TrafficPolicy are settings of an Envoy cluster. A rule that has some therefore needs a
+// variant of its backend. The variant's name lists the policies before the consumer, as in
+// "web/80/shop:of-route/shop:of-rule:rule/auto", because the shard that compiles it knows only that name. The name
+// stays the same while the policies are edited.
+
+// backendSettings compiles the backend fields of a TrafficPolicy.
+func backendSettings(p *attach.Policy) ([]record.Setting, []record.Problem) {
+	return feature.Backend(&specOf[policyv1.TrafficPolicySpec](p).BackendSettings)
+}
+
+// variant returns the backend with the settings of the rule's policies.
+func (r *ruleCompiler) variant(backend record.Key) record.Key {
+	var policies []string
+	target := targetOfObject(r.spec.object)
+	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
+		p := r.policies.traffic.Winner(target)
+		if p != nil && len(settingsFor(backend, p)) > 0 {
+			policies = append(policies, strings.TrimSuffix(p.Object.Namespace+":"+p.Object.Name+":"+target.Section, ":"))
+		}
+	}
+	if len(policies) == 0 {
+		return backend
+	}
+	if backendObject(backend).kind == kindXBackend {
+		r.use(backend) // its pods are looked up only while one of record.Pods.Backends is referred to
+	}
+	parts := strings.Split(backend.Name, "/")
+	backend.Name = strings.Join(slices.Insert(parts, 2, policies...), "/")
+	return backend
+}
+
+// settingsFor returns the settings of a policy that apply to a backend.
+func settingsFor(backend record.Key, p *attach.Policy) []record.Setting {
+	all, _ := backendSettings(p)
+	return slices.DeleteFunc(all, func(s record.Setting) bool { return !backend.Takes(s.Field) })
+}
+
+// backendPolicies returns the TrafficPolicies of a backend, the most specific one last: those of the route and the
+// rule, and those of the Service or XBackend and the port.
+func backendPolicies(v *view, k record.Key) (out []record.Attached) {
+	if !v.c.cfg.Allows(format.Policies) {
+		return nil
+	}
+	add := func(p *attach.Policy, section string) {
+		if p != nil {
+			out = append(out, record.Attached{Policy: p.Object, Section: section, Settings: settingsFor(k, p)})
+		}
+	}
+	parts := strings.Split(k.Name, "/")
+	for i := 2; i < len(parts)-1; i++ {
+		namespace, rest, _ := strings.Cut(parts[i], ":")
+		name, rule, _ := strings.Cut(rest, ":")
+		add(fact[attach.Policy](v, kindTrafficPolicy, namespace, name), rule)
+	}
+	target := targetOfBackend(k)
+	if backendOfTarget(target) == "" {
+		return out
+	}
+	all := v.candidates(kindTrafficPolicy, k.Namespace, target)
+	if add(all.Winner(target), ""); len(all) == 0 || !isService(target) {
+		return out
+	}
+	if port, _, _ := findPort(v, k); port.name != "" {
+		target.Section = port.name
+		add(all.Winner(target), port.name)
+	}
+	return out
+}
+
+// gatewayDefaults returns the backend settings that a policy gives all backends of a Gateway, if that is its target.
+func gatewayDefaults(p *attach.Policy, t attach.Target) (out []record.Setting) {
+	if isGateway(t) && t.Section == "" {
+		out, _ = backendSettings(p)
+	}
+	return out
+}
+
+// misplacedFields returns a problem for each target on which some fields of a policy have no effect.
+func misplacedFields(p *attach.Policy, effects []feature.Effect) (out []record.Problem) {
+	var ofRequests, ofBackends []string
+	for _, e := range effects {
+		ofRequests = append(ofRequests, e.Field)
+	}
+	settings, _ := backendSettings(p)
+	for _, s := range settings {
+		ofBackends = append(ofBackends, s.Field)
+	}
+	for _, t := range p.Targets {
+		fields, instead := ofRequests, "a route or a Gateway"
+		if t.Kind == "ListenerSet" || isGateway(t) && t.Section != "" { // all listeners share a backend's cluster
+			fields, instead = ofBackends, "a Service, a route or a whole Gateway"
+		} else if backendOfTarget(t) == "" {
+			continue
+		}
+		if len(fields) > 0 {
+			out = append(out, record.Problem{Condition: "PartiallyInvalid", Reason: "UnsupportedValue", Rule: -1,
+				Message: fmt.Sprintf("%s: no effect on %s: target %s", strings.Join(fields, ", "), t, instead)})
+		}
+	}
+	return out
+}

@@ -1,0 +1,201 @@
+package envoy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	proxyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/proxy_protocol/v3"
+	rawv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/raw_buffer/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// A patch is a marshalled Cluster with only the fields that one setting of a policy changes. It cannot simply be
+// appended to a cluster: protobuf would add its thresholds to the list, and merge 0.5 s into 5 s as 5.5 s.
+
+// MarshalPatch validates a patch as a part of a cluster, and marshals it.
+func MarshalPatch(patch *clusterv3.Cluster) ([]byte, error) {
+	b, err := marshalPartial(patch)
+	if err != nil {
+		return nil, err
+	}
+	c, err := Cluster("trial", HTTP2, nil)
+	if err == nil {
+		err = Tune(c, "trial", [][]byte{b})
+	}
+	if err == nil {
+		_, err = Marshal(c)
+	}
+	return b, err
+}
+
+// PatchOptions makes a patch set the idle timeout or the hash policy of HTTP. Tune validates them.
+func PatchOptions(patch *clusterv3.Cluster, http *httpv3.HttpProtocolOptions) error {
+	options := &anypb.Any{}
+	patch.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: options}
+	return anypb.MarshalFrom(options, http, proto.MarshalOptions{Deterministic: true})
+}
+
+// optionsOf returns the HTTP options of a cluster or a patch, nil = it has none.
+func optionsOf(c *clusterv3.Cluster) (*httpv3.HttpProtocolOptions, error) {
+	packed := c.TypedExtensionProtocolOptions[httpOptionsName]
+	if packed == nil {
+		return nil, nil
+	}
+	out := &httpv3.HttpProtocolOptions{}
+	return out, packed.UnmarshalTo(out)
+}
+
+// TuneBytes is like Tune, for a marshalled cluster.
+func TuneBytes(cluster []byte, host string, patches [][]byte) ([]byte, error) {
+	var c clusterv3.Cluster
+	if err := proto.Unmarshal(cluster, &c); err != nil {
+		return nil, fmt.Errorf("envoy: read a cluster: %w", err)
+	}
+	if err := Tune(&c, host, patches); err != nil {
+		return nil, err
+	}
+	return marshalPartial(&c)
+}
+
+// Tune applies patches of different settings to a cluster that already has its TLS. host is the Host header of health
+// checks, unless they or the cluster have a hostname.
+func Tune(c *clusterv3.Cluster, host string, patches [][]byte) error {
+	http, err := optionsOf(c) // nil for streams
+	if err != nil {
+		return err
+	}
+	for _, b := range patches {
+		var p clusterv3.Cluster
+		if err := proto.Unmarshal(b, &p); err != nil {
+			return fmt.Errorf("envoy: read a patch: %w", err)
+		}
+		if err := applyPatch(c, http, &p); err != nil {
+			return err
+		}
+		if len(p.HealthChecks) > 0 {
+			http = setCheck(c, http, p.HealthChecks[0], host)
+		}
+	}
+	if http == nil {
+		return nil
+	}
+	return setOptions(c, http)
+}
+
+func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clusterv3.Cluster) error {
+	more, err := optionsOf(p)
+	if err != nil || more != nil && http == nil { // streams have no requests to hash, or to wait for
+		return err
+	}
+	if hash := more.GetHashPolicy(); hash != nil {
+		http.HashPolicy = hash
+	}
+	if common := more.GetCommonHttpProtocolOptions(); common != nil {
+		http.CommonHttpProtocolOptions.IdleTimeout = common.IdleTimeout
+	}
+	c.ConnectTimeout = cmp.Or(p.ConnectTimeout, c.ConnectTimeout)
+	c.UpstreamConnectionOptions = cmp.Or(p.UpstreamConnectionOptions, c.UpstreamConnectionOptions)
+	if p.LbConfig != nil || p.LbPolicy != clusterv3.Cluster_ROUND_ROBIN { // which is the zero value
+		c.LbPolicy, c.LbConfig = p.LbPolicy, p.LbConfig
+	}
+	if p.OutlierDetection != nil {
+		c.OutlierDetection = p.OutlierDetection
+		avoidUnhealthy(c)
+	}
+	for _, limits := range p.GetCircuitBreakers().GetThresholds() {
+		own := c.CircuitBreakers.Thresholds[0] // it keeps its retry budget
+		own.MaxConnections = cmp.Or(limits.MaxConnections, own.MaxConnections)
+		own.MaxPendingRequests = cmp.Or(limits.MaxPendingRequests, own.MaxPendingRequests)
+		own.MaxRequests = cmp.Or(limits.MaxRequests, own.MaxRequests)
+		own.MaxRetries = cmp.Or(limits.MaxRetries, own.MaxRetries)
+	}
+	if p.TransportSocket != nil {
+		c.TransportSocket, err = beneath(p.TransportSocket, c.TransportSocket)
+	}
+	return err
+}
+
+// avoidUnhealthy makes Envoy avoid an unhealthy endpoint at once, and as long as any is healthy: by default it ignores
+// health if half of them fail. With none left it uses all, so new endpoints serve even before their first check.
+func avoidUnhealthy(c *clusterv3.Cluster) {
+	c.CommonLbConfig = cmp.Or(c.CommonLbConfig, &clusterv3.Cluster_CommonLbConfig{})
+	c.CommonLbConfig.HealthyPanicThreshold = &typev3.Percent{Value: 1}
+	c.CommonLbConfig.UpdateMergeWindow = durationpb.New(0)
+}
+
+// setCheck gives a cluster a health check in the protocol of its endpoints. It returns the cluster's HTTP options,
+// which a stream gets only for a gRPC check. Envoy rejects that check in a cluster of HTTP/1, so it only connects there.
+func setCheck(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, check *corev3.HealthCheck,
+	host string) *httpv3.HttpProtocolOptions {
+	for _, group := range c.GetLoadAssignment().GetEndpoints() { // of a HostCluster
+		host = strings.TrimSuffix(group.LbEndpoints[0].GetEndpoint().GetAddress().GetSocketAddress().GetAddress(), ".")
+	}
+	web, grpc := check.GetHttpHealthCheck(), check.GetGrpcHealthCheck()
+	if grpc != nil && http == nil {
+		http = httpOptions(HTTP2)
+	}
+	http2 := http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() != nil
+	switch {
+	case web != nil && http2:
+		web.Host, web.CodecClientType = cmp.Or(web.Host, host), typev3.CodecClientType_HTTP2
+	case web != nil:
+		web.Host = cmp.Or(web.Host, host)
+		check.TlsOptions = &corev3.HealthCheck_TlsOptions{AlpnProtocols: []string{"http/1.1"}}
+	case grpc != nil && (http2 || http.GetAutoConfig() != nil):
+		grpc.Authority = cmp.Or(grpc.Authority, host)
+		check.TlsOptions = &corev3.HealthCheck_TlsOptions{AlpnProtocols: []string{"h2"}}
+	default:
+		check.HealthChecker = &corev3.HealthCheck_TcpHealthCheck_{TcpHealthCheck: &corev3.HealthCheck_TcpHealthCheck{}}
+	}
+	c.HealthChecks = []*corev3.HealthCheck{check}
+	avoidUnhealthy(c)
+	return http
+}
+
+// ProxySocket returns a transport socket that begins each connection with a header of the PROXY protocol. Envoy then
+// has a pool for each connection of a client.
+func ProxySocket(version corev3.ProxyProtocolConfig_Version) *corev3.TransportSocket {
+	return transportSocket("envoy.transport_sockets.upstream_proxy_protocol",
+		mustAny(&proxyv3.ProxyProtocolUpstreamTransport{Config: &corev3.ProxyProtocolConfig{Version: version},
+			TransportSocket: transportSocket("envoy.transport_sockets.raw_buffer", mustAny(&rawv3.RawBuffer{}))}))
+}
+
+func transportSocket(name string, config *anypb.Any) *corev3.TransportSocket {
+	return &corev3.TransportSocket{Name: name, ConfigType: &corev3.TransportSocket_TypedConfig{TypedConfig: config}}
+}
+
+// beneath returns a ProxySocket that carries another socket, nil = plaintext.
+func beneath(proxy, inner *corev3.TransportSocket) (*corev3.TransportSocket, error) {
+	var config proxyv3.ProxyProtocolUpstreamTransport
+	if err := proxy.GetTypedConfig().UnmarshalTo(&config); err != nil {
+		return nil, fmt.Errorf("envoy: read the socket of a patch: %w", err)
+	}
+	config.TransportSocket = cmp.Or(inner, config.TransportSocket)
+	packed, err := Any(&config)
+	return transportSocket(proxy.Name, packed), err
+}
+
+// StreamProxy applies the patch of a ProxySocket to one part of a stream cluster, after StreamTLS.
+func StreamProxy(c *clusterv3.Cluster, part string, patch []byte) (err error) {
+	var p clusterv3.Cluster
+	if err := proto.Unmarshal(patch, &p); err != nil || p.TransportSocket == nil {
+		return err
+	}
+	at := slices.IndexFunc(c.TransportSocketMatches,
+		func(m *clusterv3.Cluster_TransportSocketMatch) bool { return m.Name == part })
+	if at < 0 {
+		at, c.TransportSocketMatches = len(c.TransportSocketMatches), append(c.TransportSocketMatches,
+			&clusterv3.Cluster_TransportSocketMatch{Name: part, Match: partOf(part)})
+	}
+	match := c.TransportSocketMatches[at]
+	match.TransportSocket, err = beneath(p.TransportSocket, match.TransportSocket)
+	return err
+}

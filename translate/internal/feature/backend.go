@@ -1,0 +1,167 @@
+package feature
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// backendFields are the fields of a TrafficPolicy that concern connections to backends. Each function returns a patch
+// for envoy.Tune, or nil unless its field is set.
+var backendFields = []struct {
+	name string
+	read func(*v1alpha1.BackendSettings, *backendField) *clusterv3.Cluster
+}{
+	{"connectTimeout", connectTimeout},
+	{record.FieldIdleTimeout, connectionIdleTimeout},
+	{"tcpKeepalive", tcpKeepalive},
+	{record.FieldHealthCheck, healthCheck},
+	{record.FieldOutliers, outlierDetection},
+	{"circuitBreaker", circuitBreaker},
+	{"loadBalancing", loadBalancing},
+	{record.FieldProxyProtocol, proxyProtocol},
+}
+
+// none is the value by which a field lifts the setting of a less specific policy.
+const none = "None"
+
+// Backend returns the settings of a TrafficPolicy for backends. A field with a problem is left out.
+func Backend(spec *v1alpha1.BackendSettings) (out []record.Setting, problems []record.Problem) {
+	for _, field := range backendFields {
+		var f backendField
+		patch := field.read(spec, &f)
+		if patch == nil && f.err == nil {
+			continue
+		}
+		b, err := envoy.MarshalPatch(patch)
+		if err = cmp.Or(f.err, err); err != nil {
+			problems = append(problems, problemOf(field.name, err))
+			continue
+		}
+		out = append(out, record.Setting{Field: field.name, Value: cmp.Or(strings.Join(f.words, ", "), none), Cluster: b})
+	}
+	return out, problems
+}
+
+// backendField collects the description and the first error of one field. It checks the bounds of the schema again,
+// because they protect proxies and Services that others own, and a cluster may have another version of the CRD.
+type backendField struct {
+	words []string
+	err   error
+}
+
+func (f *backendField) say(name string, value any) {
+	f.words = append(f.words, strings.TrimSpace(fmt.Sprint(name, " ", value)))
+}
+
+func (f *backendField) fail(format string, args ...any) {
+	f.err = cmp.Or(f.err, fmt.Errorf(format, args...))
+}
+
+func (f *backendField) keep(err error) { f.err = cmp.Or(f.err, err) }
+
+// duration reads a duration, which is usual if it is left out.
+func (f *backendField) duration(name string, in v1alpha1.BackendDuration,
+	usual, least, most time.Duration) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(string(in), usual.String()))
+	if err != nil || d < least || d > most {
+		f.fail("%s %q is not valid: write a duration between %v and %v", cmp.Or(name, "the value"), in, least, most)
+	}
+	f.say(name, d)
+	return d
+}
+
+// number reads a number, which is usual if it is left out.
+func (f *backendField) number(name string, in *int32, usual, least, most int32) *wrapperspb.UInt32Value {
+	n := *cmp.Or(in, &usual)
+	if n < least || n > most {
+		f.fail("%s %d is not valid: write a number between %d and %d", name, n, least, most)
+	}
+	f.say(name, n)
+	return wrapperspb.UInt32(uint32(n))
+}
+
+func connectTimeout(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+	if spec.ConnectTimeout == "" {
+		return nil
+	}
+	limit := f.duration("", spec.ConnectTimeout, 0, 10*time.Millisecond, 2*time.Minute)
+	return &clusterv3.Cluster{ConnectTimeout: durationpb.New(limit)}
+}
+
+func connectionIdleTimeout(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+	if spec.ConnectionIdleTimeout == "" {
+		return nil
+	}
+	limit := f.duration("", spec.ConnectionIdleTimeout, 0, 100*time.Millisecond, time.Hour)
+	out := &clusterv3.Cluster{}
+	f.keep(envoy.PatchOptions(out, &httpv3.HttpProtocolOptions{
+		CommonHttpProtocolOptions: &corev3.HttpProtocolOptions{IdleTimeout: durationpb.New(limit)}}))
+	return out
+}
+
+func tcpKeepalive(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+	in := spec.TCPKeepalive
+	if in == nil {
+		return nil
+	}
+	seconds := func(name string, in v1alpha1.BackendDuration, usual time.Duration) *wrapperspb.UInt32Value {
+		return wrapperspb.UInt32(uint32(f.duration(name, in, usual, time.Second, 2*time.Hour) / time.Second))
+	}
+	return &clusterv3.Cluster{UpstreamConnectionOptions: &clusterv3.UpstreamConnectionOptions{
+		TcpKeepalive: &corev3.TcpKeepalive{
+			KeepaliveTime:     seconds("idle", in.Idle, 2*time.Minute),
+			KeepaliveInterval: seconds("interval", in.Interval, 30*time.Second),
+			KeepaliveProbes:   f.number("probes", in.Probes, 4, 1, 100),
+		}}}
+}
+
+func circuitBreaker(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+	in := spec.CircuitBreaker
+	if in == nil {
+		return nil
+	}
+	limit := func(name string, in *int32, least, most int32) *wrapperspb.UInt32Value {
+		if in == nil {
+			return nil
+		}
+		return f.number(name, in, 0, least, most)
+	}
+	return &clusterv3.Cluster{CircuitBreakers: &clusterv3.CircuitBreakers{
+		Thresholds: []*clusterv3.CircuitBreakers_Thresholds{{
+			MaxConnections:     limit("maxConnections", in.MaxConnections, 1, math.MaxInt32),
+			MaxPendingRequests: limit("maxPendingRequests", in.MaxPendingRequests, 1, math.MaxInt32),
+			MaxRequests:        limit("maxRequests", in.MaxRequests, 1, math.MaxInt32),
+			MaxRetries:         limit("maxRetries", in.MaxRetries, 0, 1024),
+		}}}}
+}
+
+func proxyProtocol(spec *v1alpha1.BackendSettings, f *backendField) *clusterv3.Cluster {
+	if spec.ProxyProtocol == "" {
+		return nil
+	}
+	f.say("", spec.ProxyProtocol)
+	out := &clusterv3.Cluster{}
+	switch spec.ProxyProtocol {
+	case "V1":
+		out.TransportSocket = envoy.ProxySocket(corev3.ProxyProtocolConfig_V1)
+	case "V2":
+		out.TransportSocket = envoy.ProxySocket(corev3.ProxyProtocolConfig_V2)
+	case none:
+	default:
+		f.fail("%q is not supported: use V1, V2 or None", spec.ProxyProtocol)
+	}
+	return out
+}

@@ -1,0 +1,60 @@
+package translate
+
+import (
+	"slices"
+	"strings"
+
+	discoveryv1 "k8s.io/api/discovery/v1"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// Kubernetes turns the trafficDistribution of a Service into hints in its EndpointSlices, and kube-proxy reads only
+// these. So do we. Endpoints carry their hints to the xDS server, which knows where each proxy runs.
+
+// noteHints records the hints of an endpoint, if it has some.
+func (s *sliceFact) noteHints(e *discoveryv1.Endpoint) {
+	if e.Hints == nil {
+		return
+	}
+	if s.hints == nil {
+		s.hints = map[string]*discoveryv1.EndpointHints{}
+	}
+	for _, a := range e.Addresses {
+		s.hints[a] = e.Hints
+	}
+}
+
+// addHints gives the ready endpoints of a port their hints. Hints for zones count only if all endpoints have some, and
+// so do those for nodes: otherwise, Kubernetes is in the middle of adding or removing them.
+func (v *view) addHints(endpoints []envoy.Endpoint, from []*sliceFact, port servicePort) {
+	if !slices.ContainsFunc(from, func(s *sliceFact) bool { return s.hints != nil }) || !v.c.cfg.Allows(format.Policies) {
+		return
+	}
+	hints := map[envoy.Endpoint]discoveryv1.EndpointHints{}
+	for _, s := range from {
+		for _, e := range s.endpoints(port) {
+			if h := s.hints[e.Address]; h != nil {
+				hints[e] = *h
+			}
+		}
+	}
+	byZone := !slices.ContainsFunc(endpoints, func(e envoy.Endpoint) bool { return len(hints[e].ForZones) == 0 })
+	byNode := !slices.ContainsFunc(endpoints, func(e envoy.Endpoint) bool { return len(hints[e].ForNodes) == 0 })
+	for i, e := range endpoints {
+		var all []string
+		for _, zone := range hints[e].ForZones {
+			if byZone {
+				all = append(all, resource.ZoneHint(v.c.cfg.Cluster, zone.Name))
+			}
+		}
+		for _, node := range hints[e].ForNodes {
+			if byNode {
+				all = append(all, resource.NodeHint(v.c.cfg.Cluster, node.Name))
+			}
+		}
+		endpoints[i].Hints = strings.Join(all, " ")
+	}
+}
