@@ -88,8 +88,10 @@ func (v *view) traffic(p *attach.Policy) ([]feature.Effect, []record.Problem) {
 }
 
 func describeTraffic(v *view, p *attach.Policy, out *record.Policy) {
-	_, problems := v.traffic(p)
-	for _, problem := range problems {
+	effects, problems := v.traffic(p)
+	_, ofBackends := backendSettings(p)
+	out.Problems = append(out.Problems, misplacedFields(p, effects)...)
+	for _, problem := range append(problems, ofBackends...) {
 		if problem.Message += "; the field is ignored"; isRefusal(problem) {
 			problem.Condition = "PartiallyInvalid"
 		}
@@ -99,9 +101,9 @@ func describeTraffic(v *view, p *attach.Policy, out *record.Policy) {
 
 func refuseTrafficTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
 	http := slices.Contains([]string{"Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute"}, t.Kind)
-	if !isService(t) && (t.Group != gatewayv1.GroupName || !http) {
-		return attach.NotFound("target %s is no Gateway, ListenerSet, HTTPRoute, GRPCRoute or Service: name one of "+
-			"these", t)
+	if backendOfTarget(t) == "" && (t.Group != gatewayv1.GroupName || !http) {
+		return attach.NotFound("target %s is no Gateway, ListenerSet, HTTPRoute, GRPCRoute, Service or XBackend: "+
+			"name one of these", t)
 	}
 	return absentSection(v, p.Object.Namespace, t)
 }
@@ -135,7 +137,8 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		}
 		if p := traffic.Winner(target); p != nil {
 			effects, _ := v.traffic(p)
-			out = append(out, record.Attached{Policy: p.Object, Section: target.Section, Settings: settingsOf(effects)})
+			out = append(out, record.Attached{Policy: p.Object, Section: target.Section,
+				Settings: append(settingsOf(effects), gatewayDefaults(p, target)...)})
 		}
 	}
 	return out

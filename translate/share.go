@@ -67,6 +67,7 @@ func (r *ruleCompiler) share(ref *gatewayv1.HTTPBackendRef) share {
 	if len(ref.Filters) > 0 {
 		out.own = own
 	}
+	key = r.variant(key)
 	r.use(key)
 	out.cluster = record.ClusterName(key)
 	switch in := backendObject(key); in.kind {
