@@ -49,6 +49,8 @@ type BootstrapConfig struct {
 	Connections int
 	// Families are those of Envoy's host. With IPv6, listeners for all addresses accept both families.
 	Families Families
+	// Zone and Node say where in its cluster Envoy runs, "" = unknown. It prefers the endpoints that are meant for them.
+	Zone, Node string
 }
 
 // DefaultConnections is the value in Envoy's guide for edge proxies. An idle connection takes about 30 KiB, or 60 KiB
@@ -139,6 +141,12 @@ func dynamicResources(c BootstrapConfig) object {
 	}
 	if c.Families.IPv6 {
 		headers = append(headers, object{"key": ipv6Header, "value": "true"})
+	}
+	if c.Zone != "" {
+		headers = append(headers, object{"key": zoneHeader, "value": c.Zone})
+	}
+	if c.Node != "" {
+		headers = append(headers, object{"key": nodeHeader, "value": c.Node})
 	}
 	source := object{"ads": object{}, "resource_api_version": "V3", "initial_fetch_timeout": "0s"}
 	return object{

@@ -107,6 +107,7 @@ type item struct {
 	// accepted is set once some proxy has ACKed this version.
 	accepted atomic.Bool
 	initial  bool // as in resource.Resource
+	hinted   bool // its endpoints may have hints: see nearby.go
 	opaque   bool // the client reported a version that this replica does not know: it may refer to any cluster
 }
 
@@ -307,7 +308,7 @@ func (f *fleet) renumbered() *fleet {
 				continue
 			}
 			fresh := &item{id: table.intern(it.name), name: it.name, version: it.version, entry: it.entry, seq: it.seq,
-				index: it.index, parts: it.parts, initial: it.initial, listener: it.listener}
+				index: it.index, parts: it.parts, initial: it.initial, listener: it.listener, hinted: it.hinted}
 			it.uses.each(func(c uint32) {
 				fresh.uses.add(out.tables[resource.Cluster].intern(f.tables[resource.Cluster].items[c].name))
 			})

@@ -207,7 +207,7 @@ func prepare(resources []resource.Resource) []*item {
 		it := &item{name: r.Name, index: r.Index, parts: r.Parts, initial: r.Initial, listener: newListener(r),
 			after: r.After}
 		if len(r.Bytes) > 0 {
-			it.version, it.entry = r.Version, frameEntry(r.Type, r)
+			it.version, it.entry, it.hinted = r.Version, frameEntry(r.Type, r), hasHints(r)
 		}
 		out[i] = it
 	}

@@ -32,6 +32,9 @@ func newListener(r resource.Resource) *listener {
 
 // entry returns the frame of a resource for this client. The caller must not hold the fleet's lock.
 func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
+	if it.hinted {
+		return s.nearby(it)
+	}
 	if t != resource.Listener {
 		return it.entry
 	}
