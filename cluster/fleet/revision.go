@@ -33,6 +33,14 @@ func suitPlatforms(pod *corev1.PodTemplateSpec, g Gateway) {
 	}
 }
 
+// tellLocation is the second revision: proxies learn where they run, for the trafficDistribution of Services. Since
+// version 1.35, Kubernetes copies the zone's label from the node to the pod. Without the label, the variable is empty.
+func tellLocation(pod *corev1.PodTemplateSpec, _ Gateway) {
+	c := &pod.Spec.Containers[0]
+	c.Env = append(c.Env, fieldEnv("NODE_NAME", "spec.nodeName"),
+		fieldEnv("POD_ZONE", "metadata.labels['"+corev1.LabelTopologyZone+"']"))
+}
+
 // avoidOwnNodes spreads pods over nodes by anti-affinity instead of a spread constraint. The scheduler ignores all
 // soft constraints on a node that lacks the label of one, and nodes on bare metal often have no zone.
 func avoidOwnNodes(pod *corev1.PodTemplateSpec) {

@@ -51,6 +51,7 @@ func newProxyRun(t terminal) *cobra.Command {
 		if o.Pod = t.getenv("POD_NAME"); o.Pod == "" || t.getenv("POD_UID") == "" {
 			return usageError{errors.New("POD_NAME and POD_UID must be set: use the downward API")}
 		}
+		o.Zone, o.Node = t.getenv("POD_ZONE"), t.getenv("NODE_NAME")
 		return proxy.Run(cmd.Context(), o, slog.New(slog.NewJSONHandler(t.err, nil)))
 	}
 	return cmd

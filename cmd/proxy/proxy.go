@@ -29,6 +29,7 @@ import (
 type Options struct {
 	Cluster, Namespace, Gateway string // the Gateway whose fleet this is
 	Pod                         string // name of this pod
+	Zone, Node                  string // where it runs, "" = unknown
 
 	XDS          []string // host:port addresses of the replicas
 	Certificates string   // host:port at which replicas issue certificates
@@ -132,7 +133,7 @@ func (p *pod) bootstrap(k *enroll.Renewer, socket, agentSocket string, nameServe
 		p.log.Warn("listeners will accept only IPv4", "err", err)
 	}
 	return xds.BootstrapConfig{
-		NameServer: nameServer, Families: families,
+		NameServer: nameServer, Families: families, Zone: p.Zone, Node: p.Node,
 		ProxyID: p.Pod, FleetCluster: xds.Identity{Cluster: p.Cluster, Namespace: p.Namespace,
 			Gateway: p.Gateway}.Fleet(), XDSAddresses: p.XDS,
 		AdminPath: socket, CertFile: k.CertFile(), KeyFile: k.KeyFile(), CAFile: k.TrustFile(), SecretsDir: k.Dir,
