@@ -66,7 +66,8 @@ func TestImportAssignment(t *testing.T) {
 // TestStreamOfImport: streams go to other clusters only if the proxy's own one has no endpoints. Endpoints that need
 // TLS are marked.
 func TestStreamOfImport(t *testing.T) {
-	in := map[string][]Endpoint{"east": {{Address: "10.0.0.1", Port: 80}}, "north": {{Address: "10.1.0.1", Port: 80}}, "west": {{Address: "10.2.0.1", Port: 80}}}
+	in := map[string][]Endpoint{"east": {{Address: "10.0.0.1", Port: 80}},
+		"north": {{Address: "10.1.0.1", Port: 80}}, "west": {{Address: "10.2.0.1", Port: 80}}}
 	for own, want := range map[string][]Endpoint{"east": in["east"],
 		"south": {{Address: "10.0.0.1", Port: 80}, {Address: "10.1.0.1", Port: 80}, {Address: "10.2.0.1", Port: 80}}} {
 		got := &endpointv3.ClusterLoadAssignment{}

@@ -132,7 +132,7 @@ func avoidUnhealthy(c *clusterv3.Cluster) {
 }
 
 // setCheck gives a cluster a health check in the protocol of its endpoints. It returns the cluster's HTTP options,
-// which a stream gets only for a gRPC check. Envoy rejects that check in a cluster of HTTP/1, so it only connects there.
+// which a stream gets only for a gRPC check. Envoy rejects that check with HTTP/1, so it only connects there.
 func setCheck(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, check *corev3.HealthCheck,
 	host string) *httpv3.HttpProtocolOptions {
 	for _, group := range c.GetLoadAssignment().GetEndpoints() { // of a HostCluster

@@ -188,7 +188,7 @@ spec: {targetRefs: [{group: "", kind: Service, name: app}], retryConstraint: {bu
 		"Service/app/http"} {
 		limit := i + 1
 		r.apply(tuning(fmt.Sprint("p", i), target, fmt.Sprintf("circuitBreaker: {maxRequests: %d}", limit)))
-		r.until(fmt.Sprint(target, " admits ", limit), func() bool { return r.admitted(a) == limit })
+		r.until(fmt.Sprint(target, " admits ", limit), func() bool { return r.heldBy(a) == limit })
 	}
 	if dump := r.adminPage("/config_dump?resource=dynamic_active_clusters"); !strings.Contains(dump, `"value": 33`) {
 		t.Errorf("the retry budget is lost:\n%s", dump)
@@ -205,8 +205,8 @@ spec: {targetRefs: [{group: "", kind: Service, name: app}], retryConstraint: {bu
 	}
 }
 
-// admitted returns how many requests to app.example a pod holds before one is refused with 503, at most 10.
-func (r *rig) admitted(p *testPod) (n int) {
+// heldBy returns how many requests to app.example a pod holds before one is refused with 503, at most 10.
+func (r *rig) heldBy(p *testPod) (n int) {
 	r.until("no request is in progress", func() bool { return p.held.Load() == 0 })
 	for ; n < 10; n++ {
 		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", r.port))
