@@ -61,7 +61,7 @@ check: lint $(ENVOY) ## What a change must pass: lint, go vet, unit tests; under
 test: $(GO) $(LINT) $(SUM) ## All that must hold, and what CI runs: lint, unit tests, a tenth of `measure`, the conformance suite and the labs (PACKAGES=./xds/... for some)
 	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test $(PACKAGES)
 
-tools: $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
+tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
 
 lab: $(GO) $(ENVOY) $(KUBE) ## The labs on a local Kubernetes, from install to uninstall
 	$(GO) test -v -timeout 30m ./loadtest/promises/lab
@@ -119,6 +119,9 @@ $(CACHE)/envoy/envoy:
 
 $(HELM):
 	@$(PYTHON) deploy/fetch.py helm $(@D)
+
+$(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy:
+	@$(PYTHON) deploy/fetch.py oauth2-proxy $(@D)
 
 $(SYFT):
 	@$(PYTHON) deploy/fetch.py syft $(@D)
