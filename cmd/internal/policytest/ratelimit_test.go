@@ -132,7 +132,7 @@ metadata: {name: edge}
 spec:
   gatewayClassName: envoy
   listeners: [{name: http, port: $PORT, protocol: HTTP}, {name: second, port: %d, protocol: HTTP}]
-`, second.port), options{flags: []string{"--concurrency", "3", "--drain-strategy", "immediate"}})
+`, second.port), options{flags: []string{"--concurrency", "3"}})
 	passed := 0
 	for i := range rounds {
 		if i == rounds/4 {

@@ -166,18 +166,23 @@ func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) (err error) {
 	return err
 }
 
-// setsHeader reports whether a login may set a header, whose value only then says who the user is.
+// setsHeader reports whether a login sets a header, whose value only then says who the user is.
 func setsHeader(login *v1alpha1.Authentication, header string) bool {
-	same := func(h v1alpha1.ClaimHeader) bool { return strings.EqualFold(h.Header, header) }
+	same := func(name string) bool { return strings.EqualFold(name, header) }
+	fromClaim := func(h v1alpha1.ClaimHeader) bool { return same(h.Header) }
 	switch {
 	case login == nil:
 		return false
 	case login.JWT != nil:
-		return slices.ContainsFunc(login.JWT.ClaimHeaders, same)
+		return slices.ContainsFunc(login.JWT.ClaimHeaders, fromClaim)
 	case login.OIDC != nil:
-		return slices.ContainsFunc(login.OIDC.ClaimHeaders, same)
+		return slices.ContainsFunc(login.OIDC.ClaimHeaders, fromClaim)
+	case login.Basic != nil:
+		return same(string(login.Basic.UserHeader))
+	case login.APIKey != nil:
+		return same(string(login.APIKey.ClientHeader))
 	}
-	return true
+	return login.Forward != nil && slices.ContainsFunc(login.Forward.ResponseHeaders, same)
 }
 
 // claimFormat returns the format that yields a claim of the token that a policy has validated.
