@@ -30,7 +30,9 @@ type Period struct {
 }
 
 // Periods are the periods of the limiter, the shortest first.
-var Periods = [...]Period{{"second", time.Second}, {"minute", time.Minute}, {"hour", time.Hour}, {"day", 24 * time.Hour}}
+var Periods = [...]Period{
+	{"second", time.Second}, {"minute", time.Minute}, {"hour", time.Hour}, {"day", 24 * time.Hour},
+}
 
 // BucketClass is a set of buckets of the limiter.
 type BucketClass struct {
