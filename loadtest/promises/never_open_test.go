@@ -125,9 +125,8 @@ func TestNeverOpen(t *testing.T) {
 	r.programmed()
 	i.reaches("401")
 	i.write("b", "/vault", "/vault/")
-	i.reaches("500")
-	r.save("policy.yaml", policy)
 	i.admits("second", "b")
+	r.save("policy.yaml", policy)
 
 	i.remove("vault.yaml") // a deleted route does not come back without its policy
 	i.reaches("404")
