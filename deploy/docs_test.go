@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -17,10 +16,13 @@ import (
 
 // TestDocsOfCRDs generates the reference of Fleetgate's own CRDs.
 func TestDocsOfCRDs(t *testing.T) {
-	files, _ := filepath.Glob("crds/fleetgate.io_*.yaml")
-	text := ""
-	for _, file := range files {
-		manifest, err := os.ReadFile(file)
+	readme.Generated(t, "docs/envoyfleet.md", "crds", reference(t, "envoyfleets"))
+	readme.Generated(t, "docs/policy-fields.md", "crds", reference(t, "accesspolicies", "trafficpolicies", "routefilters"))
+}
+
+func reference(t *testing.T, resources ...string) (text string) {
+	for _, resource := range resources {
+		manifest, err := os.ReadFile("crds/fleetgate.io_" + resource + ".yaml")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,13 +37,13 @@ func TestDocsOfCRDs(t *testing.T) {
 				readme.Plain(schema.Description), readme.Table(rows))
 		}
 	}
-	readme.Generated(t, "docs/envoyfleet.md", "crds", text)
+	return text
 }
 
 // fieldRows returns a row for each field of an object, and for the fields of those.
 func fieldRows(prefix string, object crdv1.JSONSchemaProps) (rows [][]string) {
 	for _, name := range slices.Sorted(maps.Keys(object.Properties)) {
-		if prefix == "" && slices.Contains([]string{"apiVersion", "kind", "metadata"}, name) {
+		if prefix == "" && slices.Contains([]string{"apiVersion", "kind", "metadata", "status"}, name) {
 			continue
 		}
 		field, path := object.Properties[name], prefix+name
@@ -54,6 +56,9 @@ func fieldRows(prefix string, object crdv1.JSONSchemaProps) (rows [][]string) {
 			meaning += " Rule: " + rule.Message + "."
 		}
 		rows = append(rows, []string{"`" + path + "`", kind, readme.Plain(strings.TrimSpace(meaning))})
+		if name == "targetRefs" || name == "backendRef" { // the Gateway API describes these
+			continue
+		}
 		if field.Items != nil {
 			field, path = *field.Items.Schema, path+"[]"
 		}
