@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -46,6 +47,14 @@ func hasAgent(g grpc.ServerStream) bool {
 type sds struct {
 	secretv3.UnimplementedSecretDiscoveryServiceServer
 	server *Server
+}
+
+// deltaSecrets describes the service without its other methods, one of which would read the request of a stranger.
+func deltaSecrets() *grpc.ServiceDesc {
+	out := secretv3.SecretDiscoveryService_ServiceDesc
+	out.Methods, out.Streams = nil, slices.DeleteFunc(slices.Clone(out.Streams),
+		func(s grpc.StreamDesc) bool { return s.StreamName != "DeltaSecrets" })
+	return &out
 }
 
 // DeltaSecrets serves one agent. Its headers tell the agent that it was accepted.

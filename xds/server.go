@@ -36,7 +36,6 @@ import (
 	"time"
 
 	discovery "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
-	secretv3 "github.com/envoyproxy/go-control-plane/envoy/service/secret/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -486,7 +485,7 @@ func (a ads) StreamAggregatedResources(g discovery.AggregatedDiscoveryService_St
 // Register adds the services for proxies and agents to a gRPC server, which must have been created with ServerOptions.
 func (s *Server) Register(g *grpc.Server) {
 	discovery.RegisterAggregatedDiscoveryServiceServer(g, ads{server: s})
-	secretv3.RegisterSecretDiscoveryServiceServer(g, sds{server: s})
+	g.RegisterService(deltaSecrets(), sds{server: s})
 }
 
 // ServerOptions returns the options with which the gRPC server must be created: the codec that shares bytes, static
