@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -51,4 +52,17 @@ func writeExample(dir string) error {
 		return err
 	}
 	return atomicfile.Rename(fresh, dir)
+}
+
+// loginHints returns the commands that try the example's login and limit, if a directory has them unchanged.
+func loginHints(dir, url string) []string {
+	const file = "private.yaml"
+	have, err := os.ReadFile(filepath.Join(dir, file))
+	if want, _ := deploy.Example.ReadFile("examples/dev/" + file); err != nil || !bytes.Equal(have, want) {
+		return nil
+	}
+	return []string{
+		"  curl -u alice:wonderland " + url + "/private          # 401 without the password",
+		"  curl -sI -u alice:wonderland '" + url + "/private/[1-20]' | grep HTTP   # 429 above 5 a second",
+	}
 }

@@ -102,26 +102,12 @@ func (in *installation) places(v api.View) []string {
 		"",
 		"Try next:",
 		"  curl " + url,
-	}, loginHints(v, url), []string{
+	}, loginHints(in.Manifests[0], url), []string{
 		"  " + program + " gateway list",
 		"  " + program + " route list -o wide",
 		"",
 		"Ctrl-C stops everything; the next run continues from the saved state.",
 	})
-}
-
-// loginHints returns the commands that try the example's login and limit, if it has that route.
-func loginHints(v api.View, url string) []string {
-	for _, r := range v.Routes {
-		if r.Namespace == "default" && r.Name == "private" && len(v.Gateways) == 1 &&
-			v.Gateways[0].Name == "nginx-gateway" {
-			return []string{
-				"  curl -u alice:wonderland " + url + "/private          # 401 without the password",
-				"  curl -sI -u alice:wonderland '" + url + "/private/[1-20]' | grep HTTP   # 429 above 5 a second",
-			}
-		}
-	}
-	return nil
 }
 
 func (in *installation) shownManifests() string {
