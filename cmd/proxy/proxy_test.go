@@ -126,6 +126,34 @@ func TestProxyOfADeletedGatewayEnds(t *testing.T) {
 	p.ends(t, "a listener that is gone")
 }
 
+const lockedRoute = `
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {namespace: shop, name: locked}
+spec:
+  parentRefs: [{name: gw}]
+  rules:
+  - matches: [{path: {value: /locked}}]
+    filters:
+    - {type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: locked}}
+    - {type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: welcome}}
+---
+apiVersion: fleetgate.io/v1alpha1
+kind: RouteFilter
+metadata: {namespace: shop, name: welcome}
+spec: {directResponse: {status: 200}}
+---
+apiVersion: fleetgate.io/v1alpha1
+kind: AccessPolicy
+metadata: {namespace: shop, name: locked}
+spec: {authentication: {basic: {secretRef: {name: users}}}}
+---
+apiVersion: v1
+kind: Secret
+metadata: {namespace: shop, name: users}
+stringData: {auth: "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ="}
+`
+
 // TestProxyRun covers the life of a fleet's pod: it gets a certificate, becomes ready, serves the replica's
 // configuration, loads a new authority without a restart, and drains.
 func TestProxyRun(t *testing.T) {
@@ -148,6 +176,10 @@ func TestProxyRun(t *testing.T) {
 	write(t, p.Authority, read(t, filepath.Join(p.dir, "proxies-ca.crt"))+read(t, other.CertFile()))
 	eventually(t, "Envoy has read the new authority", func() bool { return updates() != before })
 	await(t, "ready with the new authority", "http://"+p.HealthListen+"/ready", http.StatusOK)
+
+	write(t, filepath.Join(p.dir, "manifests", "locked.yaml"), lockedRoute)
+	await(t, "a request for a password", "http://"+p.listener+"/locked", http.StatusUnauthorized)
+	await(t, "a login", "http://alice:wonderland@"+p.listener+"/locked", http.StatusOK)
 
 	idle := idleConnection(t, p.listener) // must come first, because the next Envoy shares the port
 	joinElsewhere(t, p.dir, p.Envoy, p.admin, p.replica)
