@@ -33,6 +33,7 @@ func TestHomeClusterIsLost(t *testing.T) {
 		replace: []string{"home", home.c.Name, "prod-eu", away.c.Name}})
 	away.movesToEdge()
 	away.serves("by-edge")
+	away.locksRoute()
 	away.wait("httproute/by-edge",
 		`jsonpath={.status.parents[0].conditions[?(@.type=="fleetgate.io/Programmed")].status}=True`)
 
@@ -82,6 +83,7 @@ func TestHomeClusterIsLost(t *testing.T) {
 		away.eventually(step.name, away.address, "by-edge.example", isWelcome)
 		t.Logf("| without the home cluster: %s | requests are answered after %v |", step.name,
 			time.Since(begin).Round(time.Second/10))
+		away.asksForPassword(step.name)
 		inARow := 0 // each Envoy learns of the remaining pods in its own time
 		away.eventually(step.name+", from all Envoys and pods", away.address, "by-edge.example",
 			func(r *http.Response, body string, err error) bool {
