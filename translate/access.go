@@ -26,7 +26,7 @@ func (v *view) guard(p *attach.Policy) *feature.Guard {
 		return g
 	}
 	g := &feature.Guard{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
-		Objects: objectsOf{v, p.Object}}
+		Objects: objectsOf{v, p.Object}, MAC: v.c.cfg.Version, Loopback: !v.c.cfg.SlicesFollow}
 	g.Compile()
 	if v.guards == nil {
 		v.guards = map[*attach.Policy]*feature.Guard{}

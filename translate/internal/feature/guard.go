@@ -36,6 +36,10 @@ type Guard struct {
 	Policy  record.Object
 	Spec    *v1alpha1.AccessPolicySpec
 	Objects Objects
+	// MAC returns a digest that only the replicas can compute.
+	MAC func([]byte) string
+	// Loopback says whether servers may have loopback addresses, as on a single machine.
+	Loopback bool
 
 	// Stages configure consecutive slots. There are at most envoy.RouteSlots.
 	Stages []*anypb.Any
