@@ -61,7 +61,8 @@ func (k tokenKey) token(changes tokenClaims) string {
 	claims := tokenClaims{"iss": tokenIssuer, "aud": "orders", "sub": "ann", "exp": time.Now().Add(time.Hour).Unix()}
 	maps.Copy(claims, changes)
 	maps.DeleteFunc(claims, func(_ string, v any) bool { return v == nil })
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(k.Algorithm), Key: k.JSONWebKey}, nil)
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(k.Algorithm), Key: k.JSONWebKey},
+		nil)
 	if err != nil {
 		k.t.Fatal(err)
 	}
@@ -208,7 +209,8 @@ func TestJWTBadInput(t *testing.T) {
 		}
 		r.apply(manifests)
 		r.becomes("500", "GET a.example/", key.bearer(nil))
-		if got := r.conditions("AccessPolicy", "a"); !strings.Contains(got, c.want) || strings.Contains(got, "aHVudGVyMg") {
+		got := r.conditions("AccessPolicy", "a")
+		if !strings.Contains(got, c.want) || strings.Contains(got, "aHVudGVyMg") {
 			t.Errorf("%s: want %s, got\n%s", c.fields, c.want, got)
 		}
 	}

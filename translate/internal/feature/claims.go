@@ -11,16 +11,11 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// payloadNamespace is the namespace of dynamic metadata in which JWT and OIDC leave the claims of a request.
-const payloadNamespace = "envoy.filters.http.jwt_authn"
-
-// payloadKey returns the key of the policy's claims in payloadNamespace.
+// payloadKey returns the key of the policy's claims in login.PayloadNamespace.
 func (g *Guard) payloadKey() string { return g.Policy.Namespace + "/" + g.Policy.Name }
-
-// scopeClaims hold words with spaces between them (RFC 8693, 4.2).
-var scopeClaims = []string{"scope", "scp"}
 
 // addClaims answers 403 unless all conditions on claims hold.
 func addClaims(g *Guard) error {
@@ -36,7 +31,7 @@ func addClaims(g *Guard) error {
 		if err != nil {
 			return err
 		}
-		m := &matcherv3.MetadataMatcher{Filter: payloadNamespace, Value: isOrContains(c.AnyOf)}
+		m := &matcherv3.MetadataMatcher{Filter: login.PayloadNamespace, Value: isOrContains(c.AnyOf)}
 		for _, key := range append([]string{g.payloadKey()}, path...) {
 			m.Path = append(m.Path, &matcherv3.MetadataMatcher_PathSegment{
 				Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: key}})
@@ -77,8 +72,9 @@ func isOrContains(values []string) *matcherv3.ValueMatcher {
 		}
 		// Envoy reads numbers as doubles, in which larger integers equal their neighbours.
 		if n, err := strconv.ParseInt(v, 10, 53); err == nil && strconv.FormatInt(n, 10) == v {
-			each = append(each, &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_DoubleMatch{
-				DoubleMatch: &matcherv3.DoubleMatcher{MatchPattern: &matcherv3.DoubleMatcher_Exact{Exact: float64(n)}}}})
+			number := &matcherv3.DoubleMatcher{MatchPattern: &matcherv3.DoubleMatcher_Exact{Exact: float64(n)}}
+			each = append(each,
+				&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_DoubleMatch{DoubleMatch: number}})
 		}
 	}
 	inList := &matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_ListMatch{
@@ -106,7 +102,8 @@ func checkClaimHeaders(in []v1alpha1.ClaimHeader, taken []string) (paths [][]str
 		name := strings.ToLower(h.Header)
 		if slices.Contains(taken, name) || slices.Contains(notForClaims, name) ||
 			strings.HasPrefix(name, "x-envoy-") || strings.HasPrefix(name, "x-fleetgate-") {
-			return nil, fmt.Errorf("claimHeaders[%d]: the header %s has another use: choose one like X-User", i, h.Header)
+			return nil, fmt.Errorf("claimHeaders[%d]: the header %s has another use: choose one like X-User", i,
+				h.Header)
 		}
 		path, err := splitClaim(h.Claim)
 		if err != nil {

@@ -3,15 +3,20 @@ package feature
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	jwtv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/jwt_authn/v3"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/jwks"
+	"github.com/fleetgate/fleetgate/translate/login"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -27,8 +32,9 @@ func addJWT(g *Guard) (err error) {
 	p := &jwtv3.JwtProvider{Issuer: in.Issuer, Audiences: in.Audiences, RequireExpiration: !in.AllowNoExpiry,
 		Forward: in.ForwardToken == nil || *in.ForwardToken, PayloadInMetadata: g.payloadKey(),
 		JwtCacheConfig: &jwtv3.JwtCacheConfig{}}
-	if slices.ContainsFunc(g.Spec.Claims, func(c v1alpha1.Claim) bool { return slices.Contains(scopeClaims, c.Name) }) {
-		p.NormalizePayloadInMetadata = &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: scopeClaims}
+	isScope := func(c v1alpha1.Claim) bool { return slices.Contains(login.ScopeClaims, c.Name) }
+	if slices.ContainsFunc(g.Spec.Claims, isScope) {
+		p.NormalizePayloadInMetadata = &jwtv3.JwtProvider_NormalizePayload{SpaceDelimitedClaims: login.ScopeClaims}
 	}
 	g.describe("authentication.jwt.issuer", in.Issuer)
 	if len(in.Audiences) > 0 {
@@ -39,13 +45,13 @@ func addJWT(g *Guard) (err error) {
 		return err
 	}
 	describeClaimHeaders(g, "authentication.jwt.claimHeaders", in.ClaimHeaders)
-	if in.Keys.ConfigMapRef == nil {
-		err = setRemoteKeys(g, p, in.Keys)
+	if in.Keys.ConfigMapRef != nil {
+		if err = setLocalKeys(g, p, *in.Keys.ConfigMapRef); err == nil {
+			g.run(requireToken(p)) // with local keys, the filter never pauses a request that passes
+		}
+	} else if err = setRemoteKeys(g, p, in.Keys); err == nil {
 		g.await(requireToken(p))
-		return err
 	}
-	err = setLocalKeys(g, p, *in.Keys.ConfigMapRef)
-	g.run(requireToken(p)) // with local keys, the filter never pauses a request that passes
 	return err
 }
 
@@ -108,6 +114,30 @@ func setLocalKeys(g *Guard, p *jwtv3.JwtProvider, ref v1alpha1.KeyRef) error {
 	return nil
 }
 
-func setRemoteKeys(*Guard, *jwtv3.JwtProvider, v1alpha1.Keys) error {
-	return errors.New("keys.url is not supported: use keys.configMapRef")
+// Envoy forgets remote keys at each change of routes, and fetches them once for each route, worker and waiting request.
+// So it asks the agent, which keeps them.
+const (
+	keysTimeout  = 5 * time.Second
+	keysLifetime = 10 * time.Second
+)
+
+func setRemoteKeys(g *Guard, p *jwtv3.JwtProvider, in v1alpha1.Keys) error {
+	if err := g.checkProviderURL("keys.url", in.URL); err != nil {
+		return err
+	}
+	query := url.Values{"url": {in.URL}}
+	authorities, err := g.providerAuthorities("keys.caConfigMapRef", in.CAConfigMapRef)
+	if err != nil {
+		return err
+	}
+	if authorities != nil {
+		query.Set("ca", g.Seal("authorities", authorities))
+	}
+	p.JwksSourceSpecifier = &jwtv3.JwtProvider_RemoteJwks{RemoteJwks: &jwtv3.RemoteJwks{
+		HttpUri: &corev3.HttpUri{Uri: "http://agent" + login.KeysPath + "?" + query.Encode(),
+			Timeout:          durationpb.New(keysTimeout),
+			HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: envoy.AgentCluster}},
+		CacheDuration: durationpb.New(keysLifetime)}}
+	g.describe("authentication.jwt.keys", in.URL)
+	return nil
 }

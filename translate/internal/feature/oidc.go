@@ -1,10 +1,151 @@
 package feature
 
-import "errors"
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
+	tometadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_to_metadata/v3"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/login"
+)
+
+// addOIDC lets the agent log users in, and leaves their claims where addJWT would. Envoy's own filter has no discovery.
 func addOIDC(g *Guard) error {
-	if a := g.Spec.Authentication; a != nil && a.OIDC != nil {
-		return errors.New("it is not supported: remove it")
+	if g.Spec.Authentication == nil || g.Spec.Authentication.OIDC == nil {
+		return nil
 	}
+	in := g.Spec.Authentication.OIDC
+	settings, err := loginSettings(g, in)
+	if err != nil {
+		return err
+	}
+	client, err := loginClient(g, in)
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(settings)
+	if err != nil {
+		return err
+	}
+	ask, err := envoy.AskAgent(envoy.Question{Check: login.Check, Credentials: g.Seal("oidc", client), Settings: text},
+		"cookie", "accept", "sec-fetch-mode", "x-forwarded-proto")
+	if err != nil {
+		return err
+	}
+	ask.MetadataContextNamespaces = []string{login.PayloadNamespace} // a request may meet the same policy twice
+	g.await(ask)
+	g.run(claimsToMetadata(settings.Policy))
+	g.Paths = append(g.Paths, settings.CallbackPath, settings.LogoutPath)
+	describeLogin(g, in, settings)
 	return nil
+}
+
+func loginSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
+	out = login.Settings{Policy: g.payloadKey(), AfterLogoutPath: in.AfterLogoutPath,
+		CallbackPath: cmp.Or(in.CallbackPath, "/oauth2/"+g.payloadKey()+"/callback"),
+		LogoutPath:   cmp.Or(in.LogoutPath, "/oauth2/"+g.payloadKey()+"/logout")}
+	if out.CallbackPath == out.LogoutPath || out.AfterLogoutPath == out.CallbackPath ||
+		out.AfterLogoutPath == out.LogoutPath {
+		return out, errors.New("callbackPath, logoutPath and afterLogoutPath must differ: change one")
+	}
+	var taken []string
+	if in.ForwardAccessToken {
+		taken = []string{"authorization"}
+	}
+	paths, err := checkClaimHeaders(in.ClaimHeaders, taken)
+	for i, path := range paths {
+		out.Headers = append(out.Headers, login.Header{Name: strings.ToLower(in.ClaimHeaders[i].Header), Claim: path})
+	}
+	scopes := []string{"openid", "profile", "email"}
+	if len(in.Scopes) > 0 {
+		scopes = append([]string{"openid"}, in.Scopes...)
+	}
+	out.Session = login.Contents{Scopes: slices.Compact(slices.Sorted(slices.Values(scopes))),
+		Claims: claimsRead(g, paths), AccessToken: in.ForwardAccessToken}
+	return out, err
+}
+
+// claimsRead adds the claims that the policy's other fields read to some paths. Sessions hold no others. The order is
+// fixed, so that only another set of claims ends sessions.
+func claimsRead(g *Guard, paths [][]string) [][]string {
+	names := []string{"sub"}
+	for _, c := range g.Spec.Claims {
+		names = append(names, c.Name)
+	}
+	for _, name := range names {
+		if path, err := splitClaim(name); err == nil { // else its own field reports it
+			paths = append(paths, path)
+		}
+	}
+	for _, limit := range g.Spec.RateLimits {
+		if limit.By != nil && limit.By.Type == v1alpha1.ByClaim {
+			paths = append(paths, []string{limit.By.Name})
+		}
+	}
+	slices.SortFunc(paths, slices.Compare)
+	return slices.CompactFunc(paths, slices.Equal)
+}
+
+// loginClient returns a login.Client as JSON.
+func loginClient(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
+	if err := g.checkProviderURL("issuer", in.Issuer); err != nil {
+		return nil, err
+	}
+	if strings.ContainsAny(in.Issuer, "?#") || strings.HasSuffix(in.Issuer, "/.well-known/openid-configuration") {
+		return nil, errors.New("issuer is not the name of a provider: copy issuer from its discovery document")
+	}
+	secret, err := Value(g.Objects, "Secret", in.SecretRef, "client-secret")
+	if err != nil {
+		return nil, fmt.Errorf("secretRef: %w", err)
+	}
+	client := login.Client{Issuer: in.Issuer, ID: in.ClientID, Secret: strings.TrimSpace(string(secret))}
+	if client.Secret == "" || len(client.Secret) > 4096 {
+		return nil, badData("secretRef: the value in Secret %s is empty or over 4 KiB: put the client secret there",
+			in.SecretRef.Name)
+	}
+	if client.Authorities, err = g.providerAuthorities("caConfigMapRef", in.CAConfigMapRef); err != nil {
+		return nil, err
+	}
+	client.CookieKey = cookieKey(g, client)
+	return json.Marshal(client)
+}
+
+// cookieKey derives the key of a policy's sessions. It depends on the replicas' sealing key, so that knowing the client
+// secret is not enough to forge a session. It does not depend on the cluster, so that the policy's copies in several
+// clusters share their sessions.
+func cookieKey(g *Guard, c login.Client) []byte {
+	key := sha256.New()
+	for i := range 4 { // each MAC has 64 bits
+		input := fmt.Appendf(nil, "cookie key %d %q %q %q %q", i, g.payloadKey(), c.Issuer, c.ID, c.Secret)
+		key.Write([]byte(g.MAC(input)))
+	}
+	return key.Sum(nil)
+}
+
+// claimsToMetadata moves the header that the agent has set into dynamic metadata.
+func claimsToMetadata(key string) *tometadatav3.Config {
+	return &tometadatav3.Config{RequestRules: []*tometadatav3.Config_Rule{{Header: login.ClaimsHeader, Remove: true,
+		OnHeaderPresent: &tometadatav3.Config_KeyValuePair{MetadataNamespace: login.PayloadNamespace, Key: key,
+			Type: tometadatav3.Config_PROTOBUF_VALUE, Encode: tometadatav3.Config_BASE64}}}}
+}
+
+func describeLogin(g *Guard, in *v1alpha1.OIDC, s login.Settings) {
+	const field = "authentication.oidc."
+	g.describe(field+"issuer", in.Issuer)
+	g.describe(field+"clientID", in.ClientID)
+	g.describe(field+"secretRef", "Secret "+in.SecretRef.Name)
+	g.describe(field+"scopes", strings.Join(s.Session.Scopes, ", "))
+	g.describe(field+"callbackPath", s.CallbackPath)
+	g.describe(field+"logoutPath", s.LogoutPath)
+	describeClaimHeaders(g, field+"claimHeaders", in.ClaimHeaders)
+	if in.ForwardAccessToken {
+		g.describe(field+"forwardAccessToken", "true")
+	}
 }

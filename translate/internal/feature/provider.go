@@ -1,0 +1,44 @@
+package feature
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net/url"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/login"
+)
+
+// checkProviderURL validates a URL that the agent will fetch. Its errors do not quote it, since it may hold a password.
+func (g *Guard) checkProviderURL(field, text string) error {
+	u, err := url.Parse(text)
+	if err != nil {
+		return fmt.Errorf("%s is no URL: write it like https://login.example.com", field)
+	}
+	if err := login.CheckURL(u, g.Loopback); err != nil {
+		return fmt.Errorf("%s %w", field, err)
+	}
+	return nil
+}
+
+// providerAuthorities returns the certificates in a ConfigMap, or nil without a reference.
+func (g *Guard) providerAuthorities(field string, ref *v1alpha1.KeyRef) ([]byte, error) {
+	if ref == nil {
+		return nil, nil
+	}
+	text, err := Value(g.Objects, "ConfigMap", *ref, "ca.crt")
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", field, err)
+	}
+	var out []byte
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if _, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
+			out = append(out, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
+		}
+	}
+	if out == nil {
+		return nil, badData("%s: ConfigMap %s has no certificate: put PEM certificates there", field, ref.Name)
+	}
+	return out, nil
+}
