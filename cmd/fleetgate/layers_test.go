@@ -23,7 +23,8 @@ var internal = map[string][]string{
 		"cmd/translation", "translate/explain", "translate/kinds", "translate/record", "xds"},
 	"cmd/internal/backup": {"cluster/atomicfile", "cluster/store"},
 	"cmd/internal/escape": {},
-	"cmd/internal/agent":  {"translate/credential", "translate/envoy", "xds", "xds/resource"},
+	"cmd/internal/agent": {"translate/address", "translate/credential", "translate/envoy", "translate/jwks",
+		"translate/login", "xds", "xds/resource"},
 	"cmd/dev": {"cluster/atomicfile", "cluster/fleet/v1alpha1", "cluster/member", "cluster/member/directory",
 		"cluster/pki", "cluster/seal", "cluster/store", "cmd/api", "cmd/client", "cmd/internal/agent",
 		"cmd/internal/escape", "cmd/supervisor", "cmd/table", "deploy", "translate/record", "xds"},
@@ -59,7 +60,7 @@ var internal = map[string][]string{
 	"translate/kinds": {"cluster/fleet/v1alpha1", "cluster/policy/v1alpha1", "translate/event",
 		"translate/record"},
 	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/credential", "translate/envoy",
-		"translate/jwks", "translate/record", "xds/resource"},
+		"translate/jwks", "translate/login", "translate/record", "xds/resource"},
 	"cluster/policy/v1alpha1":   {},
 	"cmd/internal/policytest":   {}, // it contains only tests
 	"translate/internal/attach": {"translate/record"},
@@ -105,6 +106,7 @@ var internal = map[string][]string{
 	"cluster/scope":          {},
 	"translate/address":      {},
 	"translate/jwks":         {},
+	"translate/login":        {"translate/address"},
 	"xds/resource":           {},
 	"translate/event":        {},
 

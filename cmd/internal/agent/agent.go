@@ -29,6 +29,9 @@ const Cluster = envoy.AgentCluster
 type Config struct {
 	Dir string // the directory for the socket
 	Log *slog.Logger
+	// Loopback lets identity providers have loopback addresses. It is for a single machine, which has no tenants.
+	Loopback bool
+	Now      func() time.Time // the clock of sessions and of fetched keys; nil = time.Now
 }
 
 // Agent serves one Envoy.
@@ -55,6 +58,7 @@ func (a *Agent) register() {
 func Start(c Config) (*Agent, error) {
 	a := &Agent{log: c.Log, pages: http.NewServeMux()}
 	a.register()
+	a.registerProviders(c)
 	lis, err := a.listen(c.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("socket of the agent: %w", err)

@@ -24,8 +24,9 @@ type checker func(context.Context, *request) (*authv3.CheckResponse, error)
 // request is a client's request, and what Envoy asks about it.
 type request struct {
 	*authv3.AttributeContext_HttpRequest
-	settings []byte  // JSON
-	secret   *secret // nil = the question names no credentials
+	settings []byte           // JSON
+	secret   *secret          // nil = the question names no credentials
+	metadata *corev3.Metadata // the namespaces of dynamic metadata that the filter sends
 }
 
 // headers returns the values of a header. The name is in lower case.
@@ -68,7 +69,8 @@ func (a *Agent) check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Che
 	if check == nil {
 		return nil, errors.New("this release does not know the check " + q.Check)
 	}
-	r := &request{AttributeContext_HttpRequest: in.GetAttributes().GetRequest().GetHttp(), settings: q.Settings}
+	r := &request{AttributeContext_HttpRequest: in.GetAttributes().GetRequest().GetHttp(), settings: q.Settings,
+		metadata: in.GetAttributes().GetMetadataContext()}
 	if q.Credentials != "" {
 		if r.secret, err = a.Credentials.await(ctx, q.Credentials); err != nil {
 			return nil, err
