@@ -28,7 +28,7 @@ var ErrEmpty = errors.New("has no public key for signatures: add an RSA, ECDSA o
 
 var (
 	errSecret    = errors.New("is private or symmetric: keep it secret, and give only public keys")
-	errMalformed = errors.New("is malformed, or no RSA, ECDSA or Ed25519 key: correct or remove it")
+	errMalformed = errors.New("is malformed, or no key of ECDSA, Ed25519 or RSA up to 4096 bits: replace it")
 	errNoSigning = errors.New("is not for signatures")
 )
 
@@ -131,8 +131,8 @@ func check(key jose.JSONWebKey) error {
 	var algorithms []string
 	switch k := key.Key.(type) {
 	case *rsa.PublicKey:
-		if bits := k.N.BitLen(); bits < 2048 || bits > 8192 {
-			return fmt.Errorf("has %d bits: use an RSA key of 2048 to 8192", bits)
+		if bits := k.N.BitLen(); bits < 2048 || bits > 4096 {
+			return fmt.Errorf("has %d bits: use an RSA key of 2048 to 4096", bits)
 		}
 		if k.N.Bit(0) == 0 || k.E != 3 && k.E != 65537 {
 			return errMalformed

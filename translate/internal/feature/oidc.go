@@ -79,14 +79,14 @@ func claimsRead(g *Guard, paths [][]string) [][]string {
 	for _, c := range g.Spec.Claims {
 		names = append(names, c.Name)
 	}
+	for _, limit := range g.Spec.RateLimits {
+		if limit.By != nil && limit.By.Type == v1alpha1.ByClaim {
+			names = append(names, limit.By.Name)
+		}
+	}
 	for _, name := range names {
 		if path, err := splitClaim(name); err == nil { // else its own field reports it
 			paths = append(paths, path)
-		}
-	}
-	for _, limit := range g.Spec.RateLimits {
-		if limit.By != nil && limit.By.Type == v1alpha1.ByClaim {
-			paths = append(paths, []string{limit.By.Name})
 		}
 	}
 	slices.SortFunc(paths, slices.Compare)
