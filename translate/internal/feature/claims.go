@@ -14,7 +14,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
-// payloadKey returns the key of the policy's claims in login.PayloadNamespace.
+const payloadNamespace = login.PayloadNamespace
+
+// payloadKey returns the key of the policy's claims in payloadNamespace.
 func (g *Guard) payloadKey() string { return g.Policy.Namespace + "/" + g.Policy.Name }
 
 // addClaims answers 403 unless all conditions on claims hold.
@@ -31,7 +33,7 @@ func addClaims(g *Guard) error {
 		if err != nil {
 			return err
 		}
-		m := &matcherv3.MetadataMatcher{Filter: login.PayloadNamespace, Value: isOrContains(c.AnyOf)}
+		m := &matcherv3.MetadataMatcher{Filter: payloadNamespace, Value: isOrContains(c.AnyOf)}
 		for _, key := range append([]string{g.payloadKey()}, path...) {
 			m.Path = append(m.Path, &matcherv3.MetadataMatcher_PathSegment{
 				Segment: &matcherv3.MetadataMatcher_PathSegment_Key{Key: key}})
