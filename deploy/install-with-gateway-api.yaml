@@ -593,13 +593,79 @@ spec:
                 properties:
                   apiKey:
                     description: apiKey requires one of the keys in a Secret.
+                    properties:
+                      clientHeader:
+                        description: clientHeader is a header in which backends get
+                          the client's name. It replaces one that the client sent.
+                        maxLength: 256
+                        minLength: 1
+                        pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                        type: string
+                      forwardCredentials:
+                        description: forwardCredentials leaves the key in the request.
+                        type: boolean
+                      from:
+                        description: |-
+                          from lists where a request may have its key. The first place that has one counts. The default is the header
+                          X-API-Key, and then Authorization.
+                        items:
+                          description: APIKeySource is exactly one place in a request.
+                          maxProperties: 1
+                          minProperties: 1
+                          properties:
+                            cookie:
+                              description: cookie is the name of a cookie.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._~-]+$
+                              type: string
+                            header:
+                              description: header is the name of a header. In Authorization,
+                                the key follows the word Bearer.
+                              maxLength: 256
+                              minLength: 1
+                              pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                              type: string
+                            query:
+                              description: query is the name of a query parameter.
+                              maxLength: 128
+                              pattern: ^[A-Za-z0-9._~-]+$
+                              type: string
+                          type: object
+                        maxItems: 8
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      secretRef:
+                        description: secretRef names a Secret whose keys are the names
+                          of clients, and whose values are their API keys.
+                        properties:
+                          name:
+                            description: name is the name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - secretRef
                     type: object
                   basic:
                     description: basic requires a user and password of an htpasswd
                       file.
                     properties:
+                      forwardCredentials:
+                        description: forwardCredentials leaves the header Authorization
+                          in the request.
+                        type: boolean
+                      realm:
+                        description: realm is the name under which browsers remember
+                          the password. The default is Restricted.
+                        maxLength: 128
+                        pattern: ^[ !#-\[\]-~]*$
+                        type: string
                       secretRef:
-                        description: secretRef names an htpasswd file.
+                        description: secretRef names a Secret with an htpasswd file.
+                          Without a key, that is auth, .htpasswd or the only one.
                         properties:
                           key:
                             description: key is the key in its data. It can be left
@@ -614,6 +680,13 @@ spec:
                         required:
                         - name
                         type: object
+                      userHeader:
+                        description: userHeader is a header in which backends get
+                          the user's name. It replaces one that the client sent.
+                        maxLength: 256
+                        minLength: 1
+                        pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                        type: string
                     required:
                     - secretRef
                     type: object
@@ -1053,10 +1126,11 @@ spec:
                         it, all requests count together.
                       properties:
                         name:
-                          description: name is the name of the header or claim.
+                          description: name is the name of the header, or that of
+                            the claim as in claims.
                           maxLength: 256
                           minLength: 1
-                          pattern: ^[A-Za-z0-9_.:/@#~+-]+$
+                          pattern: ^[A-Za-z0-9_.:/@#~+\\-]+$
                           type: string
                         type:
                           description: |-
@@ -1523,387 +1597,680 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
   name: envoyfleets.fleetgate.io
 spec:
   group: fleetgate.io
-  names: {kind: EnvoyFleet, listKind: EnvoyFleetList, plural: envoyfleets, singular: envoyfleet, shortNames: [ef], categories: [gateway-api]}
+  names:
+    categories:
+    - gateway-api
+    kind: EnvoyFleet
+    listKind: EnvoyFleetList
+    plural: envoyfleets
+    shortNames:
+    - ef
+    singular: envoyfleet
   scope: Namespaced
   versions:
-  - name: v1alpha1
-    served: true
-    storage: true
-    additionalPrinterColumns:
-    - {name: Kind, type: string, jsonPath: .spec.kind}
-    - {name: Replicas, type: integer, jsonPath: .spec.replicas}
-    - {name: Age, type: date, jsonPath: .metadata.creationTimestamp}
+  - additionalPrinterColumns:
+    - jsonPath: .spec.kind
+      name: Kind
+      type: string
+    - jsonPath: .spec.replicas
+      name: Replicas
+      type: integer
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: >-
-          EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and
-          a Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the
-          spec is taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's;
-          replicas, autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes
-          and allowed can only be set in the EnvoyFleet of a GatewayClass.
-        type: object
+        description: |-
+          EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass refers to one in spec.parametersRef, and a
+          Gateway to one of its own namespace in spec.infrastructure.parametersRef. If both exist, each field of the spec is
+          taken as a whole from the Gateway's EnvoyFleet if it is set there, otherwise from the GatewayClass's; replicas,
+          autoscaling and kind DaemonSet count as one field. The fields image, service, placement, scopedRoutes and allowed can
+          only be set in the EnvoyFleet of a GatewayClass.
         properties:
-          apiVersion: {type: string}
-          kind: {type: string}
-          metadata: {type: object}
-          spec:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
             type: object
-            x-kubernetes-validations:
-            - rule: "!(has(self.replicas) && has(self.autoscaling))"
-              message: replicas and autoscaling are mutually exclusive
-            - rule: "!(has(self.kind) && self.kind == 'DaemonSet' && (has(self.replicas) || has(self.autoscaling)))"
-              message: a DaemonSet runs one Envoy on each node and cannot have replicas or autoscaling
+          spec:
             properties:
-              kind:
-                description: >-
-                  kind is the kind of workload: Deployment (the default), or DaemonSet, which runs one Envoy on each
-                  node.
-                type: string
-                enum: [Deployment, DaemonSet]
-              replicas:
-                description: >-
-                  replicas is the number of pods of a Deployment. The default is 2. It cannot be combined with
-                  autoscaling.
-                type: integer
-                format: int32
-                minimum: 0
-              autoscaling:
-                description: >-
-                  autoscaling leaves the number of replicas to a HorizontalPodAutoscaler. It cannot be combined with
-                  replicas.
-                type: object
-                required: [maxReplicas]
-                x-kubernetes-validations:
-                - rule: "!has(self.minReplicas) || self.minReplicas <= self.maxReplicas"
-                  message: minReplicas must not exceed maxReplicas
+              accessLog:
+                description: accessLog configures the access log of all HTTP listeners.
                 properties:
-                  minReplicas:
-                    description: minReplicas is the minimum number of replicas. The default is 2.
-                    type: integer
-                    format: int32
-                    minimum: 1
+                  collector:
+                    description: collector is host:port of an OTLP/gRPC collector.
+                      It is required for type OTLP.
+                    pattern: ^.+:[0-9]+$
+                    type: string
+                  fields:
+                    additionalProperties:
+                      type: string
+                    description: |-
+                      fields maps the names of a JSON log's fields, or of an OTLP log's attributes, to Envoy's command operators. By
+                      default, Fleetgate's own fields are used.
+                    type: object
+                  format:
+                    description: format is the line of a Text log, with Envoy's command
+                      operators. The default is Fleetgate's own format.
+                    minLength: 1
+                    type: string
+                  type:
+                    description: type is Text, JSON, OTLP or Off. Text and JSON logs
+                      are written to standard output.
+                    enum:
+                    - Text
+                    - JSON
+                    - OTLP
+                    - "Off"
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-validations:
+                - message: collector is required for type OTLP, and cannot be set
+                    for other types
+                  rule: (self.type == 'OTLP') == has(self.collector)
+                - message: format can only be set for type Text
+                  rule: '!has(self.format) || self.type == ''Text'''
+                - message: fields can only be set for types JSON and OTLP
+                  rule: '!has(self.fields) || self.type == ''JSON'' || self.type ==
+                    ''OTLP'''
+              admin:
+                description: |-
+                  admin opens Envoy's admin interface on 127.0.0.1:19000 of the pod, for kubectl port-forward: On or Off (the
+                  default).
+                enum:
+                - "On"
+                - "Off"
+                type: string
+              allowed:
+                description: allowed lists what Gateways of the GatewayClass may request
+                  in their own spec.
+                properties:
+                  addresses:
+                    description: |-
+                      addresses are the CIDRs that addresses in spec.addresses of a Gateway must be in. By default, no address is
+                      allowed.
+                    items:
+                      type: string
+                    type: array
+                  annotations:
+                    description: |-
+                      annotations are the keys with a prefix that spec.infrastructure.annotations of a Gateway may have:
+                      example.com/key, or example.com/* for all keys with that prefix. Keys without a prefix are always allowed,
+                      because no controller may read them.
+                    items:
+                      pattern: ^[^/]+/[^/]+$
+                      type: string
+                    type: array
+                  labels:
+                    description: |-
+                      labels are the keys that spec.infrastructure.labels of a Gateway may have: key, example.com/key, or example.com/*
+                      for all keys with that prefix. The pods of the Gateway get these labels too, so Services and NetworkPolicies of
+                      its namespace that select by one of them may select its pods. By default, all keys are allowed except those by
+                      which applications are usually selected (app, app.kubernetes.io/*, ...).
+                    items:
+                      pattern: ^([^/*]+/)?[^/]+$
+                      type: string
+                    type: array
+                type: object
+              autoscaling:
+                description: autoscaling leaves the number of replicas to a HorizontalPodAutoscaler.
+                  It cannot be combined with replicas.
+                properties:
                   maxReplicas:
                     description: maxReplicas is the maximum number of replicas.
-                    type: integer
                     format: int32
                     minimum: 1
+                    type: integer
+                  minReplicas:
+                    description: minReplicas is the minimum number of replicas. The
+                      default is 2.
+                    format: int32
+                    minimum: 1
+                    type: integer
                   targetCPUUtilization:
-                    description: >-
-                      targetCPUUtilization is the target for the average CPU usage, in percent of the requested CPU. The
-                      default is 70.
-                    type: integer
+                    description: targetCPUUtilization is the target for the average
+                      CPU usage, in percent of the requested CPU. The default is 70.
                     format: int32
                     minimum: 1
+                    type: integer
+                required:
+                - maxReplicas
+                type: object
+                x-kubernetes-validations:
+                - message: minReplicas must not exceed maxReplicas
+                  rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
+              clientIPDetection:
+                description: |-
+                  clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The client's address
+                  is taken from their X-Forwarded-For header, and their other X-Forwarded headers are kept. By default no proxy is
+                  trusted, and these headers are removed from all requests. After a change, existing connections are closed once
+                  their drain time is over.
+                properties:
+                  xForwardedFor:
+                    description: |-
+                      xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of its fields must
+                      be set.
+                    properties:
+                      numTrustedHops:
+                        description: |-
+                          numTrustedHops is the number of proxies that every request passes, each of which appends to the header. A client
+                          that can reach an Envoy directly can claim any address, so prefer trustedCIDRs.
+                        format: int32
+                        maximum: 100
+                        minimum: 1
+                        type: integer
+                      trustedCIDRs:
+                        description: |-
+                          trustedCIDRs are the addresses of the proxies, such as 10.0.0.0/8. The client is the last address in the header
+                          that is not one of them. Headers from other addresses are not trusted.
+                        items:
+                          pattern: ^[0-9a-fA-F.:]+/[0-9]{1,3}$
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set exactly one of numTrustedHops and trustedCIDRs
+                      rule: has(self.numTrustedHops) != has(self.trustedCIDRs)
+                required:
+                - xForwardedFor
+                type: object
+              clientTimeouts:
+                description: |-
+                  clientTimeouts limit how long the clients of HTTP and HTTPS listeners may take; 0s means no limit. After a
+                  change, existing connections are closed once their drain time is over.
+                properties:
+                  idle:
+                    description: |-
+                      idle closes a connection that has had no request for so long. It must exceed the idle timeout of a load balancer
+                      that reuses connections. The default is 15m.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  maxConnectionAge:
+                    description: |-
+                      maxConnectionAge is the age at which a client is asked to open a new connection. Its running requests go on. By
+                      default there is no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  request:
+                    description: |-
+                      request is the time in which a client must send a whole request, unless the response begins first. By default
+                      there is no limit.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  requestHeaders:
+                    description: requestHeaders is the time from the first byte of
+                      a request to the end of its headers. The default is 30s.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  streamIdle:
+                    description: |-
+                      streamIdle ends a request that is silent in both directions for so long, unless its route has an idle timeout of
+                      its own. The default is 5m.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                type: object
+              concurrency:
+                description: |-
+                  concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU request, in whole
+                  CPUs and at least 1; it is 2 if neither is set.
+                format: int32
+                maximum: 1024
+                minimum: 1
+                type: integer
+              connectionLimit:
+                description: |-
+                  connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above
+                  the limit are closed.
+                format: int32
+                minimum: 1
+                type: integer
+              drain:
+                description: drain configures how an Envoy shuts down.
+                properties:
+                  delay:
+                    description: |-
+                      delay is how long an Envoy that shuts down keeps serving while it is not ready, so that load balancers can remove
+                      it. The default is 30s with a Service of type LoadBalancer, and otherwise 5s.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                  timeout:
+                    description: timeout is the maximum time for which the listeners
+                      drain after that. The default is 30s.
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                type: object
+              forwardClientCertificate:
+                description: |-
+                  forwardClientCertificate sends backends the header X-Forwarded-Client-Cert if the client's certificate passed the
+                  validation in tls.frontend of the Gateway. A client's own header is always removed. After a change, existing
+                  connections are closed once their drain time is over.
+                properties:
+                  details:
+                    description: |-
+                      details are what the header contains besides the SHA-256 hash of the certificate: its Subject, its URI and DNS
+                      names, the whole Cert, or the Chain that the client sent.
+                    items:
+                      enum:
+                      - Subject
+                      - URI
+                      - DNS
+                      - Cert
+                      - Chain
+                      type: string
+                    maxItems: 5
+                    type: array
+                    x-kubernetes-list-type: set
+                type: object
+              headers:
+                description: |-
+                  headers configures how unusual headers of requests are handled. After a change, existing connections are closed
+                  once their drain time is over.
+                properties:
+                  withUnderscoresAction:
+                    description: |-
+                      withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest or Allow. Many
+                      backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a client can therefore set
+                      headers that only a filter, such as ExternalAuth, should set.
+                    enum:
+                    - DropHeader
+                    - RejectRequest
+                    - Allow
+                    type: string
+                type: object
+              http3:
+                description: |-
+                  http3 serves each HTTPS port over QUIC too, on the UDP port with the same number, and tells clients so with the
+                  header Alt-Svc. The condition fleetgate.io/HTTP3 of a listener says why it has none. A change keeps all TCP
+                  connections.
+                properties:
+                  disabled:
+                    description: disabled lets the EnvoyFleet of a Gateway switch
+                      off what that of its GatewayClass switches on.
+                    type: boolean
+                  ports:
+                    description: |-
+                      ports lists the ports that clients reach under another UDP port, such as a node port. By default, Alt-Svc names
+                      the port of the listener.
+                    items:
+                      description: HTTP3Port is the port that clients see for that
+                        of a listener.
+                      properties:
+                        advertisedPort:
+                          description: advertisedPort is the UDP port that Alt-Svc
+                            names.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                        port:
+                          description: port is the port of HTTPS listeners.
+                          format: int32
+                          maximum: 65535
+                          minimum: 1
+                          type: integer
+                      required:
+                      - advertisedPort
+                      - port
+                      type: object
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - port
+                    x-kubernetes-list-type: map
+                type: object
               image:
-                description: >-
-                  image is the container image, which must contain fleetgate and envoy, and have a numeric user other
-                  than root. The default is the image of the control plane.
-                type: string
+                description: |-
+                  image is the container image, which must contain fleetgate and envoy, and have a numeric user other than root.
+                  The default is the image of the control plane.
                 minLength: 1
+                type: string
               imagePullSecrets:
-                description: >-
-                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image.
-                  They replace those of the setting --proxy-image-pull-secret.
-                type: array
+                description: |-
+                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. They replace
+                  those of the setting --proxy-image-pull-secret.
                 items:
-                  type: object
-                  required: [name]
                   properties:
                     name:
                       description: name is the name of the Secret.
-                      type: string
                       maxLength: 253
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
-              resources:
-                description: >-
-                  resources are the requests and limits of the container. By default it requests 100m CPU and 256Mi of
-                  memory. If there is a memory limit, Envoy starts to reject load before the container reaches it.
-                type: object
+                      type: string
+                  required:
+                  - name
+                  type: object
+                type: array
+              kind:
+                description: 'kind is the kind of workload: Deployment (the default),
+                  or DaemonSet, which runs one Envoy on each node.'
+                enum:
+                - Deployment
+                - DaemonSet
+                type: string
+              minReadySeconds:
+                description: |-
+                  minReadySeconds is how long a new pod must be ready before a rollout goes on, so that load balancers can add it.
+                  The default is 10 with a Service of type LoadBalancer, and otherwise 0.
+                format: int32
+                maximum: 300
+                minimum: 0
+                type: integer
+              path:
+                description: |-
+                  path configures how unusual paths of requests are handled before a route is selected. After a change, existing
+                  connections are closed once their drain time is over.
                 properties:
-                  limits:
-                    type: object
-                    additionalProperties:
-                      anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
-                      x-kubernetes-int-or-string: true
-                  requests:
-                    type: object
-                    additionalProperties:
-                      anyOf: [{type: integer}, {type: string}]
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
-                      x-kubernetes-int-or-string: true
-              service:
-                description: service configures the Service in front of the Envoys.
-                type: object
-                x-kubernetes-validations:
-                - rule: >-
-                    !has(self.ipFamilies) || size(self.ipFamilies) == 0 ||
-                    (has(self.ipFamilyPolicy) && self.ipFamilyPolicy != 'SingleStack' ?
-                    'IPv4' in self.ipFamilies && 'IPv6' in self.ipFamilies : size(self.ipFamilies) == 1)
-                  message: ipFamilies has both families if ipFamilyPolicy is PreferDualStack or RequireDualStack, and otherwise one
-                properties:
-                  type:
-                    description: >-
-                      type is LoadBalancer (the default), NodePort or ClusterIP. If all addresses of a Gateway have a
-                      routability, its Service has type ClusterIP regardless of this field.
-                    type: string
-                    enum: [LoadBalancer, NodePort, ClusterIP]
-                  annotations:
-                    description: annotations are added to the Service, for example to configure a cloud's load balancer.
-                    type: object
-                    additionalProperties: {type: string}
-                  loadBalancerClass:
-                    description: loadBalancerClass selects the load balancer implementation.
-                    type: string
-                  externalTrafficPolicy:
-                    description: >-
-                      externalTrafficPolicy is Cluster (the default) or Local, which preserves the client's address.
-                    type: string
-                    enum: [Cluster, Local]
-                  ipFamilies:
-                    description: >-
-                      ipFamilies are the address families of the Service, as in its spec. The default is the cluster's
-                      primary family. Kubernetes does not change the first family of an existing Service: delete the
-                      Service to have it replaced.
-                    type: array
-                    maxItems: 2
-                    items: {type: string, enum: [IPv4, IPv6]}
-                  ipFamilyPolicy:
-                    description: >-
-                      ipFamilyPolicy is SingleStack (the default), PreferDualStack or RequireDualStack, as in the spec
-                      of a Service.
-                    type: string
-                    enum: [SingleStack, PreferDualStack, RequireDualStack]
-                  perProtocol:
-                    description: >-
-                      perProtocol gives the UDP listeners a Service of their own, for load balancers that refuse TCP and
-                      UDP together. It applies only to type LoadBalancer.
+                  disableMergeSlashes:
+                    description: disableMergeSlashes keeps repeated slashes, which
+                      object storage needs. By default, they become one slash.
                     type: boolean
-                  loadBalancerIP:
-                    description: >-
-                      loadBalancerIP is On (the default) or Off. With On, the first address that a Gateway requests
-                      becomes the loadBalancerIP of its Service, and the others its externalIPs. Off is for load
-                      balancers that refuse that field: select the addresses with their annotations, and the Gateway has
-                      them once the load balancer reports them.
+                  escapedSlashesAction:
+                    description: |-
+                      escapedSlashesAction applies to paths with %2F or %5C: UnescapeAndRedirect (the default), UnescapeAndForward,
+                      RejectRequest or KeepUnchanged. GitLab, npm and RabbitMQ need KeepUnchanged. A backend that interprets %2F as a
+                      slash may then serve a path that no route allows.
+                    enum:
+                    - UnescapeAndRedirect
+                    - UnescapeAndForward
+                    - KeepUnchanged
+                    - RejectRequest
                     type: string
-                    enum: ["On", "Off"]
-              placement:
-                description: placement restricts where pods may run, as in the spec of a pod.
                 type: object
+              placement:
+                description: placement restricts where pods may run, as in the spec
+                  of a pod.
                 properties:
-                  nodeSelector:
-                    description: nodeSelector lists the labels that a node must have.
-                    type: object
-                    additionalProperties: {type: string}
-                  tolerations:
-                    description: tolerations are the taints of nodes that the pods tolerate.
-                    type: array
-                    items: {type: object, x-kubernetes-preserve-unknown-fields: true}
                   affinity:
-                    description: affinity contains the scheduling constraints of the pods.
+                    description: affinity contains the scheduling constraints of the
+                      pods.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                  topologySpreadConstraints:
-                    description: >-
-                      topologySpreadConstraints configure how pods are spread. By default, they are spread over nodes
-                      and zones if possible.
-                    type: array
-                    items: {type: object, x-kubernetes-preserve-unknown-fields: true}
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: nodeSelector lists the labels that a node must have.
+                    type: object
                   priorityClassName:
                     description: priorityClassName is the PriorityClass of the pods.
                     type: string
-              concurrency:
-                description: >-
-                  concurrency is the number of Envoy's worker threads. The default is the CPU limit, else the CPU
-                  request, in whole CPUs and at least 1; it is 2 if neither is set.
-                type: integer
-                format: int32
-                minimum: 1
-                maximum: 1024
-              accessLog:
-                description: accessLog configures the access log of all HTTP listeners.
+                  tolerations:
+                    description: tolerations are the taints of nodes that the pods
+                      tolerate.
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
+                  topologySpreadConstraints:
+                    description: |-
+                      topologySpreadConstraints configure how pods are spread. By default, they are spread over nodes and zones if
+                      possible.
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
                 type: object
-                required: [type]
-                x-kubernetes-validations:
-                - rule: (self.type == 'OTLP') == has(self.collector)
-                  message: collector is required for type OTLP, and cannot be set for other types
-                - rule: "!has(self.format) || self.type == 'Text'"
-                  message: format can only be set for type Text
-                - rule: "!has(self.fields) || self.type == 'JSON' || self.type == 'OTLP'"
-                  message: fields can only be set for types JSON and OTLP
-                properties:
-                  type:
-                    description: type is Text, JSON, OTLP or Off. Text and JSON logs are written to standard output.
-                    type: string
-                    enum: [Text, JSON, OTLP, "Off"]
-                  format:
-                    description: >-
-                      format is the line of a Text log, with Envoy's command operators. The default is Fleetgate's own
-                      format.
-                    type: string
-                    minLength: 1
-                  fields:
-                    description: >-
-                      fields maps the names of a JSON log's fields, or of an OTLP log's attributes, to Envoy's command
-                      operators. By default, Fleetgate's own fields are used.
-                    type: object
-                    additionalProperties: {type: string}
-                  collector:
-                    description: collector is host:port of an OTLP/gRPC collector. It is required for type OTLP.
-                    type: string
-                    pattern: ^.+:[0-9]+$
-              clientIPDetection:
-                description: >-
-                  clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The
-                  client's address is taken from their X-Forwarded-For header, and their other X-Forwarded headers are
-                  kept. By default no proxy is trusted, and these headers are removed from all requests. After a change,
-                  existing connections are closed once their drain time is over.
-                type: object
-                required: [xForwardedFor]
-                properties:
-                  xForwardedFor:
-                    description: >-
-                      xForwardedFor configures which entries of the X-Forwarded-For header are trusted. Exactly one of
-                      its fields must be set.
-                    type: object
-                    x-kubernetes-validations:
-                    - rule: has(self.numTrustedHops) != has(self.trustedCIDRs)
-                      message: set exactly one of numTrustedHops and trustedCIDRs
-                    properties:
-                      numTrustedHops:
-                        description: >-
-                          numTrustedHops is the number of proxies that every request passes, each of which appends to
-                          the header. A client that can reach an Envoy directly can claim any address, so prefer
-                          trustedCIDRs.
-                        type: integer
-                        format: int32
-                        minimum: 1
-                        maximum: 100
-                      trustedCIDRs:
-                        description: >-
-                          trustedCIDRs are the addresses of the proxies, such as 10.0.0.0/8. The client is the last
-                          address in the header that is not one of them. Headers from other addresses are not trusted.
-                        type: array
-                        minItems: 1
-                        maxItems: 256
-                        items: {type: string, pattern: "^[0-9a-fA-F.:]+/[0-9]{1,3}$"}
               proxyProtocol:
-                description: >-
-                  proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which
-                  contains the client's address. Other connections are closed. Whoever can reach an Envoy can claim any
-                  address with this header, so only the load balancer should be able to. After a change, existing
-                  connections are closed once their drain time is over.
-                type: object
+                description: |-
+                  proxyProtocol requires that all TCP connections start with a PROXY header, version 1 or 2, which contains the
+                  client's address. Other connections are closed. Whoever can reach an Envoy can claim any address with this
+                  header, so only the load balancer should be able to. After a change, existing connections are closed once their
+                  drain time is over.
                 properties:
                   optional:
                     description: optional also accepts connections without the header.
                     type: boolean
-              path:
-                description: >-
-                  path configures how unusual paths of requests are handled before a route is selected. After a change,
-                  existing connections are closed once their drain time is over.
                 type: object
-                properties:
-                  escapedSlashesAction:
-                    description: >-
-                      escapedSlashesAction applies to paths with %2F or %5C: UnescapeAndRedirect (the default),
-                      UnescapeAndForward, RejectRequest or KeepUnchanged. GitLab, npm and RabbitMQ need KeepUnchanged. A
-                      backend that interprets %2F as a slash may then serve a path that no route allows.
-                    type: string
-                    enum: [UnescapeAndRedirect, UnescapeAndForward, KeepUnchanged, RejectRequest]
-                  disableMergeSlashes:
-                    description: >-
-                      disableMergeSlashes keeps repeated slashes, which object storage needs. By default, they become
-                      one slash.
-                    type: boolean
-              headers:
-                description: >-
-                  headers configures how unusual headers of requests are handled. After a change, existing connections
-                  are closed once their drain time is over.
-                type: object
-                properties:
-                  withUnderscoresAction:
-                    description: >-
-                      withUnderscoresAction applies to headers such as x_user: DropHeader (the default), RejectRequest
-                      or Allow. Many backends (CGI, WSGI, PHP) treat x_user and X-User as the same header. With Allow, a
-                      client can therefore set headers that only a filter, such as ExternalAuth, should set.
-                    type: string
-                    enum: [DropHeader, RejectRequest, Allow]
-              scopedRoutes:
-                description: >-
-                  scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A
-                  changed route then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request
-                  some 10 us more. With Auto, Envoys that start when a listener has 1,000 hostnames or more have it,
-                  except if more than 100 matches of routes are for wildcards, since these are copied into each of the
-                  128 parts. Running Envoys keep what they have, down to half as many hostnames. After a change of this
-                  field, existing connections are closed once their drain time is over.
-                type: string
-                enum: [Auto, "On", "Off"]
-              connectionLimit:
-                description: >-
-                  connectionLimit is the maximum number of client connections of one Envoy. The default is 50000.
-                  Connections above the limit are closed.
-                type: integer
-                format: int32
-                minimum: 1
-              minReadySeconds:
-                description: >-
-                  minReadySeconds is how long a new pod must be ready before a rollout goes on, so that load balancers
-                  can add it. The default is 10 with a Service of type LoadBalancer, and otherwise 0.
-                type: integer
+              replicas:
+                description: replicas is the number of pods of a Deployment. The default
+                  is 2. It cannot be combined with autoscaling.
                 format: int32
                 minimum: 0
-                maximum: 300
-              drain:
-                description: drain configures how an Envoy shuts down.
-                type: object
+                type: integer
+              resources:
+                description: |-
+                  resources are the requests and limits of the container. By default it requests 100m CPU and 256Mi of memory. If
+                  there is a memory limit, Envoy starts to reject load before the container reaches it.
                 properties:
-                  delay:
-                    description: >-
-                      delay is how long an Envoy that shuts down keeps serving while it is not ready, so that load
-                      balancers can remove it. The default is 30s with a Service of type LoadBalancer, and otherwise 5s.
-                    type: string
-                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
-                  timeout:
-                    description: >-
-                      timeout is the maximum time for which the listeners drain after that. The default is 30s.
-                    type: string
-                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
-              admin:
-                description: >-
-                  admin opens Envoy's admin interface on 127.0.0.1:19000 of the pod, for kubectl port-forward: On or Off
-                  (the default).
+                  limits:
+                    additionalProperties:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+                    description: limits are the most that the container may use.
+                    type: object
+                  requests:
+                    additionalProperties:
+                      anyOf:
+                      - type: integer
+                      - type: string
+                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      x-kubernetes-int-or-string: true
+                    description: requests are what the node reserves for the container.
+                    type: object
+                type: object
+              scopedRoutes:
+                description: |-
+                  scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route
+                  then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
+                  Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
+                  routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys keep what they have,
+                  down to half as many hostnames. After a change of this field, existing connections are closed once their drain
+                  time is over.
+                enum:
+                - Auto
+                - "On"
+                - "Off"
                 type: string
-                enum: ["On", "Off"]
-              allowed:
-                description: allowed lists what Gateways of the GatewayClass may request in their own spec.
-                type: object
+              service:
+                description: service configures the Service in front of the Envoys.
                 properties:
-                  addresses:
-                    description: >-
-                      addresses are the CIDRs that addresses in spec.addresses of a Gateway must be in. By default, no
-                      address is allowed.
-                    type: array
-                    items: {type: string}
                   annotations:
-                    description: >-
-                      annotations are the keys with a prefix that spec.infrastructure.annotations of a Gateway may have:
-                      example.com/key, or example.com/* for all keys with that prefix. Keys without a prefix are always
-                      allowed, because no controller may read them.
+                    additionalProperties:
+                      type: string
+                    description: annotations are added to the Service, for example
+                      to configure a cloud's load balancer.
+                    type: object
+                  externalTrafficPolicy:
+                    description: externalTrafficPolicy is Cluster (the default) or
+                      Local, which preserves the client's address.
+                    enum:
+                    - Cluster
+                    - Local
+                    type: string
+                  ipFamilies:
+                    description: |-
+                      ipFamilies are the address families of the Service, as in its spec. The default is the cluster's primary family.
+                      Kubernetes does not change the first family of an existing Service: delete the Service to have it replaced.
+                    items:
+                      description: |-
+                        IPFamily represents the IP Family (IPv4 or IPv6). This type is used
+                        to express the family of an IP expressed by a type (e.g. service.spec.ipFamilies).
+                      enum:
+                      - IPv4
+                      - IPv6
+                      type: string
+                    maxItems: 2
                     type: array
-                    items: {type: string, pattern: "^[^/]+/[^/]+$"}
-                  labels:
-                    description: >-
-                      labels are the keys that spec.infrastructure.labels of a Gateway may have: key, example.com/key,
-                      or example.com/* for all keys with that prefix. The pods of the Gateway get these labels too, so
-                      Services and NetworkPolicies of its namespace that select by one of them may select its pods. By
-                      default, all keys are allowed except those by which applications are usually selected (app,
-                      app.kubernetes.io/*, ...).
+                  ipFamilyPolicy:
+                    description: ipFamilyPolicy is SingleStack (the default), PreferDualStack
+                      or RequireDualStack, as in the spec of a Service.
+                    enum:
+                    - SingleStack
+                    - PreferDualStack
+                    - RequireDualStack
+                    type: string
+                  loadBalancerClass:
+                    description: loadBalancerClass selects the load balancer implementation.
+                    type: string
+                  loadBalancerIP:
+                    description: |-
+                      loadBalancerIP is On (the default) or Off. With On, the first address that a Gateway requests becomes the
+                      loadBalancerIP of its Service, and the others its externalIPs. Off is for load balancers that refuse that field:
+                      select the addresses with their annotations, and the Gateway has them once the load balancer reports them.
+                    enum:
+                    - "On"
+                    - "Off"
+                    type: string
+                  perProtocol:
+                    description: |-
+                      perProtocol gives the UDP listeners a Service of their own, for load balancers that refuse TCP and UDP together.
+                      It applies only to type LoadBalancer.
+                    type: boolean
+                  type:
+                    description: |-
+                      type is LoadBalancer (the default), NodePort or ClusterIP. If all addresses of a Gateway have a routability, its
+                      Service has type ClusterIP regardless of this field.
+                    enum:
+                    - LoadBalancer
+                    - NodePort
+                    - ClusterIP
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: ipFamilies has both families if ipFamilyPolicy is PreferDualStack
+                    or RequireDualStack, and otherwise one
+                  rule: '!has(self.ipFamilies) || size(self.ipFamilies) == 0 || (has(self.ipFamilyPolicy)
+                    && self.ipFamilyPolicy != ''SingleStack'' ? ''IPv4'' in self.ipFamilies
+                    && ''IPv6'' in self.ipFamilies : size(self.ipFamilies) == 1)'
+              tcpKeepalive:
+                description: |-
+                  tcpKeepalive configures the probes on the TCP connections of clients. A change replaces the sockets of all TCP
+                  ports, and their existing connections are closed once their drain time is over.
+                properties:
+                  idleSeconds:
+                    description: idleSeconds is how long a connection is silent before
+                      the first probe. The default is 120.
+                    format: int32
+                    maximum: 32767
+                    minimum: 1
+                    type: integer
+                  intervalSeconds:
+                    description: intervalSeconds is the time between probes. The default
+                      is 30.
+                    format: int32
+                    maximum: 32767
+                    minimum: 1
+                    type: integer
+                  probes:
+                    description: probes is the number of unanswered probes after which
+                      the connection is closed. The default is 4.
+                    format: int32
+                    maximum: 127
+                    minimum: 1
+                    type: integer
+                type: object
+              tls:
+                description: |-
+                  tls restricts the handshakes of clients with HTTPS listeners, and with TLS listeners that terminate. After a
+                  change, their existing TCP connections are closed once their drain time is over.
+                properties:
+                  cipherSuites:
+                    description: |-
+                      cipherSuites are those of TLS 1.2 and older, the preferred one first. The default is the six with ECDHE and GCM
+                      or CHACHA20. The suites of TLS 1.3 cannot be chosen.
+                    items:
+                      enum:
+                      - ECDHE-ECDSA-AES128-GCM-SHA256
+                      - ECDHE-RSA-AES128-GCM-SHA256
+                      - ECDHE-ECDSA-AES256-GCM-SHA384
+                      - ECDHE-RSA-AES256-GCM-SHA384
+                      - ECDHE-ECDSA-CHACHA20-POLY1305
+                      - ECDHE-RSA-CHACHA20-POLY1305
+                      - ECDHE-ECDSA-AES128-SHA
+                      - ECDHE-RSA-AES128-SHA
+                      - ECDHE-ECDSA-AES256-SHA
+                      - ECDHE-RSA-AES256-SHA
+                      - AES128-GCM-SHA256
+                      - AES256-GCM-SHA384
+                      - AES128-SHA
+                      - AES256-SHA
+                      type: string
+                    maxItems: 14
+                    minItems: 1
                     type: array
-                    items: {type: string, pattern: "^([^/*]+/)?[^/]+$"}
+                    x-kubernetes-list-type: set
+                  ecdhCurves:
+                    description: ecdhCurves are the groups for the key exchange, the
+                      preferred one first. The default is Envoy's.
+                    items:
+                      enum:
+                      - X25519MLKEM768
+                      - X25519
+                      - P-256
+                      - P-384
+                      - P-521
+                      type: string
+                    maxItems: 5
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  maxVersion:
+                    description: maxVersion is the newest version of TLS, in quotes.
+                      The default is "1.3".
+                    enum:
+                    - "1.2"
+                    - "1.3"
+                    type: string
+                  minVersion:
+                    description: minVersion is the oldest version of TLS, in quotes.
+                      The default is "1.2".
+                    enum:
+                    - "1.0"
+                    - "1.1"
+                    - "1.2"
+                    - "1.3"
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: minVersion must not exceed maxVersion
+                  rule: '!has(self.maxVersion) || !has(self.minVersion) || self.minVersion
+                    <= self.maxVersion'
+                - message: cipherSuites have no effect on TLS 1.3
+                  rule: '!has(self.cipherSuites) || !has(self.minVersion) || self.minVersion
+                    != ''1.3'''
+                - message: TLS 1.0 and 1.1 need one of the cipherSuites that end in
+                    -SHA
+                  rule: '!has(self.minVersion) || self.minVersion >= ''1.2'' || has(self.cipherSuites)
+                    && self.cipherSuites.exists(c, c.endsWith(''-SHA''))'
+            type: object
+            x-kubernetes-validations:
+            - message: replicas and autoscaling are mutually exclusive
+              rule: '!(has(self.replicas) && has(self.autoscaling))'
+            - message: a DaemonSet runs one Envoy on each node and cannot have replicas
+                or autoscaling
+              rule: '!(has(self.kind) && self.kind == ''DaemonSet'' && (has(self.replicas)
+                || has(self.autoscaling)))'
+            - message: http3 needs TLS 1.3
+              rule: '!has(self.http3) || has(self.http3.disabled) && self.http3.disabled
+                || !has(self.tls) || !has(self.tls.maxVersion) || self.tls.maxVersion
+                == ''1.3'''
+        type: object
+    served: true
+    storage: true
+    subresources: {}
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -1951,15 +2318,365 @@ spec:
             maxProperties: 1
             minProperties: 1
             properties:
+              cors:
+                description: cors is the filter CORS of an HTTPRoute, for the gRPC-Web
+                  requests of a GRPCRoute, which has no such filter.
+                properties:
+                  allowCredentials:
+                    description: |-
+                      AllowCredentials indicates whether the actual cross-origin request allows
+                      to include credentials.
+
+                      When set to true, the gateway will include the `Access-Control-Allow-Credentials`
+                      response header with value true (case-sensitive).
+
+                      When set to false or omitted the gateway will omit the header
+                      `Access-Control-Allow-Credentials` entirely (this is the standard CORS
+                      behavior).
+
+                      Support: Extended
+                    type: boolean
+                  allowHeaders:
+                    description: |-
+                      AllowHeaders indicates which HTTP request headers are supported for
+                      accessing the requested resource.
+
+                      Header names are not case-sensitive.
+
+                      Multiple header names in the value of the `Access-Control-Allow-Headers`
+                      response header are separated by a comma (",").
+
+                      When the `allowHeaders` field is configured with one or more headers, the
+                      gateway must return the `Access-Control-Allow-Headers` response header
+                      which value is present in the `allowHeaders` field.
+
+                      If any header name in the `Access-Control-Request-Headers` request header
+                      is not included in the list of header names specified by the response
+                      header `Access-Control-Allow-Headers`, it will present an error on the
+                      client side.
+
+                      If any header name in the `Access-Control-Allow-Headers` response header
+                      does not recognize by the client, it will also occur an error on the
+                      client side.
+
+                      A wildcard indicates that the requests with all HTTP headers are allowed.
+
+                      If the configuration contains the wildcard `*` in `allowHeaders` and
+                      `allowCredentials` is set to `false`, the `Access-Control-Allow-Headers`
+                      response header may either contain the wildcard `*` or echo the value
+                      of the `Access-Control-Request-Headers` request header.
+
+                      If the configuration contains the wildcard `*` in `allowHeaders` and
+                      `allowCredentials` is set to `true`, the gateway must not return `*`
+                      in the `Access-Control-Allow-Headers` response header. Instead, it must
+                      return one or more header names matching the value of the
+                      `Access-Control-Request-Headers` request header.
+                      If the `Access-Control-Request-Headers` header is not present in the
+                      request, the gateway must omit the `Access-Control-Allow-Headers`
+                      response header.
+
+                      Support: Extended
+                    items:
+                      description: |-
+                        HTTPHeaderName is the name of an HTTP header.
+
+                        Valid values include:
+
+                        * "Authorization"
+                        * "Set-Cookie"
+
+                        Invalid values include:
+
+                          - ":method" - ":" is an invalid character. This means that HTTP/2 pseudo
+                            headers are not currently supported by this type.
+                          - "/invalid" - "/ " is an invalid character
+                      maxLength: 256
+                      minLength: 1
+                      pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                    x-kubernetes-validations:
+                    - message: AllowHeaders cannot contain '*' alongside other methods
+                      rule: '!(''*'' in self && self.size() > 1)'
+                  allowMethods:
+                    description: |-
+                      AllowMethods indicates which HTTP methods are supported for accessing the
+                      requested resource.
+
+                      Valid values are any method defined by RFC9110, along with the special
+                      value `*`, which represents all HTTP methods are allowed.
+
+                      Method names are case-sensitive, so these values are also case-sensitive.
+                      (See https://www.rfc-editor.org/rfc/rfc2616#section-5.1.1)
+
+                      Multiple method names in the value of the `Access-Control-Allow-Methods`
+                      response header are separated by a comma (",").
+
+                      A CORS-safelisted method is a method that is `GET`, `HEAD`, or `POST`.
+                      (See https://fetch.spec.whatwg.org/#cors-safelisted-method) The
+                      CORS-safelisted methods are always allowed, regardless of whether they
+                      are specified in the `allowMethods` field.
+
+                      When the `allowMethods` field is configured with one or more methods, the
+                      gateway must return the `Access-Control-Allow-Methods` response header
+                      which value is present in the `allowMethods` field.
+
+                      If the HTTP method of the `Access-Control-Request-Method` request header
+                      is not included in the list of methods specified by the response header
+                      `Access-Control-Allow-Methods`, it will present an error on the client
+                      side.
+
+                      If the configuration contains the wildcard `*` in `allowMethods` and
+                      `allowCredentials` is set to `false`, the `Access-Control-Allow-Methods`
+                      response header may either contain the wildcard `*` or echo the value
+                      of the `Access-Control-Request-Method` request header.
+
+                      If the configuration contains the wildcard `*` in `allowMethods` and
+                      `allowCredentials` is set to `true`, the gateway must not return `*`
+                      in the `Access-Control-Allow-Methods` response header. Instead, it must
+                      return a single HTTP method matching the value of the
+                      `Access-Control-Request-Method` request header.
+                      If the `Access-Control-Request-Method` header is not present in the request,
+                      the gateway must omit the `Access-Control-Allow-Methods` response header.
+
+                      Support: Extended
+                    items:
+                      enum:
+                      - GET
+                      - HEAD
+                      - POST
+                      - PUT
+                      - DELETE
+                      - CONNECT
+                      - OPTIONS
+                      - TRACE
+                      - PATCH
+                      - '*'
+                      type: string
+                    maxItems: 9
+                    type: array
+                    x-kubernetes-list-type: set
+                    x-kubernetes-validations:
+                    - message: AllowMethods cannot contain '*' alongside other methods
+                      rule: '!(''*'' in self && self.size() > 1)'
+                  allowOrigins:
+                    description: |-
+                      AllowOrigins indicates whether the response can be shared with requested
+                      resource from the given `Origin`.
+
+                      The `Origin` consists of a scheme and a host, with an optional port, and
+                      takes the form `<scheme>://<host>(:<port>)`.
+
+                      Valid values for scheme are: `http` and `https`.
+
+                      Valid values for port are any integer between 1 and 65535 (the list of
+                      available TCP/UDP ports). Note that, if not included, port `80` is
+                      assumed for `http` scheme origins, and port `443` is assumed for `https`
+                      origins. This may affect origin matching.
+
+                      The host part of the origin may contain the wildcard character `*`. These
+                      wildcard characters behave as follows:
+
+                      * `*` is a greedy match to the _left_, including any number of
+                        DNS labels to the left of its position. This also means that
+                        `*` will include any number of period `.` characters to the
+                        left of its position.
+                      * A wildcard by itself matches all hosts.
+
+                      An origin value that includes _only_ the `*` character indicates requests
+                      from all `Origin`s are allowed.
+
+                      When the `allowOrigins` field is configured with multiple origins, it
+                      means the server supports clients from multiple origins. If the request
+                      `Origin` matches the configured allowed origins, the gateway must return
+                      the given `Origin` and sets value of the header
+                      `Access-Control-Allow-Origin` same as the `Origin` header provided by the
+                      client.
+
+                      The status code of a successful response to a "preflight" request is
+                      always an OK status (i.e., 204 or 200).
+
+                      If the request `Origin` does not match the configured allowed origins,
+                      the gateway returns 204/200 response but doesn't set the relevant
+                      cross-origin response headers. Alternatively, the gateway responds with
+                      403 status to the "preflight" request is denied, coupled with omitting
+                      the CORS headers. The cross-origin request fails on the client side.
+                      Therefore, the client doesn't attempt the actual cross-origin request.
+
+                      Conversely, if the request `Origin` matches one of the configured
+                      allowed origins, the gateway sets the response header
+                      `Access-Control-Allow-Origin` to the same value as the `Origin`
+                      header provided by the client.
+
+                      If the configuration contains the wildcard `*` in `allowOrigins` and
+                      `allowCredentials` is set to `false`, the `Access-Control-Allow-Origin`
+                      response header may either contain the wildcard `*` or echo the value
+                      of the `Origin` request header.
+
+                      If the configuration contains the wildcard `*` in `allowOrigins` and
+                      `allowCredentials` is set to `true`, the gateway must not return `*`
+                      in the `Access-Control-Allow-Origin` response header. Instead, it must
+                      return a single origin matching the value of the `Origin` request header.
+
+                      Support: Extended
+                    items:
+                      description: |-
+                        The CORSOrigin MUST NOT be a relative URI, and it MUST follow the URI syntax and
+                        encoding rules specified in RFC3986.  The CORSOrigin MUST include both a
+                        scheme ("http" or "https") and a scheme-specific-part, or it should be a single '*' character.
+                        URIs that include an authority MUST include a fully qualified domain name or
+                        IP address as the host.
+                      maxLength: 253
+                      minLength: 1
+                      pattern: (^\*$)|(^(http(s)?):\/\/(((\*\.)?([a-zA-Z0-9\-]+\.)*[a-zA-Z0-9-]+|\*)(:([0-9]{1,5}))?)$)
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                    x-kubernetes-validations:
+                    - message: AllowOrigins cannot contain '*' alongside other origins
+                      rule: '!(''*'' in self && self.size() > 1)'
+                  exposeHeaders:
+                    description: |-
+                      ExposeHeaders indicates which HTTP response headers can be exposed
+                      to client-side scripts in response to a cross-origin request.
+
+                      A CORS-safelisted response header is an HTTP header in a CORS response
+                      that it is considered safe to expose to the client scripts.
+                      The CORS-safelisted response headers include the following headers:
+                      `Cache-Control`
+                      `Content-Language`
+                      `Content-Length`
+                      `Content-Type`
+                      `Expires`
+                      `Last-Modified`
+                      `Pragma`
+                      (See https://fetch.spec.whatwg.org/#cors-safelisted-response-header-name)
+                      The CORS-safelisted response headers are exposed to client by default.
+
+                      When an HTTP header name is specified using the `exposeHeaders` field,
+                      this additional header will be exposed as part of the response to the
+                      client.
+
+                      Header names are not case-sensitive.
+
+                      Multiple header names in the value of the `Access-Control-Expose-Headers`
+                      response header are separated by a comma (",").
+
+                      A wildcard indicates that the responses with all HTTP headers are exposed
+                      to clients.
+
+                      If the configuration contains the wildcard `*` in `exposeHeaders` and
+                      `allowCredentials` is set to `false`, the `Access-Control-Expose-Headers`
+                      response header can contain the wildcard `*`.
+
+                      If the configuration contains the wildcard `*` in `exposeHeaders` and
+                      `allowCredentials` is set to `true`, the gateway cannot use the `*`
+                      in the `Access-Control-Expose-Headers` response header.
+
+                      Support: Extended
+                    items:
+                      description: |-
+                        HTTPHeaderName is the name of an HTTP header.
+
+                        Valid values include:
+
+                        * "Authorization"
+                        * "Set-Cookie"
+
+                        Invalid values include:
+
+                          - ":method" - ":" is an invalid character. This means that HTTP/2 pseudo
+                            headers are not currently supported by this type.
+                          - "/invalid" - "/ " is an invalid character
+                      maxLength: 256
+                      minLength: 1
+                      pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                  maxAge:
+                    default: 5
+                    description: |-
+                      MaxAge indicates the duration (in seconds) for the client to cache the
+                      results of a "preflight" request.
+
+                      The information provided by the `Access-Control-Allow-Methods` and
+                      `Access-Control-Allow-Headers` response headers can be cached by the
+                      client until the time specified by `Access-Control-Max-Age` elapses.
+
+                      The default value of `Access-Control-Max-Age` response header is 5
+                      (seconds).
+
+                      When the `MaxAge` field is unspecified, the gateway sets the response
+                      header "Access-Control-Max-Age: 5" by default.
+                    format: int32
+                    minimum: 1
+                    type: integer
+                type: object
+              directResponse:
+                description: directResponse answers requests in place of the rule's
+                  backends.
+                properties:
+                  body:
+                    description: body is the text of the response.
+                    maxLength: 32768
+                    type: string
+                  configMapRef:
+                    description: configMapRef names a key in the data or binaryData
+                      of a ConfigMap that holds the body.
+                    properties:
+                      key:
+                        description: key is the key in its data. It can be left out
+                          if there is only one.
+                        maxLength: 253
+                        type: string
+                      name:
+                        description: name is the name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  contentType:
+                    description: |-
+                      contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
+                      response, both in UTF-8.
+                    maxLength: 255
+                    pattern: ^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$
+                    type: string
+                  status:
+                    default: 200
+                    description: status is the HTTP status. gRPC clients get the status
+                      that corresponds to it, with the body as its message.
+                    format: int32
+                    maximum: 599
+                    minimum: 200
+                    type: integer
+                type: object
+                x-kubernetes-validations:
+                - message: set either body or configMapRef
+                  rule: '!has(self.body) || !has(self.configMapRef)'
               regexRewrite:
-                description: regexRewrite changes the path of requests.
+                description: regexRewrite changes the path with which requests reach
+                  the backend, or that a redirect leads to.
                 properties:
                   pattern:
-                    description: pattern is an RE2 expression.
+                    description: pattern is an RE2 expression that matches from the
+                      beginning of the path, such as ^/api/(.*).
+                    maxLength: 1024
+                    minLength: 1
                     type: string
                   replacement:
-                    description: replacement may refer to the groups of the pattern
-                      as $1 to $9.
+                    description: |-
+                      replacement begins with a slash, and has no query. It may refer to the groups of the pattern as $1 to $9, or as
+                      ${1} before a digit. $$ is a dollar sign.
+                    maxLength: 1024
+                    pattern: ^/[^?#]*$
                     type: string
                 required:
                 - pattern
@@ -2028,15 +2745,338 @@ spec:
           spec:
             description: TrafficPolicySpec holds independent settings.
             properties:
+              circuitBreaker:
+                description: circuitBreaker limits what each proxy asks of a backend
+                  at once. Requests beyond it are answered with 503.
+                properties:
+                  maxConnections:
+                    description: maxConnections is the number of connections. Further
+                      requests wait, and further TCP connections are closed.
+                    format: int32
+                    minimum: 1
+                    type: integer
+                  maxPendingRequests:
+                    description: maxPendingRequests is the number of requests that
+                      wait for a connection.
+                    format: int32
+                    minimum: 1
+                    type: integer
+                  maxRequests:
+                    description: maxRequests is the number of requests in progress.
+                    format: int32
+                    minimum: 1
+                    type: integer
+                  maxRetries:
+                    description: |-
+                      maxRetries is the number of retries in progress. The default is 1024. The retry budget of an
+                      XBackendTrafficPolicy replaces it.
+                    format: int32
+                    maximum: 1024
+                    minimum: 0
+                    type: integer
+                type: object
+              compression:
+                description: |-
+                  compression lists the algorithms that compress responses, in order of preference. An empty list switches off
+                  what a less specific policy says.
+                items:
+                  description: Compression is an algorithm that compresses responses.
+                  enum:
+                  - Brotli
+                  - Gzip
+                  - Zstd
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: set
+              connectTimeout:
+                description: connectTimeout is how long a proxy waits for a connection
+                  to an endpoint, including TLS. The default is 5s.
+                maxLength: 28
+                pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                type: string
+                x-kubernetes-validations:
+                - message: must be between 10ms and 2m
+                  rule: duration(self) >= duration('10ms') && duration(self) <= duration('2m')
+              connectionIdleTimeout:
+                description: |-
+                  connectionIdleTimeout is how long a proxy keeps an HTTP connection to an endpoint without requests. It should be
+                  shorter than the backend's own. The default is 1500ms, and 1m for HTTP/2.
+                maxLength: 28
+                pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                type: string
+                x-kubernetes-validations:
+                - message: must be between 100ms and 1h
+                  rule: duration(self) >= duration('100ms') && duration(self) <= duration('1h')
+              errorPages:
+                description: |-
+                  errorPages replace the bodies of errors, be they a backend's or the proxy's. Together they have at most 32 KiB.
+                  An empty list switches off those of a less specific policy.
+                items:
+                  description: ErrorPage replaces the body of responses with some
+                    statuses.
+                  properties:
+                    body:
+                      description: body is the text of the response.
+                      maxLength: 32768
+                      type: string
+                    codes:
+                      description: codes are the statuses, which the responses keep.
+                      items:
+                        format: int32
+                        maximum: 599
+                        minimum: 400
+                        type: integer
+                      maxItems: 40
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                    configMapRef:
+                      description: configMapRef names a key in the data or binaryData
+                        of a ConfigMap that holds the body.
+                      properties:
+                        key:
+                          description: key is the key in its data. It can be left
+                            out if there is only one.
+                          maxLength: 253
+                          type: string
+                        name:
+                          description: name is the name of the object.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    contentType:
+                      description: |-
+                        contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
+                        response, both in UTF-8.
+                      maxLength: 255
+                      pattern: ^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$
+                      type: string
+                  required:
+                  - codes
+                  type: object
+                  x-kubernetes-validations:
+                  - message: set either body or configMapRef
+                    rule: has(self.body) != has(self.configMapRef)
+                maxItems: 8
+                type: array
+                x-kubernetes-list-type: atomic
+              grpcWeb:
+                description: grpcWeb translates the gRPC-Web requests of browsers
+                  to gRPC.
+                type: boolean
+              healthCheck:
+                description: healthCheck makes each proxy check each endpoint. One
+                  that fails gets no traffic, unless all fail.
+                properties:
+                  healthyThreshold:
+                    description: healthyThreshold is the number of successes in a
+                      row that bring it back. The default is 1.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                  host:
+                    description: host is the Host header. The default is the backend's
+                      hostname if it has one, else NAME.NAMESPACE.
+                    maxLength: 259
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?$
+                    type: string
+                  interval:
+                    description: interval is the time between two checks of an endpoint
+                      by one proxy. The default is 5s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 1h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('1h')
+                  path:
+                    description: path is the path of the request. The default is /.
+                    maxLength: 1024
+                    pattern: ^/[!-~]*$
+                    type: string
+                  service:
+                    description: service is the gRPC service to ask about. By default,
+                      the question is about the whole server.
+                    maxLength: 253
+                    pattern: ^[!-~]+$
+                    type: string
+                  statuses:
+                    description: statuses are those of a healthy endpoint. The default
+                      is 200 to 399.
+                    items:
+                      format: int32
+                      maximum: 599
+                      minimum: 200
+                      type: integer
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  timeout:
+                    description: timeout is how long a check may take. The default
+                      is 1s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 10ms and 1500ms
+                      rule: duration(self) >= duration('10ms') && duration(self) <=
+                        duration('1500ms')
+                  type:
+                    description: |-
+                      type is HTTP for a GET request, GRPC for grpc.health.v1, or TCP for a connection. None lifts the check of a less
+                      specific policy.
+                    enum:
+                    - HTTP
+                    - GRPC
+                    - TCP
+                    - None
+                    type: string
+                  unhealthyThreshold:
+                    description: unhealthyThreshold is the number of failures in a
+                      row that take an endpoint out. The default is 2.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                required:
+                - type
+                type: object
+                x-kubernetes-validations:
+                - message: path and statuses need type HTTP
+                  rule: self.type == 'HTTP' || !(has(self.path) || has(self.statuses))
+                - message: service needs type GRPC
+                  rule: self.type == 'GRPC' || !has(self.service)
+                - message: host needs type HTTP or GRPC
+                  rule: self.type in ['HTTP', 'GRPC'] || !has(self.host)
+              loadBalancing:
+                description: loadBalancing says how an endpoint is chosen. The default
+                  is LeastRequest, and RoundRobin for TCP and TLS routes.
+                properties:
+                  by:
+                    description: by is what ConsistentHash keeps on one endpoint.
+                      Requests that lack it go to a random one.
+                    properties:
+                      lifetime:
+                        description: lifetime makes proxies set the cookie if a request
+                          lacks it. With 0s, it lasts for the browser's session.
+                        maxLength: 28
+                        pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be at most 9600h
+                          rule: duration(self) <= duration('9600h')
+                      name:
+                        description: name is the name of the header, cookie or query
+                          parameter.
+                        maxLength: 256
+                        pattern: ^[-A-Za-z0-9!#$%&'*+.^_|~]+$
+                        type: string
+                      type:
+                        description: type is the kind of key. Address is that of the
+                          client.
+                        enum:
+                        - Header
+                        - Cookie
+                        - QueryParameter
+                        - Address
+                        type: string
+                    required:
+                    - type
+                    type: object
+                    x-kubernetes-validations:
+                    - message: type Address has no name, and all others need one
+                      rule: (self.type == 'Address') != has(self.name)
+                    - message: lifetime needs type Cookie
+                      rule: self.type == 'Cookie' || !has(self.lifetime)
+                  slowStart:
+                    description: slowStart is the time in which the share of a new
+                      endpoint grows from a tenth to the full one.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 1h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('1h')
+                  type:
+                    description: type is the algorithm.
+                    enum:
+                    - LeastRequest
+                    - RoundRobin
+                    - Random
+                    - ConsistentHash
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-validations:
+                - message: type ConsistentHash needs by, and no other type has it
+                  rule: (self.type == 'ConsistentHash') == has(self.by)
+                - message: slowStart needs type LeastRequest or RoundRobin
+                  rule: self.type in ['LeastRequest', 'RoundRobin'] || !has(self.slowStart)
               maxRequestBody:
                 anyOf:
                 - type: integer
                 - type: string
                 description: |-
                   maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
-                  lifts the limit of a less specific policy.
+                  lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
                 pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                 x-kubernetes-int-or-string: true
+              outlierDetection:
+                description: outlierDetection makes each proxy avoid, for a while,
+                  endpoints whose requests fail.
+                properties:
+                  consecutiveErrors:
+                    description: |-
+                      consecutiveErrors is the number of 5xx responses and failed connections in a row that eject an endpoint. The
+                      default is 5. 0 lifts the detection of a less specific policy.
+                    format: int32
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                  ejectionTime:
+                    description: |-
+                      ejectionTime is the length of the first ejection. Each further one in a row is longer by as much, up to ten times
+                      this value. The default is 30s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 1h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('1h')
+                  maxEjectedPercent:
+                    description: |-
+                      maxEjectedPercent is the largest share of the endpoints that is ejected at once. One endpoint always can be. The
+                      default is 50.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                type: object
+              proxyProtocol:
+                description: |-
+                  proxyProtocol is the version of the PROXY protocol by which each connection tells the backend the client's
+                  address. None lifts the setting of a less specific policy.
+                enum:
+                - V1
+                - V2
+                - None
+                type: string
+              streamIdleTimeout:
+                description: |-
+                  streamIdleTimeout ends a request, gRPC stream or WebSocket that is silent in both directions for so long. The
+                  default is 5m, and 0s means never. It does not cut the timeouts of a rule short.
+                pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                type: string
               targetRefs:
                 description: |-
                   targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes and Services of this namespace. With sectionName,
@@ -2096,6 +3136,53 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+              tcpKeepalive:
+                description: tcpKeepalive says how proxies notice that the endpoint
+                  of a silent connection is gone.
+                properties:
+                  idle:
+                    description: idle is how long a connection is silent before the
+                      first probe. The default is 2m.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 2h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('2h')
+                  interval:
+                    description: interval is the time between probes. The default
+                      is 30s.
+                    maxLength: 28
+                    pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be between 1s and 2h
+                      rule: duration(self) >= duration('1s') && duration(self) <=
+                        duration('2h')
+                  probes:
+                    description: probes is the number of unanswered probes that close
+                      the connection. The default is 4.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                type: object
+              upgrades:
+                description: |-
+                  upgrades lists the protocols that requests may switch to, besides WebSocket. An empty list switches off those of
+                  a less specific policy.
+                items:
+                  description: Upgrade is a protocol that a request may switch to,
+                    as the header Upgrade names it.
+                  enum:
+                  - SPDY/3.1
+                  - tailscale-control-protocol
+                  - DERP
+                  type: string
+                maxItems: 3
+                type: array
+                x-kubernetes-list-type: set
             required:
             - targetRefs
             type: object
