@@ -2,7 +2,6 @@ package feature
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -91,7 +90,7 @@ func compressors(order []v1alpha1.Compression) (out []proto.Message, err error) 
 				CommonConfig: &compressorv3.Compressor_CommonDirectionConfig{
 					MinContentLength: wrapperspb.UInt32(minCompressed), ContentTypeMatcher: compressible},
 				WeakenEtagOnCompress:        true,                                // or Envoy drops it
-				UncompressibleResponseCodes: []uint32{http.StatusPartialContent}, // its range counts plain bytes
+				UncompressibleResponseCodes: []uint32{206}, // its range counts plain bytes
 			},
 		})
 	}

@@ -2,7 +2,6 @@ package feature
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -33,20 +32,20 @@ func respond(in *v1alpha1.DirectResponse, objects Objects, grpc bool) (Filter, e
 			}
 			action.DirectResponse.Body = c.source()
 			r.ResponseHeadersToAdd = slices.Insert(slices.Clone(r.ResponseHeadersToAdd), 0, c.contentType)
-			if in.Status >= http.StatusBadRequest {
+			if in.Status >= 400 {
 				r.TypedPerFilterConfig[envoy.ErrorPagesSlot] = noPage
 			}
 		}}, err
 }
 
 func checkResponse(status, size int, grpc bool) error {
-	empty := []int{http.StatusNoContent, http.StatusResetContent, http.StatusNotModified}
+	empty := []int{204, 205, 304}
 	switch {
 	case status < 200 || status > 599:
 		return fmt.Errorf("status %d is not valid: use one from 200 to 599", status)
 	case size > 0 && slices.Contains(empty, status):
 		return fmt.Errorf("status %d cannot have a body: remove it, or use 200", status)
-	case grpc && status < http.StatusBadRequest:
+	case grpc && status < 400:
 		return fmt.Errorf("status %d is no error, and gRPC calls can only be refused: use one such as 503", status)
 	case grpc && size > maxGRPCMessage:
 		return fmt.Errorf("the body has %d bytes, the limit for gRPC is %d: shorten it", size, maxGRPCMessage)
