@@ -25,7 +25,8 @@ func newGatewayBootstrap(a *replicaClient) *cobra.Command {
 			"again: Envoy loads the new certificate without a restart. Without --authority, you must put\n" +
 			"proxy.crt, proxy.key and trust.pem into that directory before Envoy starts.",
 		Example: "  fleetgate gateway bootstrap web -n shop --proxy vm-1 --authority ./certs --certificates " +
-			"/etc/fleetgate > bootstrap.json\n  envoy -c bootstrap.json --disable-hot-restart --drain-time-s 30"}
+			"/etc/fleetgate > bootstrap.json\n  envoy -c bootstrap.json --disable-hot-restart --drain-time-s 30 " +
+			"--component-log-level misc:error"}
 	filters.addFilters(cmd)
 	f := cmd.Flags()
 	f.StringVar(&e.Identity.Proxy, "proxy", "", "name of the Envoy, unique in its fleet")
