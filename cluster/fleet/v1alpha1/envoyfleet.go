@@ -44,7 +44,7 @@ func AddToScheme(s *runtime.Scheme) error {
 
 // EnvoyFleet configures how the Envoys of a Gateway run. A GatewayClass or a Gateway names it in its parametersRef.
 //
-// +kubebuilder:object:root=true
+// +kubebuilder:object:generate=false
 type EnvoyFleet struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -54,7 +54,7 @@ type EnvoyFleet struct {
 
 // EnvoyFleetList is a list of EnvoyFleets.
 //
-// +kubebuilder:object:root=true
+// +kubebuilder:object:generate=false
 type EnvoyFleetList struct {
 	metav1.TypeMeta `json:",inline"`
 	metav1.ListMeta `json:"metadata,omitempty"`
@@ -175,18 +175,11 @@ type EnvoyFleetSpec struct {
 	Unreadable *string `json:"-"`
 }
 
-// PlainSpec is an EnvoyFleetSpec without its methods, so that its deep copy is generated.
-type PlainSpec EnvoyFleetSpec
-
-// DeepCopy copies everything. Unlike the generated methods, it takes and returns a value.
-func (s EnvoyFleetSpec) DeepCopy() EnvoyFleetSpec {
-	return EnvoyFleetSpec(*(*PlainSpec)(&s).DeepCopy())
-}
-
 // UnmarshalJSON reads a spec. If the schema accepted a value that these types cannot hold, such as an invalid affinity,
 // Validate reports it later: an error here would make a list of all EnvoyFleets of the cluster fail.
 func (s *EnvoyFleetSpec) UnmarshalJSON(b []byte) error {
-	var p PlainSpec
+	type plain EnvoyFleetSpec
+	var p plain
 	if err := json.Unmarshal(b, &p); err != nil {
 		*s = EnvoyFleetSpec{Unreadable: new(err.Error())}
 		return nil

@@ -51,7 +51,7 @@ func TestMergeKnowsEveryField(t *testing.T) {
 	}
 }
 
-// TestDeepCopyOfASpecSharesNothing covers the one method that is not generated.
+// TestDeepCopyOfASpecSharesNothing covers the methods that are not generated.
 func TestDeepCopyOfASpecSharesNothing(t *testing.T) {
 	const text = `{replicas: 3, service: {annotations: {a: b}}}`
 	f := &EnvoyFleet{Spec: spec(t, text)}
