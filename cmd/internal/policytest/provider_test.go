@@ -57,7 +57,8 @@ func startIdentityProvider(t *testing.T) *identityProvider {
 			if err := p.CheckUsernamePassword("test-user2", "verysecure", id); err != nil {
 				t.Error(err)
 			}
-			http.Redirect(w, r, op.AuthCallbackURL(provider)(op.ContextWithIssuer(r.Context(), issuer), id), 302)
+			callback := op.AuthCallbackURL(provider)(op.ContextWithIssuer(r.Context(), issuer), id)
+			http.Redirect(w, r, callback, http.StatusFound)
 			return
 		case r.FormValue("grant_type") == "refresh_token":
 			p.refreshes.Add(1)

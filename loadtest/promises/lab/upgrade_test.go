@@ -3,9 +3,9 @@
 package lab
 
 import (
-	"net/http"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"reflect"
 	"slices"

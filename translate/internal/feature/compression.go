@@ -89,7 +89,7 @@ func compressors(order []v1alpha1.Compression) (out []proto.Message, err error) 
 			ResponseDirectionConfig: &compressorv3.Compressor_ResponseDirectionConfig{
 				CommonConfig: &compressorv3.Compressor_CommonDirectionConfig{
 					MinContentLength: wrapperspb.UInt32(minCompressed), ContentTypeMatcher: compressible},
-				WeakenEtagOnCompress:        true,                                // or Envoy drops it
+				WeakenEtagOnCompress:        true,          // or Envoy drops it
 				UncompressibleResponseCodes: []uint32{206}, // its range counts plain bytes
 			},
 		})
