@@ -18,7 +18,9 @@ spec: {controllerName: fleetgate.io/gatewayclass-controller}
 ---
 kind: Gateway
 metadata: {namespace: shop, name: gw}
-spec: {gatewayClassName: envoy, listeners: [{name: http, port: 80, protocol: HTTP}, {name: dns, port: 53, protocol: UDP}]}
+spec:
+  gatewayClassName: envoy
+  listeners: [{name: http, port: 80, protocol: HTTP}, {name: dns, port: 53, protocol: UDP}]
 ---
 kind: Service
 metadata: {namespace: shop, name: web}

@@ -7,7 +7,8 @@ function envoy_on_request(request)
   local headers = request:headers()
   local host, page = headers:get("x-envoy-fleetgate-host"), headers:get("x-envoy-fleetgate-sign-in")
   local method = headers:get(":method")
-  if page ~= "-" and (method == "GET" or method == "HEAD") and (headers:get("accept") or ""):find("text/html", 1, true) then
+  local browser = (method == "GET" or method == "HEAD") and (headers:get("accept") or ""):find("text/html", 1, true)
+  if page ~= "-" and browser then
     request:streamInfo():dynamicMetadata():set("asker", "location", page .. escape(headers:get("x-original-url")))
   end
   if host ~= "-" then headers:replace(":authority", host) end

@@ -20,7 +20,8 @@ type withPolicy struct{ *world }
 var credentials = record.Key{Cluster: "c", Namespace: "ns", Kind: record.KindSecret, Name: "AccessPolicy:p:users"}
 
 func (withPolicy) Policy(record.Key) (assemble.PolicyStatus, bool) {
-	return assemble.PolicyStatus{Object: record.Object{Kind: record.AccessPolicy, Namespace: "ns", Name: "p", Generation: 1},
+	return assemble.PolicyStatus{Object: record.Object{Kind: record.AccessPolicy, Namespace: "ns", Name: "p",
+		Generation: 1},
 		Ancestors: []assemble.PolicyAncestor{{Controller: ours,
 			Gateway:     record.Key{Cluster: "c", Namespace: "ns", Name: "gw"},
 			Enforcement: &assemble.Enforcement{Index: 7, Parts: []record.Key{key, credentials}}}}}, true

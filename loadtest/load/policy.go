@@ -58,7 +58,8 @@ func (a *Client) NewGuards(ctx context.Context, forEnvoyGateway bool) (*Guards, 
 	if err := errors.Join(errSigner, errSet); err != nil {
 		return nil, err
 	}
-	o := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: a.name(a.next())}, Data: map[string]string{"jwks": string(set)}}
+	o := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: a.name(a.next())},
+		Data: map[string]string{"jwks": string(set)}}
 	a.mark(o)
 	if _, err := a.Core.CoreV1().ConfigMaps(a.Target.Namespace).Create(ctx, o, metav1.CreateOptions{}); err != nil {
 		return nil, fmt.Errorf("creating a ConfigMap: %w", err)
@@ -104,7 +105,8 @@ func (g *Guards) login(audience string) (_ schema.GroupVersionResource, kind str
 		return accessPolicies, "AccessPolicy", fields{"authentication": fields{"jwt": provider}}
 	}
 	provider["name"] = "loadtest"
-	provider["localJWKS"] = fields{"type": "ValueRef", "valueRef": fields{"group": "", "kind": "ConfigMap", "name": g.keys}}
+	provider["localJWKS"] = fields{"type": "ValueRef",
+		"valueRef": fields{"group": "", "kind": "ConfigMap", "name": g.keys}}
 	return securityPolicies, "SecurityPolicy", fields{"jwt": fields{"providers": []any{provider}}}
 }
 
@@ -115,7 +117,8 @@ func (g *Guards) create(ctx context.Context, r Route, resource schema.GroupVersi
 	o.SetGroupVersionKind(resource.GroupVersion().WithKind(kind))
 	o.SetName(r.Name)
 	g.client.mark(o)
-	if _, err := g.client.any.Resource(resource).Namespace(r.Namespace).Create(ctx, o, metav1.CreateOptions{}); err != nil {
+	_, err := g.client.any.Resource(resource).Namespace(r.Namespace).Create(ctx, o, metav1.CreateOptions{})
+	if err != nil {
 		return fmt.Errorf("creating a %s: %w", kind, err)
 	}
 	return nil

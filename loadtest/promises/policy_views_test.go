@@ -18,8 +18,8 @@ spec:
 `, name, route, allowed)
 }
 
-// TestCommandsShowPolicies: once wait has ended, a policy is enforced, and the commands say what it does and who changed
-// it. One with a mistyped target is a problem.
+// TestCommandsShowPolicies: once wait has ended, a policy is enforced, and the commands say what it does and who
+// changed it. One with a mistyped target is a problem.
 func TestCommandsShowPolicies(t *testing.T) {
 	t.Parallel()
 	r := start(t, map[string]string{"gateway.yaml": base + backend("default", "a"),

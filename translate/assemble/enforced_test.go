@@ -39,7 +39,8 @@ func (g *guarded) putPolicy(generation int64) Change {
 // putRoute compiles a generation of the policy into the route.
 func (g *guarded) putRoute(generation int64, refs ...record.Key) Change {
 	b, a := serviceKey("ns0", "s0"), accessPolicy("ns0", "p", generation)
-	r := routeRecord(g.route, nil, []record.Parent{parentOf(gatewayKey("infra", "gw"))}, rule(g.t, g.route, 0, b, "prefix /"))
+	r := routeRecord(g.route, nil, []record.Parent{parentOf(gatewayKey("infra", "gw"))},
+		rule(g.t, g.route, 0, b, "prefix /"))
 	a.Guard.Refs = []record.Key{g.secret}
 	r.Policies, r.Access = []record.Attached{a}, a.Guard.Digest
 	return g.update(g.route, r, slices.Concat(refsOf(b), a.Guard.Refs, refs)...)

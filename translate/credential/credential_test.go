@@ -19,7 +19,8 @@ const (
 
 func TestHashes(t *testing.T) {
 	for _, hash := range []string{"$2y" + bcryptRest, "$2a" + bcryptRest, "$2b" + bcryptRest, apr1, sha1,
-		"{SSHA}RFMKYeWLidwCuUudsQKImRUtrq1zYWx0", "$1$saltsalt$rMIqYVCXYNdPxX2s/bKpR0", "$5$" + sha256Rest, "$5$rounds=5000$" + sha256Rest,
+		"{SSHA}RFMKYeWLidwCuUudsQKImRUtrq1zYWx0", "$1$saltsalt$rMIqYVCXYNdPxX2s/bKpR0", "$5$" + sha256Rest,
+		"$5$rounds=5000$" + sha256Rest,
 		"$6$rounds=1000$saltsalt$pQWBrsgA00L1zt0NV83o5Uy3u2ESn9flfn/e0RE60Qd3XQ98aH6gvroXwANv1Mme759YpleQlaVoQ6O/meimK1",
 	} {
 		users, err := ParseUsers([]byte("alice:" + hash))

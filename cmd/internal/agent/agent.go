@@ -1,5 +1,6 @@
-// Package agent is the part of the program beside Envoy that Envoy asks about requests. It does what Envoy's own filters
-// cannot do, or only with credentials in their configuration, and it keeps state that a change of routes would reset.
+// Package agent is the part of the program beside Envoy that Envoy asks about requests. It does what Envoy's own
+// filters cannot do, or only with credentials in their configuration, and it keeps state that a change of routes would
+// reset.
 //
 // Envoy reaches it over a Unix socket, as the cluster envoy.AgentCluster. Whatever the agent cannot decide, it denies.
 package agent

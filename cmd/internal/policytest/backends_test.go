@@ -352,7 +352,8 @@ spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: sho
 func TestBackendSettingsCloseNoWebSocket(t *testing.T) {
 	t.Parallel()
 	r := start(t, route("a"))
-	socket, _, err := websocket.DefaultDialer.Dial(fmt.Sprint("ws://127.0.0.1:", r.port), http.Header{"Host": {"a.example"}})
+	socket, _, err := websocket.DefaultDialer.Dial(fmt.Sprint("ws://127.0.0.1:", r.port),
+		http.Header{"Host": {"a.example"}})
 	r.must(err)
 	defer socket.Close()
 	for i, target := range []string{"Gateway/edge", "HTTPRoute/a", "HTTPRoute/a", "Service/web", "Gateway/edge"} {

@@ -82,7 +82,8 @@ func TestForwardAuthenticationWithOAuth2Proxy(t *testing.T) {
 		url.Values{"username": {"ana"}, "password": {"sesame"}, "rd": {"http://a.example" + page}})
 	r.must(err)
 	body, _ := io.ReadAll(resp.Body)
-	if got := fmt.Sprintf("%d\n%s", resp.StatusCode, body); !matches(got, "200|GET "+page+"|> x-auth-request-user: ana\n") {
+	if got := fmt.Sprintf("%d\n%s", resp.StatusCode, body); !matches(got,
+		"200|GET "+page+"|> x-auth-request-user: ana\n") {
 		t.Fatalf("after the login:\n%s", got)
 	}
 	session := "cookie: " + jar.Cookies(resp.Request.URL)[0].String()
@@ -114,11 +115,13 @@ func TestWhatAForwardServerSeesAndSays(t *testing.T) {
 		}
 	}))
 	forward := func(more string) string {
-		return policy("AccessPolicy", "edge", "Gateway/edge", "authentication: {forward: {backendRef: {name: auth, port: 80}, "+
-			more+"}}")
+		return policy("AccessPolicy", "edge", "Gateway/edge",
+			"authentication: {forward: {backendRef: {name: auth, port: 80}, "+
+				more+"}}")
 	}
 	r.apply(server + forward(`path: "/check?team=a%20b", requestHeaders: [X-Verdict]`))
-	r.becomes("403|host: a.example|GET /check?team=a%20b\n|> x-original-url: http://a.example/x?y\n|> x-forwarded-uri: /x?y\n|"+
+	r.becomes("403|host: a.example|GET /check?team=a%20b\n|> x-original-url: http://a.example/x?y\n|"+
+		"> x-forwarded-uri: /x?y\n|"+
 		"> x-forwarded-method: DELETE|> x-real-ip: 127.0.0.1|> cookie: c|> authorization: d|!x-private|!x-envoy-fleetgate",
 		"DELETE a.example/x?y", "cookie: c", "authorization: d", "x-private: e", "x-real-ip: 192.0.2.1")
 	r.answers("200|set-cookie: a=1,b=2|!x-other", "GET a.example/", "x-verdict: yes")

@@ -211,7 +211,8 @@ func TestAgentFindsItsReplica(t *testing.T) {
 	other.Register(current)
 	discoveryv3.RegisterAggregatedDiscoveryServiceServer(earlier,
 		discoveryv3.UnimplementedAggregatedDiscoveryServiceServer{})
-	r := start(t, route("a")+opaqueSecret("users", "auth", staffFile)+policy("AccessPolicy", "a", "HTTPRoute/a", byPassword),
+	r := start(t, route("a")+opaqueSecret("users", "auth", staffFile)+
+		policy("AccessPolicy", "a", "HTTPRoute/a", byPassword),
 		options{bootstrap: func(r *rig, c *xds.BootstrapConfig) {
 			ofAgent := xds.BootstrapConfig{XDSAddresses: []string{r.xds}}
 			for _, server := range []*grpc.Server{current, earlier} {

@@ -68,7 +68,8 @@ func TestDirectResponse(t *testing.T) {
 	r := start(t, route("a")+configMapWith("page", "index.html", "small")+
 		policy("RouteFilter", "robots", "", `directResponse: {body: "100% %REQ(host)%"}`)+
 		policy("RouteFilter", "gone", "", "directResponse: {status: 410}")+
-		policy("RouteFilter", "page", "", "directResponse: {status: 503, contentType: text/html, configMapRef: {name: page}}")+
+		policy("RouteFilter", "page", "",
+			"directResponse: {status: 503, contentType: text/html, configMapRef: {name: page}}")+
 		policy("RouteFilter", "later", "", "directResponse: {status: 503, body: later}")+
 		routeWithRules("robots", "{"+withFilters("robots")+"}")+routeWithRules("gone", "{"+withFilters("gone")+"}")+
 		routeWithRules("page", "{"+withFilters("page")+", "+toWeb+"}")+routeWithRules("shut", "{"+withFilters("robots")+"}")+

@@ -164,7 +164,9 @@ func TestStreamIdleTimeout(t *testing.T) {
 	r.becomes("504|stream timeout", "GET own.example/")
 
 	r.apply(policy("TrafficPolicy", "edge", "Gateway/edge", "streamIdleTimeout: 50ms") + route("marker"))
-	r.until("the worker has the policy", func() bool { return !matches(send(r.request("GET marker.example/", "")), "404") })
+	r.until("the worker has the policy", func() bool {
+		return !matches(send(r.request("GET marker.example/", "")), "404")
+	})
 	patient, answers := []string{"never.example/", "timed.example/", "timed.example/short"}, make(chan string, 3)
 	for _, target := range patient {
 		req := r.request("GET "+target+"?patient", "")

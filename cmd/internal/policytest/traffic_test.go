@@ -50,7 +50,8 @@ func TestCompression(t *testing.T) {
 		policy("TrafficPolicy", "without", "HTTPRoute/plain", "compression: []"))
 	r.apply(r.service("web", http.HandlerFunc(scripted)))
 	const page, all = "/?size=5000&content-type=text/html", "accept-encoding: gzip, deflate, br, zstd"
-	r.becomes(`200|content-encoding: br|vary: Accept-Encoding|etag: W/"v1"|!xxx`, "GET a.example"+page+"&etag=%22v1%22", all)
+	r.becomes(`200|content-encoding: br|vary: Accept-Encoding|etag: W/"v1"|!xxx`,
+		"GET a.example"+page+"&etag=%22v1%22", all)
 	for accepted, want := range map[string]string{"gzip, zstd": "zstd", "gzip": "gzip", "br;q=0.5, gzip": "gzip",
 		"br;q=0, gzip": "gzip"} {
 		r.answers("200|content-encoding: "+want+"\n", "GET a.example"+page, "accept-encoding: "+accepted)

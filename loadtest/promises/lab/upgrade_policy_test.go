@@ -14,7 +14,8 @@ import (
 // vault is a route that names its AccessPolicy, as the manual recommends for upgrades.
 const (
 	vaultRoute = `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: vault}, spec: {
-  parentRefs: [{name: nginx-gateway}], hostnames: [vault.example], rules: [{backendRefs: [{name: nginx-service, port: 80}],
+  parentRefs: [{name: nginx-gateway}], hostnames: [vault.example],
+  rules: [{backendRefs: [{name: nginx-service, port: 80}],
     filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: vault}}]}]}}`
 	vaultPolicy = `{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: vault},
   spec: {addresses: {allow: [192.0.2.0/24]}}}`
