@@ -210,7 +210,10 @@ func (r *rules) dataSize(size int) {
 func checkSecret(o member.Object) []fault {
 	r, secret := &rules{}, o.(*corev1.Secret)
 	for k := range secret.Data {
-		r.must("data["+k+"]", k, validation.IsConfigMapKey(k), "Rename the key")
+		if len(validation.IsConfigMapKey(k)) > 0 { // without a space after its colon, it contains the value
+			r.add("data", "a key is too long, or has other characters than letters, digits, '-', '_' and '.'. Rename "+
+				"the key, or put a space after its colon")
+		}
 	}
 	r.dataSize(sizeOf(secret.Data))
 	if secret.Type == corev1.SecretTypeTLS {

@@ -204,6 +204,9 @@ func wording(e *field.Error) string {
 	case field.ErrorTypeTooLong:
 		return sentence(e.ErrorBody()) + " Shorten it"
 	}
+	if counted := strings.Contains(detail, "should have at least"); counted { // the value is the count
+		return sentence(detail) + " Add some, or remove the field"
+	}
 	if value := quoted(e.BadValue); value != "" {
 		detail = "value " + value + " is invalid: " + detail
 	}

@@ -113,7 +113,8 @@ func (p piece) syntaxFault(err error) *fault {
 	case bytes.Contains(text, []byte("{{")) || bytes.Contains(text, []byte("{%")):
 		remedy = "If the file is a template, render it first"
 	case strings.Contains(err.Error(), "unknown anchor"):
-		remedy = "Define the anchor above this line, in the same document"
+		err = errors.New("unknown anchor") // its name may be a password that begins with an asterisk
+		remedy = "Define the anchor above this line, in the same document, or put the value in quotes"
 	}
 	return &fault{line: p.line + line - 1,
 		message: fmt.Sprintf("invalid YAML: %s. %s", syntaxPrefix.ReplaceAllString(err.Error(), ""), remedy)}

@@ -35,6 +35,7 @@ type AccessPolicyList struct {
 // AccessPolicySpec is what a request must pass.
 // +kubebuilder:validation:XValidation:rule="!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="claims need authentication.jwt or authentication.oidc"
 // +kubebuilder:validation:XValidation:rule="!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) || l.by.type != 'Claim') || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="a rate limit by Claim needs authentication.jwt or authentication.oidc"
+// +kubebuilder:validation:XValidation:rule="(has(self.public) && self.public) != (has(self.addresses) || has(self.authentication) || has(self.rateLimits) && size(self.rateLimits) > 0)",message="set addresses, authentication or rateLimits; or, to admit everybody, only public: true"
 type AccessPolicySpec struct {
 	// targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
 	// listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
@@ -44,6 +45,8 @@ type AccessPolicySpec struct {
 	// +listType=atomic
 	// +optional
 	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs,omitempty"`
+	// public makes a policy without checks, as an exception for one listener or rule.
+	Public bool `json:"public,omitempty"`
 	// addresses restricts the addresses of clients.
 	Addresses *Addresses `json:"addresses,omitempty"`
 	// authentication says how clients prove who they are.

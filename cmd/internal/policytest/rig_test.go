@@ -68,6 +68,7 @@ type rig struct {
 // options change a rig before it starts.
 type options struct {
 	cluster   string
+	accessLog string // a file, "" = none
 	compiler  func(*translate.Config)
 	bootstrap func(*rig, *xds.BootstrapConfig)
 	edit      func(bootstrap []byte) []byte
@@ -90,7 +91,8 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 		o.compiler(&config)
 	}
 	r.compiler = translate.New(config)
-	r.state = assemble.New(assemble.Config{ControllerNames: config.ControllerNames, ListenAddress: "127.0.0.1"})
+	r.state = assemble.New(assemble.Config{ControllerNames: config.ControllerNames, ListenAddress: "127.0.0.1",
+		AccessLog: o.accessLog})
 	r.serveXDS()
 	r.commit(r.compiler.Apply(r.parse(base + r.service("web", http.HandlerFunc(echo)) + "---\n" + manifests)))
 

@@ -18,6 +18,7 @@ var checks = []struct {
 	field string
 	add   func(*Guard) error
 }{
+	{"authentication", hideQuery},
 	{"addresses", addAddresses},
 	{"rateLimits", addLimitsOfStrangers},
 	{"authentication.basic", addBasic},
@@ -59,6 +60,9 @@ type Guard struct {
 
 // Compile fills a Guard from its first fields.
 func (g *Guard) Compile() {
+	if g.Spec.Public {
+		g.describe("public", "everybody may enter")
+	}
 	for _, c := range checks {
 		if err := cmp.Or(c.add(g), g.failed); err != nil {
 			if p := problemOf(c.field, err); !slices.Contains(g.Problems, p) {
