@@ -63,8 +63,8 @@ type Controller struct {
 	tooLarge map[store.Key]bool // records that the log refused
 	wake     chan struct{}
 
-	level         int         // the format level that the compiler writes
-	outdated      []store.Key // see endOutdated
+	level         int // the format level that the compiler writes
+	outdated      []outdatedRollback
 	seq           uint64
 	sending       sync.WaitGroup // proposals in flight
 	sent          proposal

@@ -109,6 +109,10 @@ func (c *Controller) compileEarlier() error {
 			previous = nil
 		}
 		c.addOutput(c.compiler.SetEarlier(k, rollback, previous))
+		if rollback != nil && c.compiler.Weakens(k, *rollback) {
+			c.outdated = append(c.outdated, outdatedRollback{k.Earlier(rollback.Hash),
+				"other requests would pass the route's AccessPolicies with that version"})
+		}
 	}
 	return nil
 }
@@ -121,20 +125,27 @@ func (c *Controller) addEarlier(op store.Op) {
 	case c.level >= format.Resolving:
 		c.pending.set(op)
 	default:
-		c.outdated = append(c.outdated, op.Key)
+		c.outdated = append(c.outdated, outdatedRollback{op.Key, "a ReferenceGrant that it needs was withdrawn"})
 	}
 }
 
-// endOutdated ends the rollbacks that have lost a ReferenceGrant, in a group whose level cannot change their content.
+// outdatedRollback is a rollback that must end, as a key of the kind record.KindEarlier.
+type outdatedRollback struct {
+	unit    store.Key
+	because string
+}
+
+// endOutdated ends the rollbacks that an AccessPolicy forbids, and those that have lost a ReferenceGrant in a group
+// whose level cannot change their content.
 func (c *Controller) endOutdated(ctx context.Context) {
-	for _, unit := range c.outdated {
-		k, hash := unit.Replaces()
+	for _, o := range c.outdated {
+		k, hash := o.unit.Replaces()
 		r, err := c.db.Get(k)
 		if err != nil || r == nil || r.Rollback == nil || r.Rollback.Content.Hash != hash {
 			continue
 		}
 		end := store.Command{Rollback: &store.RollbackCommand{Key: k, At: r.Rollback.At, Time: time.Now().Unix(),
-			Why: "the rollback ended, because a ReferenceGrant that it needs was withdrawn"}}
+			Why: "the rollback ended, because " + o.because}}
 		c.sending.Go(func() {
 			for {
 				if _, err := c.propose.Propose(ctx, end); err == nil || !sleep(ctx, 50*time.Millisecond) {

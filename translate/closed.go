@@ -179,8 +179,8 @@ func (v *view) inDoubt(k record.Key, old *result) *Put {
 	case record.ObjectIn(last.Payload) == record.ObjectIn(v.compiled.Payload) && v.access == "":
 		return &last
 	}
-	return new(closePut(v.compiled, "its AccessPolicies cannot be read: install their CRD, let Fleetgate list and "+
-		"watch them, or correct their files"))
+	return new(closePut(v.compiled, "its AccessPolicies cannot be read: fleetgate status names the broken file, or "+
+		"the missing CRD or permission"))
 }
 
 // sawPolicies reports whether the last record was compiled from policies that this compiler holds, so that a difference

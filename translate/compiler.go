@@ -81,6 +81,7 @@ type result struct {
 	good        Put // the last put that was compiled without a panic
 	reads       smallset.Set[input]
 	wants       []record.Key
+	access      string // as in view
 	quarantined bool
 	kept        bool // put is the committed record, because the unit reads something unknown
 }

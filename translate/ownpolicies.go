@@ -101,6 +101,9 @@ func describeTraffic(v *view, p *attach.Policy, out *record.Policy) {
 
 func refuseTrafficTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
 	http := slices.Contains([]string{"Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute"}, t.Kind)
+	if t.Kind == "Service" && t.Group != "" {
+		return attach.NotFound(`target %s has the group %s: write group: ""`, t, t.Group)
+	}
 	if backendOfTarget(t) == "" && (t.Group != gatewayv1.GroupName || !http) {
 		return attach.NotFound("target %s is no Gateway, ListenerSet, HTTPRoute, GRPCRoute, Service or XBackend: "+
 			"name one of these", t)

@@ -27,3 +27,11 @@ func Protection(cfg Config, events []event.Event, earlier record.Content) string
 func Closed(route record.Key, c record.Content) record.Content {
 	return closePut(Put{Key: route, Payload: c.Payload}, "its AccessPolicies are being compiled").Content()
 }
+
+// Weakens reports whether an earlier content of a route (see SetEarlier) cannot be served, because other requests
+// would pass the route's AccessPolicies with it.
+func (c *Compiler) Weakens(route record.Key, earlier record.Content) bool {
+	_, postponed := c.backlog.since[route]
+	newest, old := c.results[route], c.results[route.Earlier(earlier.Hash)]
+	return !postponed && newest != nil && old != nil && newest.access != "" && newest.access != old.access
+}

@@ -53,13 +53,13 @@ func (c *Compiler) run(k record.Key, old *result, out *Output) (next *result) {
 		c.before(k)
 	}
 	v.compiled = pack(k, v.atLevel(compilers[k.Kind](v, k)))
-	next = &result{put: v.compiled}
+	next = &result{put: v.compiled, access: v.access}
 	if put := v.inDoubt(k, old); put != nil {
 		return &result{put: *put, good: *put, wants: c.wants(put.Refs), reads: v.reads, kept: true}
 	}
 	if v.incomplete {
 		if kept := c.keepCommitted(k, old, next.put); kept != nil && v.sameAccess(kept.put) {
-			kept.reads = v.reads
+			kept.reads, kept.access = v.reads, v.access
 			return kept
 		}
 	}

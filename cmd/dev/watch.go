@@ -97,7 +97,7 @@ func (in *installation) places(v api.View) []string {
 	return slices.Concat([]string{
 		"Manifests    " + in.shownManifests() + "   (edit them: a saved change is live at once)",
 		"Status       " + state + "/status" + map[bool]string{true: "-*"}[len(in.Manifests) > 1],
-		"Logs         " + state + "/replica-*/serve.log, " + state + "/proxy/*/envoy.log",
+		"Logs         " + state + "/replica-*/serve.log, " + state + "/proxy/*/{envoy,agent}.log",
 		"Access logs  " + state + "/proxy/*/access.log",
 		"",
 		"Try next:",

@@ -136,6 +136,7 @@ func TestNeverOpen(t *testing.T) {
 
 	rejectedWithPolicy(incident{r, "rejected"})
 	rolledBackToOtherRules(incident{r, "rules"})
+	policyEndsRollback(incident{r, "ended"})
 	for _, args := range [][]string{{"history", "-o", "json"}, {"status"}, {"policy", "list", "-o", "json"}} {
 		if out, _ := r.command(args...); strings.Contains(out+r.out.String(), userLine("second")[9:]) ||
 			strings.Contains(out+r.out.String(), "not-a-hash") {
@@ -162,4 +163,16 @@ func rolledBackToOtherRules(i incident) {
 	i.reaches("401")
 	defer i.strangers("/rules")()
 	i.rollback(1, "other requests would pass", "401", "--force")
+}
+
+// policyEndsRollback: a new policy targets a rule whose matches the rollback changes.
+func policyEndsRollback(i incident) {
+	i.write("a", "- matches:", "- name: admin\n    matches:")
+	i.reaches("a")
+	i.write("b", "- matches: [", "- name: admin\n    matches: [{path: {value: /more}}, ")
+	i.reaches("b")
+	i.rollback(0, "2 of 2 proxies", "a")
+	i.save("ended-policy.yaml", accessPolicy(i.name, "admin", needsPassword))
+	i.says("the rollback ended, because other requests", "history", "httproute/"+i.name)
+	i.admits("second", "b")
 }
