@@ -165,6 +165,9 @@ func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv
 	best, server := -1, t.serverName()
 	for _, c := range chains {
 		names, ranges := c.GetFilterChainMatch().GetServerNames(), c.GetFilterChainMatch().GetDirectSourcePrefixRanges()
+		if strings.HasSuffix(c.Name, "#refused") { // pass checks the addresses, and can name the policy
+			continue
+		}
 		if len(ranges) > 0 && !slices.ContainsFunc(ranges, t.comesFrom) {
 			t.distrusted()
 			continue

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/changes"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -17,6 +18,17 @@ func compiledOnly(t *testing.T, cluster, manifests string) *rig {
 			Owns: func(string) bool { return true }, Version: record.Hash,
 			Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }})}
 	r.compiler.Apply(r.parse(base + serviceAt("web", 8080) + manifests))
+	return r
+}
+
+// assembled gives such a rig the state that its records result in.
+func (r *rig) assembled() *rig {
+	var all []assemble.Change
+	for k, p := range r.compiler.Records() {
+		all = append(all, assemble.Change{Key: k, Cur: &assemble.Content{Content: p.Content(), Index: 1}})
+	}
+	r.state = assemble.New(assemble.Config{ControllerNames: []string{controller}})
+	r.state.Apply(all)
 	return r
 }
 
@@ -72,15 +84,14 @@ func driftBetween(a, b *rig) (out []string) {
 }
 
 func TestDriftComparesWhatPoliciesSay(t *testing.T) {
-	same := route("a") + policy("AccessPolicy", "p", "HTTPRoute/a", loopback) +
-		policy("AccessPolicy", "edge", "Gateway/edge", loopback)
+	same := route("a") + passwordsAndLimits + route("b") + policy("AccessPolicy", "p", "HTTPRoute/b", loopback)
 	east, west := compiledOnly(t, "east", same), compiledOnly(t, "west", same)
 	west.compiler.Apply(west.parse(same))
 	if got := driftBetween(east, west); got != nil {
 		t.Errorf("other generations of the same policies differ: %q", got)
 	}
-	west.compiler.Apply(west.parse(policy("AccessPolicy", "p", "HTTPRoute/a", nobody)))
-	want := []string{"AccessPolicy/p: addresses.allow: -127.0.0.0/8 +192.0.2.0/24", "HTTPRoute/a: policySettings: " +
+	west.compiler.Apply(west.parse(policy("AccessPolicy", "p", "HTTPRoute/b", nobody)))
+	want := []string{"AccessPolicy/p: addresses.allow: -127.0.0.0/8 +192.0.2.0/24", "HTTPRoute/b: policySettings: " +
 		"-AccessPolicy p addresses.allow=127.0.0.0/8 +AccessPolicy p addresses.allow=192.0.2.0/24"}
 	if got := driftBetween(east, west); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -139,3 +139,70 @@ spec:
 		r.explainsAsEnvoy(403, "GET a.example/")
 	}
 }
+
+const passwordsAndLimits = `---
+apiVersion: v1
+kind: Secret
+metadata: {name: staff}
+stringData: {auth: "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="}
+---
+apiVersion: fleetgate.io/v1alpha1
+kind: AccessPolicy
+metadata: {name: staff}
+spec:
+  targetRefs:
+  - {group: gateway.networking.k8s.io, kind: HTTPRoute, name: a}
+  - {group: gateway.networking.k8s.io, kind: Gateway, name: edge}
+  authentication: {basic: {secretRef: {name: staff}}}
+  rateLimits: [{requests: 20, per: Second, by: {type: Address}}]
+`
+
+func TestExplainNamesWhatItCannotCheck(t *testing.T) {
+	r := compiledOnly(t, "c1", route("a")+passwordsAndLimits).assembled()
+	a := r.explained("127.0.0.1", "GET a.example/")
+	slices.Sort(a.Requires)
+	if want := []explain.Requirement{explain.Credentials, explain.WithinLimits}; !slices.Equal(a.Requires, want) ||
+		len(a.Policies) != 2 || strings.Contains(fmt.Sprint(a.Policies), "W6ph") {
+		t.Errorf("%s: %+v", a, a.Policies)
+	}
+}
+
+func TestExplainShowsAFixedResponse(t *testing.T) {
+	r := compiledOnly(t, "c1", `---
+apiVersion: fleetgate.io/v1alpha1
+kind: RouteFilter
+metadata: {name: closed}
+spec: {directResponse: {status: 503, body: back soon}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: a}
+spec:
+  parentRefs: [{name: edge}]
+  rules: [{filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: closed}}]}]
+`).assembled()
+	a := r.explained("", "GET a.example/")
+	if !strings.HasPrefix(a.String(), `answers 503 with "back soon": RouteFilter closed`) ||
+		!slices.Equal(shownPolicies(a), []string{"closed on HTTPRoute shop/a, rule 0 (ExtensionRef): directResponse=503"}) {
+		t.Errorf("%s: %q", a, shownPolicies(a))
+	}
+}
+
+func TestExplainAddressesOfStreams(t *testing.T) {
+	r := compiledOnly(t, "c1", streamGateway(5432, 443)+streamRoute("TCPRoute", "db", "", "web")+
+		policy("AccessPolicy", "edge", "Gateway/edge", loopback)+
+		policy("AccessPolicy", "db", "TCPRoute/db", "addresses: {deny: [127.0.0.3]}")).assembled()
+	const forwards = "forwards to Service shop/web:80 (1 endpoint)"
+	for from, want := range map[string]string{"127.0.0.2": forwards,
+		"":          forwards + "; only if the client's address is allowed (--from sets it)",
+		"127.0.0.3": "no connection: AccessPolicy shop/db does not allow the address 127.0.0.3",
+		"10.0.0.1":  "no connection: AccessPolicy shop/edge does not allow the address 10.0.0.1"} {
+		probe := explain.Probe{URL: &url.URL{Scheme: "tcp", Host: "db.example:5432"}}
+		probe.From, _ = netip.ParseAddr(from)
+		a, err := explain.Gateway(r.state, record.Key{Cluster: "c1", Namespace: "shop", Kind: record.KindGateway,
+			Name: "edge"}, probe)
+		if err != nil || a.String() != want {
+			t.Errorf("from %q: %s (%v)", from, a, err)
+		}
+	}
+}
