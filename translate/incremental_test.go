@@ -665,8 +665,6 @@ func (w *world) filter() gatewayv1.HTTPRouteFilter {
 		f.Type = pick(r, gatewayv1.HTTPRouteFilterExtensionRef, gatewayv1.HTTPRouteFilterExternalAuth,
 			gatewayv1.HTTPRouteFilterExternalAuth)
 	}
-	f.ExtensionRef = maybe(r, gatewayv1.LocalObjectReference{Group: policyv1.Group, Kind: kindAccess,
-		Name: pick[gatewayv1.ObjectName](r, "x", "y")})
 	f.RequestHeaderModifier = maybe(r, w.headers())
 	f.ResponseHeaderModifier = maybe(r, w.headers())
 	f.RequestRedirect = maybe(r, gatewayv1.HTTPRequestRedirectFilter{
@@ -686,7 +684,9 @@ func (w *world) filter() gatewayv1.HTTPRouteFilter {
 	f.ExternalAuth = maybe(r, gatewayv1.HTTPExternalAuthFilter{ExternalAuthProtocol: pick(r,
 		gatewayv1.HTTPRouteExternalAuthHTTPProtocol, gatewayv1.HTTPRouteExternalAuthGRPCProtocol),
 		BackendRef: w.backend().BackendObjectReference})
-	f.ExtensionRef = maybe(r, gatewayv1.LocalObjectReference{Name: "e"})
+	f.ExtensionRef = maybe(r, gatewayv1.LocalObjectReference{Name: "e"},
+		gatewayv1.LocalObjectReference{Group: policyv1.Group, Kind: kindAccess, Name: "x"},
+		gatewayv1.LocalObjectReference{Group: policyv1.Group, Kind: kindAccess, Name: "y"})
 	return f
 }
 
