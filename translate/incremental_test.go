@@ -109,6 +109,7 @@ func note(t *testing.T, seen map[string]int, records map[record.Key]Put) {
 type world struct {
 	t          *testing.T
 	r          *rand.Rand
+	policies   *rand.Rand // see changePolicy
 	cfg        Config
 	c          *Compiler
 	objects    map[input]event.Object
@@ -119,7 +120,7 @@ type world struct {
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, r: rand.New(rand.NewPCG(seed, 1)), cfg: testConfig(), objects: map[input]event.Object{},
-		records: map[record.Key]Put{}}
+		records: map[record.Key]Put{}, policies: rand.New(rand.NewPCG(seed, 2))}
 	if seed%2 == 0 {
 		w.cfg.Owns = func(ns string) bool { return ns != "b" }
 	}
@@ -152,6 +153,9 @@ func (w *world) edit() {
 	for range 1 + w.r.IntN(3) {
 		events = append(events, w.change())
 	}
+	if w.policies.IntN(6) == 0 {
+		events = append(events, w.changePolicy())
+	}
 	w.take(w.c.Apply(events))
 }
 
@@ -160,8 +164,18 @@ func (w *world) change() event.Event {
 		"HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute", "HTTPRoute",
 		"HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute", "Namespace", "ListenerSet", "ConfigMap",
 		"ClusterTrustBundle", "BackendTLSPolicy", "XBackend", "XBackend", "XBackendTrafficPolicy", "XTelemetryPolicy",
-		"ServiceExport", "ServiceImport", "Service", "Service", "EndpointSlice", "EndpointSlice", "Secret", "ReferenceGrant",
-		kindAccess, kindAccess, kindTrafficPolicy)
+		"ServiceExport", "ServiceImport", "Service", "Service", "EndpointSlice", "EndpointSlice", "Secret", "ReferenceGrant")
+	return w.changeOf(kind)
+}
+
+// changePolicy draws from a source of its own, so that policies do not make the other kinds rarer.
+func (w *world) changePolicy() event.Event {
+	defer func(r *rand.Rand) { w.r = r }(w.r)
+	w.r = w.policies
+	return w.changeOf(pick(w.r, kindAccess, kindAccess, kindTrafficPolicy))
+}
+
+func (w *world) changeOf(kind string) event.Event {
 	o := w.make(kind)
 	e := eventOf(kind, o)
 	in := input{kind, e.Namespace, e.Name}
