@@ -1115,6 +1115,10 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
+              public:
+                description: public makes a policy without checks, as an exception
+                  for one listener or rule.
+                type: boolean
               rateLimits:
                 description: rateLimits must all have room for a request, or it is
                   answered with 429.
@@ -1256,6 +1260,10 @@ spec:
               rule: '!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) ||
                 l.by.type != ''Claim'') || has(self.authentication) && (has(self.authentication.jwt)
                 || has(self.authentication.oidc))'
+            - message: 'set addresses, authentication or rateLimits; or, to admit
+                everybody, only public: true'
+              rule: (has(self.public) && self.public) != (has(self.addresses) || has(self.authentication)
+                || has(self.rateLimits) && size(self.rateLimits) > 0)
           status:
             description: |-
               PolicyStatus defines the common attributes that all Policies should include within
