@@ -580,9 +580,13 @@ func leaveOnlySnapshot(t *testing.T, n *node) {
 // shortenLog makes the leader truncate its log up to the applied index.
 func shortenLog(t *testing.T, l *node) {
 	t.Helper()
+	l.timing.Lock()
 	c := l.raft.ReloadableConfig()
 	c.TrailingLogs = 1
-	if err := l.raft.ReloadConfig(c); err != nil {
+	setLease(l.raft, c.HeartbeatTimeout) // on a slow machine it is longer, which Raft refuses on a reload
+	err := l.raft.ReloadConfig(c)
+	l.timing.Unlock()
+	if l.setTimeouts(); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.raft.Snapshot().Error(); err != nil {
