@@ -301,14 +301,14 @@ func (g generator) integer(s *structuralschema.Structural, path string) int64 {
 func (g generator) text(s *structuralschema.Structural, path string) any {
 	v := s.ValueValidation
 	from := odd
-	if v != nil && strings.Contains(v.Pattern, "h|m|s|ms") {
-		from = durations
-	}
 	for _, n := range named {
 		if n.place.MatchString(path) {
 			from = n.from
 			break
 		}
+	}
+	if v != nil && strings.Contains(v.Pattern, "h|m|s|ms") {
+		from = durations
 	}
 	if v != nil && len(v.Enum) > 0 && !g.chance(50) {
 		return pick(g, v.Enum).Object
