@@ -297,8 +297,7 @@ func TestCulpritIsFound(t *testing.T) {
 		bad := fleetsWith(t, spoil)
 		spoiled := -1
 		for i := range bad {
-			if at := slices.IndexFunc(bad[i].resources,
-				func(r resource.Resource) bool { return r.Type == spoil }); at >= 0 && spoiled < 0 {
+			if at := bad[i].first(spoil); at >= 0 && spoiled < 0 {
 				bad[i].resources = slices.Clone(bad[i].resources)
 				bad[i].resources[at].Bytes = append(slices.Clone(bad[i].resources[at].Bytes), spoilage(t, spoil))
 				spoiled = i
@@ -310,14 +309,21 @@ func TestCulpritIsFound(t *testing.T) {
 	}
 }
 
+// first returns the index of the first resource of a type, or -1. Envoy reads a secret only if something uses it.
+func (f fleet) first(of resource.Type) int {
+	return slices.IndexFunc(f.resources, func(r resource.Resource) bool {
+		return r.Type == of && (of != resource.Secret || slices.ContainsFunc(f.resources, func(l resource.Resource) bool {
+			return l.Type == resource.Listener && slices.Contains(l.Uses, r.Name)
+		}))
+	})
+}
+
 // fleetsWith generates random Gateways until some of them have a resource of the given type.
 func fleetsWith(t *testing.T, of resource.Type) []fleet {
 	t.Helper()
 	for seed := range uint64(50) {
 		fleets := randomFleets(t, generatorOf(5+seed, 1), must(t, standard), must(t, seeds))
-		if slices.ContainsFunc(fleets, func(f fleet) bool {
-			return slices.ContainsFunc(f.resources, func(r resource.Resource) bool { return r.Type == of })
-		}) {
+		if slices.ContainsFunc(fleets, func(f fleet) bool { return f.first(of) >= 0 }) {
 			return fleets
 		}
 	}
