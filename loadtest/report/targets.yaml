@@ -56,6 +56,11 @@
 - {name: "Changed route on plain HTTP: until it is live", metric: change-visible, at: {routes: 1000},
    study: route-change, against: envoy-gateway, better: 10}
 
+- {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {routes: 1000},
+   against: envoy-gateway, better: 10}
+- {name: "Changed policy: CPU of all replicas", metric: cpu-per-policy, at: {routes: 1000},
+   against: envoy-gateway, better: 10}
+
 - {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},
    against: linear-cache, better: 1}
 - {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},

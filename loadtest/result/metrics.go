@@ -29,6 +29,8 @@ type Metric struct {
 var Metrics = []Metric{
 	{Name: "route-ready", Title: "New route: write returned to first 200", Unit: Seconds},
 	{Name: "policy-enforced", Title: "Changed policy: write returned to first response that follows it", Unit: Seconds},
+	{Name: "cpu-per-policy", Title: "CPU of the control plane for a changed policy", Unit: CPUSeconds},
+	{Name: "proxy-cpu-per-policy", Title: "CPU of one Envoy for a changed policy", Unit: CPUSeconds},
 	{Name: "change-visible", Title: "Changed route: write returned to first response with the change", Unit: Seconds},
 	{Name: "tenant-ready", Title: "New tenant: write of its certificate returned to first 200", Unit: Seconds},
 	{Name: "cpu-per-tenant", Title: "CPU of the control plane for each new tenant", Unit: CPUSeconds},

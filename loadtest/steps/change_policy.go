@@ -97,7 +97,14 @@ func (s *changePolicy) change(ctx context.Context, b *study.Bench, guards *load.
 			return nil
 		}
 	}
-	return m.changes(ctx, s.Count, size)
+	since, _, err := m.read(ctx)
+	if u, measured := since[study.ControlPlane]; measured {
+		b.Record("cpu-per-policy", size, u.CPU.Seconds()/float64(s.Count))
+	}
+	if u, measured := since[study.Proxy]; measured {
+		b.Record("proxy-cpu-per-policy", size, u.CPU.Seconds()/float64(s.Count*u.Replicas))
+	}
+	return err
 }
 
 func isAdmitted(code int) bool { return code == http.StatusOK }
