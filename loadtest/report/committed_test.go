@@ -22,6 +22,7 @@ const (
 	saasRun      = "full/saas"
 	saasLargeRun = "full/saas-large"
 	changeRun    = "full/route-change"
+	policyRun    = "full/policy-change"
 	thousandRun  = "full/thousand-routes"
 	requestsRun  = "full/requests"
 	outageRun    = "full/cluster-outage"
@@ -32,7 +33,7 @@ const (
 )
 
 var usedRuns = []string{saasRun, saasLargeRun, changeRun, thousandRun, requestsRun, outageRun, restartRun, largeRun,
-	fanoutRun, reconnectRun}
+	policyRun, fanoutRun, reconnectRun}
 
 // committed is a run in loadtest/results. A figure that it lacks fails the test, and then no page is rewritten.
 type committed struct {
