@@ -80,6 +80,7 @@ func TestRecompilingStaysOutOfTheHistory(t *testing.T) {
 
 // TestShardsDoNotMoveToAnOlderCompiler, which would undo the newer one's records, unless no other session is left.
 func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
+	guarded := false
 	owners := func(live map[string]Heartbeat, shards []store.Shard) map[string]int {
 		v := View{Shards: shards, Weights: map[string]map[string]uint64{"c": {"a": 50, "b": 50, "c": 50, "d": 50}},
 			Drained: map[uint64]uint64{}}
@@ -88,6 +89,7 @@ func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
 		}
 		slices.Sort(v.Sessions)
 		avoidOlderCompilers(&v, live)
+		(&Leader{Guarded: func() bool { return guarded }}).vacateOutdated(&v)
 		out := map[string]int{}
 		for _, r := range settleTable(t, v).Shards {
 			out[r.Owner]++
@@ -110,5 +112,10 @@ func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
 	}
 	if got := owners(map[string]Heartbeat{"old@2": {}}, whole("new@1", "")); got["old@2"] == 0 {
 		t.Errorf("without a newer compiler, the owners are %v", got)
+	}
+	for _, guarded = range []bool{false, true} { // an older compiler does not know AccessPolicies
+		if got := owners(mixed, whole("old@2", "")); (got["old@2"] == 0) != guarded {
+			t.Errorf("with AccessPolicies %t, the owners are %v", guarded, got)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 )
@@ -15,7 +16,7 @@ import (
 const (
 	vaultRoute = `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: vault}, spec: {
   parentRefs: [{name: nginx-gateway}], hostnames: [vault.example],
-  rules: [{backendRefs: [{name: nginx-service, port: 80}],
+  rules: [{backendRefs: [{name: nginx-service, port: 8080}],
     filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: vault}}]}]}}`
 	vaultPolicy = `{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: vault},
   spec: {addresses: {allow: [192.0.2.0/24]}}}`
@@ -34,6 +35,14 @@ func (u *upgrade) vaultAnswers(status int) {
 		y.eventually("the vault", y.address, "vault.example", func(r *http.Response, _ string, err error) bool {
 			return err == nil && r.StatusCode == status
 		})
+	}
+}
+
+// opensVault shows that only the policy kept the requests out.
+func (u *upgrade) opensVault() {
+	u.appliesEverywhere(strings.Replace(vaultPolicy, "addresses: {allow: [192.0.2.0/24]}", "public: true", 1))
+	for _, y := range u.yards {
+		y.eventually("the open vault", y.address, "vault.example", isWelcome)
 	}
 }
 

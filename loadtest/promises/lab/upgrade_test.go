@@ -31,7 +31,8 @@ func TestMeasureUpgrade(t *testing.T) {
 	u.getsEdge(away)
 	u.rollsBack()
 	u.records("7663c32")
-	defer u.triesVault()()
+	stopTrying := u.triesVault()
+	defer stopTrying()
 	before := u.memory()
 	u.loads()
 	defer u.end()
@@ -55,6 +56,8 @@ func TestMeasureUpgrade(t *testing.T) {
 	u.remembers(before)
 	u.vaultAnswers(http.StatusForbidden)
 	u.records("level-4")
+	stopTrying()
+	u.opensVault()
 	if measuring {
 		u.refusesEarlierRelease()
 	}
