@@ -188,6 +188,10 @@ func TestTheStatePassesOnWhatKubernetesReports(t *testing.T) {
 				`"Problem":"Kubernetes reports for Service g-envoy: SyncLoadBalancerFailed: mixed protocol"`}},
 		{name: "a load balancer that has recovered", object: service, status: working, events: []string{failed,
 			`{type: Normal, reason: EnsuredLoadBalancer, eventTime: "2026-01-01T00:00:03.000001Z"}`}, want: nothing},
+		{name: "the API server repairs its own records", object: service, status: `{}`, events: []string{failed,
+			`{type: Warning, reason: ClusterIPNotAllocated, eventTime: "2026-01-01T00:00:03.000001Z"}`,
+			`{type: Warning, reason: PortNotAllocated, eventTime: "2026-01-01T00:00:04.000001Z"}`},
+			want: []string{"SyncLoadBalancerFailed: mixed protocol"}},
 		{name: "a warning about something else", object: service, status: working,
 			events: []string{`{type: Warning, reason: FailedToUpdateEndpointSlices}`}, want: nothing},
 	} {

@@ -86,12 +86,17 @@ var syncReasons = []string{
 	"AllocationFailed", "IPAllocated", // MetalLB
 }
 
+// repairReasons are those of the warnings that an API server writes about a sound new Service when its own view lags.
+var repairReasons = []string{"ClusterIPNotAllocated", "PortNotAllocated"}
+
 // balancerTrouble returns why a Service has no load balancer, or one that is no longer updated; "" = no reason is
 // known.
 func balancerTrouble(service Object, have []Object) string {
 	pending := len(ingress(service)) == 0
 	last := lastEvent(service, have, func(e Object) bool {
-		return slices.Contains(syncReasons, text(e["reason"])) || pending && e["type"] == corev1.EventTypeWarning
+		reason := text(e["reason"])
+		return slices.Contains(syncReasons, reason) ||
+			pending && e["type"] == corev1.EventTypeWarning && !slices.Contains(repairReasons, reason)
 	})
 	if last["type"] == corev1.EventTypeWarning {
 		return report(service, last)

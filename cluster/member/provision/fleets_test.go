@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -131,8 +132,10 @@ func appliedOnce(t *testing.T, i *Client) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if have := view.Of("edge", name); len(have) != len(want) {
-			t.Errorf("%.40s: %d objects, want %d", name, len(have), len(want))
+		// an API server may write events about a new Service
+		have := slices.DeleteFunc(view.Of("edge", name), func(o fleet.Object) bool { return o.Kind() == "Event" })
+		if len(have) != len(want) {
+			t.Errorf("%.40s: has %v, want %v", name, have, want)
 		}
 		p.Add("edge", name)
 	}
