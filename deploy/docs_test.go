@@ -17,7 +17,8 @@ import (
 // TestDocsOfCRDs generates the reference of Fleetgate's own CRDs.
 func TestDocsOfCRDs(t *testing.T) {
 	readme.Generated(t, "docs/envoyfleet.md", "crds", reference(t, "envoyfleets"))
-	readme.Generated(t, "docs/policy-fields.md", "crds", reference(t, "accesspolicies", "trafficpolicies", "routefilters"))
+	readme.Generated(t, "docs/policy-fields.md", "crds",
+		reference(t, "accesspolicies", "trafficpolicies", "routefilters"))
 }
 
 func reference(t *testing.T, resources ...string) (text string) {

@@ -29,7 +29,8 @@ func (r *ruleCompiler) variant(backend record.Key) record.Key {
 	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
 		p := r.policies.traffic.Winner(target)
 		if p != nil && len(settingsFor(backend, p)) > 0 {
-			policies = append(policies, strings.TrimSuffix(p.Object.Namespace+":"+p.Object.Name+":"+target.Section, ":"))
+			policies = append(policies, strings.TrimSuffix(p.Object.Namespace+":"+p.Object.Name+":"+target.Section,
+				":"))
 		}
 	}
 	if len(policies) == 0 {

@@ -30,7 +30,8 @@ func (s *sliceFact) noteHints(e *discoveryv1.Endpoint) {
 // addHints gives the ready endpoints of a port their hints. Hints for zones count only if all endpoints have some, and
 // so do those for nodes: otherwise, Kubernetes is in the middle of adding or removing them.
 func (v *view) addHints(endpoints []envoy.Endpoint, from []*sliceFact, port servicePort) {
-	if !slices.ContainsFunc(from, func(s *sliceFact) bool { return s.hints != nil }) || !v.c.cfg.Allows(format.Policies) {
+	if !slices.ContainsFunc(from, func(s *sliceFact) bool { return s.hints != nil }) ||
+		!v.c.cfg.Allows(format.Policies) {
 		return
 	}
 	hints := map[envoy.Endpoint]discoveryv1.EndpointHints{}

@@ -103,7 +103,8 @@ func ObjectOf(k record.Key) (kind, namespace, name string) {
 // missing records that a unit did not find an object.
 func (v *view) missing(kind, namespace, name string) {
 	in := input{kind, namespace, name}
-	v.incomplete = v.incomplete || v.c.isUnknown(in) || v.c.cfg.OnDemand && ByName(kind) && v.c.answers[in] != answered ||
+	v.incomplete = v.incomplete || v.c.isUnknown(in) ||
+		v.c.cfg.OnDemand && ByName(kind) && v.c.answers[in] != answered ||
 		kind == policyv1.KindRouteFilter && v.c.unknown[input{kind: kind}] // they have no records that name them
 }
 

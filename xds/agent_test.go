@@ -106,7 +106,8 @@ func TestProxiesWaitForNoAgentInVain(t *testing.T) {
 			envoy, began := open(t, s), time.Now()
 			envoy.ask(resource.Listener)
 			envoy.expect(resource.Listener, "l")
-			if waited, r := time.Since(began), settledReport(t, s); r.Acked != c.acked || (waited > 0) != (c.acked == 0) {
+			if waited, r := time.Since(began), settledReport(t, s); r.Acked != c.acked ||
+				(waited > 0) != (c.acked == 0) {
 				t.Errorf("%+v: waited %v for %+v", c, waited, r)
 			}
 		})

@@ -49,7 +49,8 @@ type BootstrapConfig struct {
 	Connections int
 	// Families are those of Envoy's host. With IPv6, listeners for all addresses accept both families.
 	Families Families
-	// Zone and Node say where in its cluster Envoy runs, "" = unknown. It prefers the endpoints that are meant for them.
+	// Zone and Node say where in its cluster Envoy runs, "" = unknown. It prefers the endpoints that are meant for
+	// them.
 	Zone, Node string
 }
 

@@ -47,7 +47,8 @@ func bucketFilter(class resource.BucketClass) object {
 	var charges []any
 	for i := range resource.LimiterCharges {
 		charges = append(charges, object{"hits_addend": object{"format": "%REQ(" + class.CostHeader(i) + ")%"},
-			"actions": []any{object{"request_headers": object{"header_name": class.KeyHeader(i), "descriptor_key": "key"}}}})
+			"actions": []any{object{"request_headers": object{"header_name": class.KeyHeader(i),
+				"descriptor_key": "key"}}}})
 	}
 	always := object{"default_value": object{"numerator": 100}}
 	return object{"name": class.String(), "typed_config": object{
@@ -67,7 +68,8 @@ func bucketFilter(class resource.BucketClass) object {
 // twice, or count requests that a class has nothing to do with.
 func limiterStats() (out []any) {
 	for _, prefix := range []string{"http.", "listener.", "cluster."} {
-		out = append(out, object{"prefix": prefix + resource.Limiter + "."}, object{"prefix": prefix + resource.Asker + "."})
+		out = append(out, object{"prefix": prefix + resource.Limiter + "."},
+			object{"prefix": prefix + resource.Asker + "."})
 	}
 	for _, name := range []string{"enabled", "enforced", "ok"} {
 		out = append(out, object{"suffix": ".http_local_rate_limit." + name})

@@ -48,7 +48,8 @@ func EnforcedPolicy(s assemble.PolicyStatus, fleets map[record.Key]Convergence, 
 		out.Ancestors = append(out.Ancestors, entry)
 	}
 	if u := s.Unserved; u != nil && len(foreign) == 0 { // otherwise another installation serves it, or says the same
-		entry := gatewayv1.PolicyAncestorStatus{AncestorRef: u.Ref, ControllerName: gatewayv1.GatewayController(u.Controller)}
+		entry := gatewayv1.PolicyAncestorStatus{AncestorRef: u.Ref,
+			ControllerName: gatewayv1.GatewayController(u.Controller)}
 		entry.Conditions = merge(ancestorConditions(present, entry), u.Conditions, now)
 		out.Ancestors = append(out.Ancestors, entry)
 	}

@@ -69,7 +69,8 @@ func TestPolicyFollowsAcks(t *testing.T) {
 func TestPolicyWithoutAncestorsHasAStatus(t *testing.T) {
 	isOurs := func(c gatewayv1.GatewayController) bool { return c == ours }
 	s := assemble.PolicyStatus{Unserved: &assemble.UnservedPolicy{Ref: gatewayv1.ParentReference{Name: "typo"},
-		Controller: ours, Conditions: []metav1.Condition{{Type: "Accepted", Status: "False", Reason: "TargetNotFound"}}}}
+		Controller: ours, Conditions: []metav1.Condition{{Type: "Accepted", Status: "False",
+			Reason: "TargetNotFound"}}}}
 	got := Policy(s, metav1.Now(), gatewayv1.PolicyStatus{}, isOurs)
 	if len(got.Ancestors) != 1 || got.Ancestors[0].Conditions[0].Reason != "TargetNotFound" {
 		t.Errorf("alone: %+v", got)

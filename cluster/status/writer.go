@@ -25,8 +25,8 @@ import (
 
 const (
 	settleDelay = 300 * time.Millisecond // delay of the first write after a change, to include changes that follow at once
-	// How long the status of a route, a ListenerSet or a policy waits for ACKs, so that a healthy change causes only one
-	// write even if proxies or replicas are busy.
+	// How long the status of a route, a ListenerSet or a policy waits for ACKs, so that a healthy change causes only
+	// one write even if proxies or replicas are busy.
 	ackTimeout = time.Second
 	// How long an object whose generation is programmed stays so while proxies lag. They ACK a renewed certificate only
 	// with all earlier changes, and a listener with 12,000 tenants is sent about twice a minute.
@@ -293,7 +293,8 @@ func (w *Writer) delay(j job, want composed) (pause time.Duration) {
 	now, kind := w.Now(), j.mark.key.Kind
 	switch {
 	case !j.due || want.rejected:
-	case len(want.waits) > 0 && (kind == record.KindRoute || kind == record.KindListenerSet || kind == record.KindPolicy):
+	case len(want.waits) > 0 && (kind == record.KindRoute || kind == record.KindListenerSet ||
+		kind == record.KindPolicy):
 		pause = ackTimeout - now.Sub(j.since)
 	case len(want.waits) > 0 || want.pending:
 		pause = settleDelay - now.Sub(j.since)

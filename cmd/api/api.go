@@ -39,8 +39,8 @@ type View struct {
 	Policies     []Policy      `json:"policies"`
 	Exports      []Export      `json:"exports,omitempty"` // only those with a problem
 	Proxies      []xds.Report  `json:"proxies"`
-	// Unheard means that the replicas have just started and no proxy has connected yet, so statuses are from before. It is
-	// set only if the query has a name.
+	// Unheard means that the replicas have just started and no proxy has connected yet, so statuses are from before. It
+	// is set only if the query has a name.
 	Unheard bool `json:"unheard,omitempty"`
 	// Unconverged names the fleets that have a change which some proxy has not acknowledged. It is set only if the query
 	// has a name.

@@ -150,7 +150,8 @@ func appliedTable(items []api.Explanation, s scope) *table.Table {
 	for _, e := range items {
 		for _, p := range e.Policies {
 			for _, setting := range settingsToShow(p) {
-				t.Add(s.row(e.Cluster, "", e.Namespace+"/"+e.Gateway, p.String(), p.Target, setting.Field, setting.Value))
+				t.Add(s.row(e.Cluster, "", e.Namespace+"/"+e.Gateway, p.String(), p.Target, setting.Field,
+					setting.Value))
 			}
 		}
 	}

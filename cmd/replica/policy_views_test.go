@@ -39,7 +39,8 @@ func TestDriftOfPolicies(t *testing.T) {
 	for _, d := range found {
 		got = append(got, fmt.Sprint(d.Kind, " ", d.Name, " ", d.Others))
 	}
-	want := []string{"AccessPolicy missing [{[b] true []}]", "TrafficPolicy other [{[b] false [grpcWeb: removed false]}]"}
+	want := []string{"AccessPolicy missing [{[b] true []}]",
+		"TrafficPolicy other [{[b] false [grpcWeb: removed false]}]"}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q (%v), want %q", got, err, want)
 	}

@@ -46,7 +46,8 @@ func within[T comparable](some, all []T) bool {
 // guardsAbove reports whether the parents of a route have AccessPolicies, and whether these differ between listeners.
 func (r *replica) guardsAbove(cluster string, parents []record.Parent) (guarded, bySection bool) {
 	for parents = slices.Clone(parents); len(parents) > 0; parents = parents[1:] {
-		k := record.Key{Cluster: cluster, Namespace: parents[0].Namespace, Kind: record.KindGateway, Name: parents[0].Name}
+		k := record.Key{Cluster: cluster, Namespace: parents[0].Namespace, Kind: record.KindGateway,
+			Name: parents[0].Name}
 		if parents[0].Kind == "ListenerSet" {
 			k.Kind = record.KindListenerSet
 		}

@@ -389,7 +389,8 @@ func (r statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 		Created:    r.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
 		Generation: s.Object.Generation, Ancestors: []api.Parent{}, Where: r.where(k.Cluster, s.Object)}
 	for _, a := range st.Ancestors {
-		ancestor := api.Parent{Parent: refName(a.AncestorRef, s.Object.Namespace), Conditions: api.Conditions(a.Conditions)}
+		ancestor := api.Parent{Parent: refName(a.AncestorRef, s.Object.Namespace),
+			Conditions: api.Conditions(a.Conditions)}
 		if kind := a.AncestorRef.Kind; kind != nil && *kind != "Gateway" {
 			ancestor.Parent = string(*kind) + " " + ancestor.Parent
 		}

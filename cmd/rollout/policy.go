@@ -8,7 +8,8 @@ import (
 
 func servedPolicies(v api.View) (out []served) {
 	for _, p := range v.Policies {
-		o := served{cluster: p.Cluster, kind: p.Kind, namespace: p.Namespace, name: p.Name, where: p.Where, gone: p.Gone,
+		o := served{cluster: p.Cluster, kind: p.Kind, namespace: p.Namespace, name: p.Name, where: p.Where,
+			gone:   p.Gone,
 			newest: max(p.Newest, p.Generation), spec: p.SpecHash, programmed: "Programmed", unread: p.Unread}
 		for _, a := range p.Ancestors {
 			if a.Controller == "" {
@@ -28,7 +29,8 @@ func (t Target) Misapplied(v api.View) bool {
 	}
 	for _, o := range t.objects(api.View{Policies: v.Policies}) {
 		if slices.ContainsFunc(slices.Concat(o.parts...), func(c api.Condition) bool {
-			return c.Bad() && c.ObservedGeneration >= o.newest && (c.Type != o.programmed || c.Reason == "TargetNotFound")
+			return c.Bad() && c.ObservedGeneration >= o.newest &&
+				(c.Type != o.programmed || c.Reason == "TargetNotFound")
 		}) {
 			return true
 		}

@@ -46,7 +46,8 @@ func TestPoliciesThatAreNotInEffect(t *testing.T) {
 
 // TestStandInsForCredentials: repositories seldom contain the Secrets of their policies.
 func TestStandInsForCredentials(t *testing.T) {
-	for _, authentication := range []string{"basic: {secretRef: {name: x}}", "basic: {secretRef: {name: x, key: users}}",
+	for _, authentication := range []string{"basic: {secretRef: {name: x}}",
+		"basic: {secretRef: {name: x, key: users}}",
 		"apiKey: {secretRef: {name: x}}", "jwt: {issuer: 'https://login.example', keys: {configMapRef: {name: x}}}"} {
 		manifest := "apiVersion: fleetgate.io/v1alpha1\nkind: AccessPolicy\nmetadata: {name: p}\n" +
 			"spec: {authentication: {" + authentication + "}}\n"

@@ -244,7 +244,8 @@ func parentConditions(p assemble.ParentStatus, generation int64) []api.Condition
 		out = append(out, api.Condition{Type: api.ConditionProgrammed, Status: "False", Reason: "Overruled",
 			Message: p.Overruled, ObservedGeneration: generation})
 	} else if p.Closed != "" {
-		out = append(out, api.Condition{Type: api.ConditionProgrammed, Status: "False", Reason: record.ReasonNotEnforced,
+		out = append(out, api.Condition{Type: api.ConditionProgrammed, Status: "False",
+			Reason:  record.ReasonNotEnforced,
 			Message: p.Closed, ObservedGeneration: generation})
 	}
 	return out

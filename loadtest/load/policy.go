@@ -23,9 +23,11 @@ import (
 
 // The policies that a run can create.
 var (
-	accessPolicies   = schema.GroupVersionResource{Group: "fleetgate.io", Version: "v1alpha1", Resource: "accesspolicies"}
-	securityPolicies = schema.GroupVersionResource{Group: envoyGateway, Version: "v1alpha1", Resource: "securitypolicies"}
-	backendPolicies  = schema.GroupVersionResource{Group: envoyGateway, Version: "v1alpha1",
+	accessPolicies = schema.GroupVersionResource{Group: "fleetgate.io", Version: "v1alpha1",
+		Resource: "accesspolicies"}
+	securityPolicies = schema.GroupVersionResource{Group: envoyGateway, Version: "v1alpha1",
+		Resource: "securitypolicies"}
+	backendPolicies = schema.GroupVersionResource{Group: envoyGateway, Version: "v1alpha1",
 		Resource: "backendtrafficpolicies"}
 )
 
@@ -69,8 +71,9 @@ func (a *Client) NewGuards(ctx context.Context, forEnvoyGateway bool) (*Guards, 
 
 // Token returns a token for an audience.
 func (g *Guards) Token(audience string) (string, error) {
-	return jwt.Signed(g.signer).Claims(jwt.Claims{Issuer: tokenIssuer, Subject: "loadtest", Audience: []string{audience},
-		Expiry: jwt.NewNumericDate(time.Now().Add(24 * time.Hour))}).Serialize()
+	return jwt.Signed(g.signer).Claims(jwt.Claims{Issuer: tokenIssuer, Subject: "loadtest",
+		Audience: []string{audience},
+		Expiry:   jwt.NewNumericDate(time.Now().Add(24 * time.Hour))}).Serialize()
 }
 
 // Create creates the policies of a route, which admit tokens for an audience.

@@ -37,7 +37,8 @@ func TestCommandsShowPolicies(t *testing.T) {
 	r.until("the policy refuses a request", soon, func() bool { status, _ := r.get("/"); return status == 403 })
 	r.until("the directory has the status", soon, func() bool {
 		text, _ := os.ReadFile(filepath.Join(r.state, "status", "AccessPolicy", "default", "office.yaml"))
-		return strings.Contains(string(text), "2 of 2 proxies") && strings.Contains(string(text), "observedGeneration: 2")
+		return strings.Contains(string(text), "2 of 2 proxies") &&
+			strings.Contains(string(text), "observedGeneration: 2")
 	})
 
 	url := fmt.Sprint("http://localhost:", r.port)

@@ -17,8 +17,8 @@ type Applied struct {
 // HostPolicies is what runs before the routes of a host.
 type HostPolicies struct {
 	Applied []Applied // of the Gateway, then of the ListenerSet; for each, the less specific ones first
-	// Filters means that the listener has filters of its own. They follow the AccessPolicies, and all of these then come
-	// before CORS.
+	// Filters means that the listener has filters of its own. They follow the AccessPolicies, and all of these then
+	// come before CORS.
 	Filters bool
 	Closed  string // why its policies admit nobody, "" = they do not
 }

@@ -8,8 +8,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// A listener whose AccessPolicies cannot be enforced admits nobody. Its owner and its routes say so too, because their
-// authors look at these first.
+// A listener whose AccessPolicies cannot be enforced denies all requests. The statuses of its owner and its routes
+// report this too, because authors check them first.
 
 // barred reports whether a listener is closed because of its policies.
 func (l *listener) barred() bool { return l.guard != nil && len(l.guard.problems) > 0 }

@@ -171,7 +171,8 @@ func whyUnlisted(u use, l live, policy record.Object, entries []record.Attached)
 			problems = r.Problems
 		case *record.Backend:
 			if !slices.ContainsFunc(entries, func(a record.Attached) bool { return a.Policy != policy }) {
-				return &lapse{ReasonNotServed, "no setting of the policy applies to a port that this Gateway uses", true}
+				return &lapse{ReasonNotServed, "no setting of the policy applies to a port that this Gateway uses",
+					true}
 			}
 		}
 	}
@@ -215,7 +216,8 @@ func lapseOfRules(r *record.Route, entries []record.Attached) *lapse {
 	for _, p := range r.Problems {
 		if p.Condition == string(gatewayv1.RouteConditionAccepted) &&
 			slices.ContainsFunc(entries, func(a record.Attached) bool { return slices.Contains(a.Rules, p.Rule) }) {
-			return &lapse{reason: record.ReasonNotEnforced, message: fmt.Sprintf("rule %d is invalid: %s", p.Rule, p.Message)}
+			return &lapse{reason: record.ReasonNotEnforced,
+				message: fmt.Sprintf("rule %d is invalid: %s", p.Rule, p.Message)}
 		}
 	}
 	return nil

@@ -24,7 +24,8 @@ type guarded struct {
 
 func newGuarded(t *testing.T) *guarded {
 	w, changes := many(t, 2, false)
-	g := &guarded{world: w, state: w.state(), route: routeKey("ns0", "r0"), policy: accessPolicy("ns0", "p", 1).Key("c"),
+	g := &guarded{world: w, state: w.state(), route: routeKey("ns0", "r0"),
+		policy: accessPolicy("ns0", "p", 1).Key("c"),
 		secret: secretKey("ns0", "AccessPolicy:p:users")}
 	g.state.Apply(append(changes, w.put(g.secret, secretOK(g.secret)), g.putPolicy(1)))
 	g.state.Apply([]Change{g.putRoute(1)})
@@ -65,7 +66,8 @@ func TestProgrammedMeansEnforced(t *testing.T) {
 		change func(*guarded) []Change
 		want   string
 	}{
-		"the target has an older generation": {func(g *guarded) []Change { return []Change{g.putPolicy(2)} }, "Pending"},
+		"the target has an older generation": {func(g *guarded) []Change { return []Change{g.putPolicy(2)} },
+			"Pending"},
 		"the target has the new generation": {func(g *guarded) []Change {
 			return []Change{g.putPolicy(2), g.putRoute(2)}
 		}, newest},
@@ -74,9 +76,11 @@ func TestProgrammedMeansEnforced(t *testing.T) {
 		}, "Pending"},
 		"proxies reject the target": {func(g *guarded) []Change { return []Change{g.pin(g.route, "")} }, "Rejected"},
 		"the credentials change": {func(g *guarded) []Change {
-			return []Change{g.update(g.secret, record.Secret{Name: secretName(g.secret), Version: "2", Sealed: []byte("2")})}
+			return []Change{g.update(g.secret, record.Secret{Name: secretName(g.secret), Version: "2",
+				Sealed: []byte("2")})}
 		}, newest},
-		"proxies reject the credentials": {func(g *guarded) []Change { return []Change{g.pin(g.secret, "")} }, "Rejected"},
+		"proxies reject the credentials": {func(g *guarded) []Change { return []Change{g.pin(g.secret, "")} },
+			"Rejected"},
 		"the target is closed": {func(g *guarded) []Change {
 			r := routeRecord(g.route, nil, []record.Parent{parentOf(gatewayKey("infra", "gw"))})
 			r.Problems = []record.Problem{notEnforced("it is too large")}

@@ -198,7 +198,8 @@ func (f *fleet) put(r resource.Resource) []resource.Resource {
 	k := resourceKey{r.Type, r.Name}
 	old, ok := f.resources[k]
 	if ok && old.Version == r.Version && old.Index == r.Index && slices.Equal(old.Uses, r.Uses) &&
-		old.Initial == r.Initial && (old.After == r.After || old.After != nil && r.After != nil && *old.After == *r.After) &&
+		old.Initial == r.Initial &&
+		(old.After == r.After || old.After != nil && r.After != nil && *old.After == *r.After) &&
 		slices.EqualFunc(old.Parts, r.Parts, maps.Equal) {
 		return nil
 	}

@@ -82,7 +82,8 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 		}
 	}
 	if first+len(stages) > envoy.ListenerSlots {
-		out.close(notEnforced("nobody may enter, because it has too many filters beside its AccessPolicies: remove some"))
+		out.close(notEnforced(
+			"nobody may enter, because it has too many filters beside its AccessPolicies: remove some"))
 	}
 	out.filters = envoy.InListenerSlots(first, stages)
 	for _, a := range p.traffic {

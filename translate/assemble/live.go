@@ -38,7 +38,8 @@ type live struct {
 	rejected bool   // proxies rejected the newest content, or it was rolled back
 	// rolledBack means that an operator rolled the newest content back.
 	rolledBack bool
-	// stricter is the newest content of a Gateway or ListenerSet, if it has other AccessPolicies than the one in effect.
+	// stricter is the newest content of a Gateway or ListenerSet, if it has other AccessPolicies than the one in
+	// effect.
 	stricter *decoded
 }
 

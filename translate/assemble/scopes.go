@@ -39,7 +39,8 @@ const (
 	// scopedFrom is the number of exact hosts of a listener from which starting proxies get scoped listeners. When fewer
 	// than half as many are left, proxies with scoped listeners get plain ones, which drains their connections.
 	scopedFrom = 1000
-	// policyWeight is the number of further hosts that one with policies counts as: Envoy takes ten times as long for it.
+	// policyWeight is the number of further hosts that one with policies counts as: Envoy takes ten times as long for
+	// it.
 	policyWeight = 9
 	// maxCopied is the number of matches in wildcard hosts up to which scoped listeners are worthwhile, because each scope
 	// has a copy of these matches. Proxies that already have scoped listeners keep them up to twice this number.

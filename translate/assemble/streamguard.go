@@ -88,5 +88,5 @@ func (st *stream) after(g *gateway) *resource.After {
 	return &resource.After{Listener: st.listener.port.name, Index: max(g.live.Index, st.guardedSince())}
 }
 
-// closed reports whether the stream's listener lets nobody enter.
+// closed reports whether the stream's listener refuses all connections.
 func (st *stream) closed() bool { return st.listener.guard != nil && st.listener.guard.closed }

@@ -48,7 +48,8 @@ func hashKey(key string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Client returns whose key this is, "" = nobody's. Only hashes are compared, so its duration says nothing about keys.
+// Client returns the name of the client that owns key, or "" if there is none. It compares only hashes, so its timing
+// does not reveal keys.
 func (k Keys) Client(key string) string { return k[hashKey(key)] }
 
 // Bytes returns the form that ParseKeys reads.

@@ -27,7 +27,8 @@ func TestHashes(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", hash, err)
 		}
-		for _, password := range []string{"wonderland", "wonderlanD", "wonderland ", "", hash, strings.Repeat("x", 999)} {
+		for _, password := range []string{"wonderland", "wonderlanD", "wonderland ", "", hash,
+			strings.Repeat("x", 999)} {
 			if got := users["alice"].Matches(password); got != (password == "wonderland") {
 				t.Errorf("%s with %q: %t", hash, password, got)
 			}

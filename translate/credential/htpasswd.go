@@ -115,7 +115,8 @@ func parseHash(text string) (Hash, error) {
 		}
 		if s.cost != "" && match[1] != "" {
 			if cost, err := strconv.Atoi(match[1]); err != nil || cost < s.least || cost > s.most {
-				return Hash{}, fmt.Errorf("has a %s that is not from %d to %d: hash the password again with htpasswd -B",
+				return Hash{}, fmt.Errorf(
+					"has a %s that is not from %d to %d: hash the password again with htpasswd -B",
 					s.cost, s.least, s.most)
 			}
 		}

@@ -28,7 +28,8 @@ func PoliciesIn(value any) []Attached {
 
 // Key returns the key of the policy's own record in a member cluster. A RouteFilter has no such record.
 func (a Attached) Key(cluster string) Key {
-	return Key{Cluster: cluster, Namespace: a.Policy.Namespace, Kind: KindPolicy, Name: Join(a.Policy.Kind, a.Policy.Name)}
+	return Key{Cluster: cluster, Namespace: a.Policy.Namespace, Kind: KindPolicy,
+		Name: Join(a.Policy.Kind, a.Policy.Name)}
 }
 
 // StepsOf returns how many slots the AccessPolicies of a rule take before and after its ExternalAuth filters.

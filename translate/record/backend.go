@@ -16,7 +16,8 @@ func (k Key) Takes(field string) bool {
 	switch consumer := k.Name[strings.LastIndexByte(k.Name, '/')+1:]; {
 	case consumer == "udp":
 		return false
-	case kind == "ServiceImport" && (field == FieldHealthCheck || field == FieldOutliers || field == FieldProxyProtocol):
+	case kind == "ServiceImport" && (field == FieldHealthCheck || field == FieldOutliers ||
+		field == FieldProxyProtocol):
 		return false // it detects lost clusters itself, and its endpoints may be east-west Gateways
 	case strings.HasSuffix(consumer, "-mirror"):
 		return field == FieldProxyProtocol // its own limits keep it from slowing clients down

@@ -132,8 +132,8 @@ type Gateway struct {
 	Infrastructure *Infrastructure `json:",omitempty"`
 	// Tracing configures the tracing of its requests, nil = off.
 	Tracing *Tracing `json:",omitempty"`
-	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among them
-	// (see AccessOf).
+	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among
+	// them (see AccessOf).
 	Policies []Attached `json:",omitempty" level:"4"`
 	Access   string     `json:",omitempty" level:"4"`
 	// RateLimitService counts its requests for global rate limits, nil = none.
@@ -246,8 +246,8 @@ type ListenerSet struct {
 	Parent    Parent    // a Gateway
 	Listeners []Listener
 	Problems  []Problem
-	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among them
-	// (see AccessOf).
+	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among
+	// them (see AccessOf).
 	Policies []Attached `json:",omitempty" level:"4"`
 	Access   string     `json:",omitempty" level:"4"`
 }
@@ -304,8 +304,8 @@ type Route struct {
 	Scope string `json:",omitempty"`
 	// Spec is the JSON of the spec that the route was compiled from, for rollbacks and the history; nil = not kept.
 	Spec []byte `json:",omitempty" level:"3"`
-	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among them
-	// (see AccessOf).
+	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among
+	// them (see AccessOf).
 	Policies []Attached `json:",omitempty" level:"4"`
 	Access   string     `json:",omitempty" level:"4"`
 }
@@ -379,8 +379,8 @@ type Backend struct {
 	// Import is set if the backend is a ServiceImport. Assembly then takes the endpoints and the protocol from the exports
 	// of the member clusters, and Bytes lacks the protocol. nil = the backend belongs to one cluster.
 	Import *Import `json:",omitempty"`
-	// Policies are the TrafficPolicies of its route, rule, Service and port, in this order: for each field, the last one
-	// wins. Assembly applies them to the cluster, with those of the Gateway for the remaining fields.
+	// Policies are the TrafficPolicies of its route, rule, Service and port, in this order: for each field, the last
+	// one wins. Assembly applies them to the cluster, with those of the Gateway for the remaining fields.
 	Policies []Attached `json:",omitempty" level:"4"`
 }
 

@@ -54,7 +54,8 @@ func TestFileBrokenFromTheFirstIsUnknown(t *testing.T) {
 func TestInvalidAccessPolicyIsUnknown(t *testing.T) {
 	t.Parallel()
 	policy := func(name, address string) string {
-		return "\n---\n{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {namespace: shop, name: " + name +
+		return "\n---\n{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {namespace: shop, name: " +
+			name +
 			"}, spec: {addresses: {allow: [" + address + "]}}}\n"
 	}
 	p := member.Ref{Kind: "AccessPolicy", Namespace: "shop", Name: "p"}

@@ -113,8 +113,9 @@ func outlivesItsCRD(t *testing.T, s *apiserver.Server, src *Source, v *apiserver
 // TestRoutesWaitForAccessPolicies checks what is delivered with a route and an EndpointSlice, in each state of the
 // follower of AccessPolicies.
 func TestRoutesWaitForAccessPolicies(t *testing.T) {
-	const all, noRoute, withHidden = "EndpointSlice/e HTTPRoute/r", "EndpointSlice/e", "EndpointSlice/e AccessPolicy/* " +
-		"HTTPRoute/r"
+	const all, noRoute, withHidden = "EndpointSlice/e HTTPRoute/r", "EndpointSlice/e",
+		"EndpointSlice/e AccessPolicy/* " +
+			"HTTPRoute/r"
 	for name, test := range map[string]struct {
 		follower *follower
 		crowded  bool

@@ -26,7 +26,8 @@ func TestKindsThatTheFirstReleaseDidNotReadAreNewer(t *testing.T) {
 			}
 		}
 		if granted == k.newer {
-			t.Errorf("%s: the first release may read it = %v, but newer = %v: see kinds.Later", k.name, granted, k.newer)
+			t.Errorf("%s: the first release may read it = %v, but newer = %v: see kinds.Later", k.name, granted,
+				k.newer)
 		}
 	}
 }

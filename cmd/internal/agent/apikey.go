@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/credential"
 )
 
-// checkAPIKey takes the key from the first place that has one. A place with several admits nobody, because a backend
-// might read another than the one that was checked.
+// checkAPIKey checks the key from the first source that has one. It denies the request if that source has several
+// keys, because the backend might read one that was not checked.
 func checkAPIKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 	var settings credential.Settings
 	if err := json.Unmarshal(r.settings, &settings); err != nil {

@@ -81,7 +81,8 @@ func TestFloodStarvesNoOtherTenant(t *testing.T) {
 		synctest.Wait()
 		close(begin)
 		all.Wait()
-		if at := slices.Index(order, "quiet"); at != 1 || refused.Load() != policies*surplus || len(b.turns.queues) > 0 {
+		if at := slices.Index(order, "quiet"); at != 1 || refused.Load() != policies*surplus ||
+			len(b.turns.queues) > 0 {
 			t.Errorf("it was hash %d; %d were refused, and %d queues are left", at, refused.Load(), len(b.turns.queues))
 		}
 	})

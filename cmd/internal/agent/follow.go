@@ -150,7 +150,8 @@ func dial(c xds.BootstrapConfig, address string) (*grpc.ClientConn, error) {
 		}
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(trusted)
-		transport = credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS13, ServerName: c.ServerName, RootCAs: roots,
+		transport = credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS13, ServerName: c.ServerName,
+			RootCAs:              roots,
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }})
 	}
 	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(transport), grpc.WithNoProxy(),

@@ -113,8 +113,8 @@ func (v *visit) navigates() bool {
 
 // currentSession returns the valid session of the request, or nil. An error means that the provider is away.
 //
-// A session is refreshed before it expires, and a failure neither ends it nor deletes its cookies: another proxy may
-// just have used the same refresh token, and its answer gives the browser the successor.
+// A session is refreshed before it expires, and a failed refresh keeps the session and its cookies. Another proxy may
+// have used the same refresh token, in which case its response carries the new session.
 func (v *visit) currentSession(ctx context.Context) (*session, error) {
 	s := v.jar.session()
 	if s == nil {

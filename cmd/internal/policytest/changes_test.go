@@ -14,8 +14,9 @@ import (
 // compiledOnly is a rig that only has a compiler.
 func compiledOnly(t *testing.T, cluster, manifests string) *rig {
 	r := &rig{t: t, cluster: cluster, port: 80, objects: map[event.Ref]event.Object{},
-		compiler: translate.New(translate.Config{Cluster: cluster, ControllerNames: []string{controller}, KeepSpecs: true,
-			Owns: func(string) bool { return true }, Version: record.Hash,
+		compiler: translate.New(translate.Config{Cluster: cluster, ControllerNames: []string{controller},
+			KeepSpecs: true,
+			Owns:      func(string) bool { return true }, Version: record.Hash,
 			Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }})}
 	r.compiler.Apply(r.parse(base + serviceAt("web", 8080) + manifests))
 	return r

@@ -193,12 +193,13 @@ func TestGlobalRateLimits(t *testing.T) {
 	inTurns := func(line string) string { return statuses(turns, line) }
 
 	counted(both, globally("{requests: 3, per: Day}"), "200 200 200 429 ", inTurns)
-	counted(both, globally("{requests: 1, per: Day, by: {type: Address}}"), "200 429 true 200", func(line string) string {
-		got := statuses([]*rig{east}, line)
-		refusal := send(west.request(line, ""))
-		return fmt.Sprint(got, refusal[:3], " ", strings.Contains(refusal, "retry-after: "), " ",
-			west.statusFrom("127.0.0.2", line))
-	})
+	counted(both, globally("{requests: 1, per: Day, by: {type: Address}}"), "200 429 true 200",
+		func(line string) string {
+			got := statuses([]*rig{east}, line)
+			refusal := send(west.request(line, ""))
+			return fmt.Sprint(got, refusal[:3], " ", strings.Contains(refusal, "retry-after: "), " ",
+				west.statusFrom("127.0.0.2", line))
+		})
 	// What one user is refused does not count for all.
 	counted(both, globally("{requests: 2, per: Day, "+byUser+"}, {requests: 3, per: Day}"), "200 200 429 429 200 429 ",
 		func(line string) string {
@@ -223,8 +224,9 @@ func TestGlobalRateLimits(t *testing.T) {
 
 	t.Log("the policy of a Gateway and that of a route both count")
 	counted(both, func(name string) string {
-		return globally("{requests: 1, per: Day, by: {type: Header, name: X-Team}}")(name) + policy("AccessPolicy", "edge",
-			"Gateway/edge", "rateLimits: [{requests: 1000000, per: Day, scope: Global, "+byUser+"}]")
+		return globally("{requests: 1, per: Day, by: {type: Header, name: X-Team}}")(name) +
+			policy("AccessPolicy", "edge",
+				"Gateway/edge", "rateLimits: [{requests: 1000000, per: Day, scope: Global, "+byUser+"}]")
 	}, "200 429 200 429 ", func(line string) string {
 		return statuses(both, line, "X-Team: a", "X-User: a") + statuses(both, line, "X-Team: b", "X-User: a")
 	})
@@ -273,7 +275,8 @@ func TestGlobalRateLimitOverTLS(t *testing.T) {
 	r.must(err)
 	other, err := pki.NewAuthority(dir, "other")
 	r.must(err)
-	service := startLimitService(t, "GRPC_SERVER_USE_TLS=true", "GRPC_SERVER_TLS_CERT="+cert, "GRPC_SERVER_TLS_KEY="+key)
+	service := startLimitService(t, "GRPC_SERVER_USE_TLS=true", "GRPC_SERVER_TLS_CERT="+cert, "GRPC_SERVER_TLS_KEY="+
+		key)
 	trusting := func(a *pki.Authority, cluster string) options {
 		text, err := os.ReadFile(a.CertFile())
 		r.must(err)

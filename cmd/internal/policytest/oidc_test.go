@@ -145,7 +145,8 @@ func TestOIDCRefreshAndLogout(t *testing.T) {
 	}
 }
 
-// TestOIDCOutages: sessions outlast the provider until they expire, and nobody enters without the agent or the Secret.
+// TestOIDCOutages checks that sessions stay valid while the provider is down, and that requests are denied if the agent
+// or the Secret is missing.
 func TestOIDCOutages(t *testing.T) {
 	t.Parallel()
 	p := startIdentityProvider(t)

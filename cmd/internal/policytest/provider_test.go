@@ -83,7 +83,7 @@ func (p *identityProvider) GetClientByClientID(ctx context.Context, id string) (
 	return anyExampleHost{client}, err
 }
 
-// SetUserinfoFromToken gives the groups only in the user info.
+// SetUserinfoFromToken adds the groups to the user info. The ID token does not contain them.
 func (p *identityProvider) SetUserinfoFromToken(ctx context.Context, info *oidc.UserInfo,
 	id, sub, origin string) error {
 	groups := []string{"sales"}

@@ -42,7 +42,8 @@ func TestPolicyWithoutChecksSaysSo(t *testing.T) {
 // TestMistypedSecretsAreNotQuoted by the errors of a file.
 func TestMistypedSecretsAreNotQuoted(t *testing.T) {
 	for _, data := range []string{"{password: *hunter2}", "{password:hunter2}"} {
-		file := manifest.Parse("secret.yaml", []byte("apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: "+data))
+		file := manifest.Parse("secret.yaml", []byte("apiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: "+
+			data))
 		if len(file.Problems) == 0 || strings.Contains(file.Problems[0].String(), "hunter2") {
 			t.Errorf("%s: %+v", data, file.Problems)
 		}

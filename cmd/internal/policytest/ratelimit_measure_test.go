@@ -120,7 +120,8 @@ func TestMeasureRateLimitMemory(t *testing.T) {
 		r.must(err)
 		valkey, err := service.valkey.Usage()
 		r.must(err)
-		t.Logf("%d clients: Envoy %d MiB, ratelimit %d MiB, Valkey %d MiB", (round+1)*clients, r.envoyUsage().Memory>>20,
+		t.Logf("%d clients: Envoy %d MiB, ratelimit %d MiB, Valkey %d MiB", (round+1)*clients,
+			r.envoyUsage().Memory>>20,
 			ratelimit.Memory>>20, valkey.Memory>>20)
 	}
 }

@@ -57,7 +57,8 @@ func (r *rig) admits(want, of int, line string, headers ...string) {
 func (r *rig) statusFrom(address, line string) int {
 	r.t.Helper()
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
-	resp, err := (&http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}).RoundTrip(r.request(line, ""))
+	resp, err := (&http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}).RoundTrip(r.request(line,
+		""))
 	r.must(err)
 	defer resp.Body.Close()
 	return resp.StatusCode
@@ -185,7 +186,7 @@ func TestRateLimitsOfUsers(t *testing.T) {
 		r.admits(2, 3, "GET nested.example/", token)
 		r.admits(2, 3, "GET url.example/", token)
 	}
-	// A claim that no header can hold is refused, and disturbs nobody else.
+	// A claim that is not a valid header value fails its own request only.
 	r.answers("503", "GET sub.example/", key.bearer(tokenClaims{"sub": "eve\r\nclient_day-cost0: 0"}))
 	r.admits(2, 4, "GET sub.example/", key.bearer(nil))
 }
@@ -205,7 +206,8 @@ spec:
   controllerName: `+controller+`
   parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: behind, namespace: shop}
 `)
-	for _, c := range [][2]string{{"200", "2001:db8:0:1::1"}, {"429", "2001:db8:0:1:ffff::2"}, {"200", "2001:db8:0:2::1"},
+	for _, c := range [][2]string{{"200", "2001:db8:0:1::1"}, {"429", "2001:db8:0:1:ffff::2"},
+		{"200", "2001:db8:0:2::1"},
 		{"200", "192.0.2.2"}, {"200", "192.0.2.3"}, {"429", "198.51.100.1, 192.0.2.3"}} {
 		r.answers(c[0], "GET a.example/", "X-Forwarded-For: "+c[1])
 	}

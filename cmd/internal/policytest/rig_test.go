@@ -191,7 +191,8 @@ func policy(kind, name, target, fields string) string {
 		fields = fmt.Sprintf("targetRefs: [{group: %s, kind: %s, name: %s%s}], %s", group, parts[0], parts[1], section,
 			fields)
 	}
-	return fmt.Sprintf("---\napiVersion: fleetgate.io/v1alpha1\nkind: %s\nmetadata: {name: %s}\nspec: {%s}\n", kind, name,
+	return fmt.Sprintf("---\napiVersion: fleetgate.io/v1alpha1\nkind: %s\nmetadata: {name: %s}\nspec: {%s}\n", kind,
+		name,
 		fields)
 }
 

@@ -44,7 +44,8 @@ func TestRegexRewrite(t *testing.T) {
 	r := start(t, policy("RouteFilter", "strip", "", regexRewrite("^/api/(.*)", "/$1"))+
 		policy("RouteFilter", "once", "", regexRewrite("/api", "/v"))+
 		policy("RouteFilter", "swap", "", regexRewrite(`/(\w+)/(\d+)$`, "/${2}0/$$$1%20"))+
-		routeWithRules("strip", "{"+withFilters("strip", "{type: URLRewrite, urlRewrite: {hostname: b}}")+", "+toWeb+"}")+
+		routeWithRules("strip", "{"+withFilters("strip", "{type: URLRewrite, urlRewrite: {hostname: b}}")+", "+toWeb+
+			"}")+
 		routeWithRules("once", "{"+withFilters("once")+", "+toWeb+"}")+
 		routeWithRules("swap", "{backendRefs: [{name: web, port: 80, "+withFilters("swap")+"}]}")+
 		routeWithRules("moved", "{"+withFilters("strip", redirect)+"}"))
@@ -72,14 +73,16 @@ func TestDirectResponse(t *testing.T) {
 			"directResponse: {status: 503, contentType: text/html, configMapRef: {name: page}}")+
 		policy("RouteFilter", "later", "", "directResponse: {status: 503, body: later}")+
 		routeWithRules("robots", "{"+withFilters("robots")+"}")+routeWithRules("gone", "{"+withFilters("gone")+"}")+
-		routeWithRules("page", "{"+withFilters("page")+", "+toWeb+"}")+routeWithRules("shut", "{"+withFilters("robots")+"}")+
+		routeWithRules("page", "{"+withFilters("page")+", "+toWeb+"}")+
+		routeWithRules("shut", "{"+withFilters("robots")+"}")+
 		grpcRouteWith("calls", "calls", withFilters("later"))+policy("AccessPolicy", "shut", "HTTPRoute/shut", nobody)+
 		policy("TrafficPolicy", "edge", "Gateway/edge", "errorPages: [{codes: [410, 503], body: sorry}]"))
 	r.answers("200|content-type: text/plain; charset=utf-8\n|100% %REQ(host)%", "GET robots.example/")
 	r.answers("410|sorry", "GET gone.example/")
 	r.answers("503|content-type: text/html\n|small", "GET page.example/")
 	r.answers("403|!100%", "GET shut.example/")
-	r.answers("200|grpc-status: 14|grpc-message: later", "POST calls.example/Shop/Get", "content-type: application/grpc")
+	r.answers("200|grpc-status: 14|grpc-message: later", "POST calls.example/Shop/Get",
+		"content-type: application/grpc")
 
 	for _, size := range []int{4096, 4097, 32 << 10} {
 		r.apply(configMapWith("page", "index.html", strings.Repeat("y", size)))
@@ -94,7 +97,8 @@ func TestDirectResponse(t *testing.T) {
 func TestBadRouteFilters(t *testing.T) {
 	t.Parallel()
 	for fields, field := range map[string]string{"": "spec", "directResponse: {}, " + regexRewrite("/", "/"): "spec",
-		regexRewrite("", "/"): "pattern", regexRewrite("/", "a"): "replacement", regexRewrite("/", "/a?b"): "replacement",
+		regexRewrite("", "/"): "pattern", regexRewrite("/", "a"): "replacement",
+		regexRewrite("/", "/a?b"):       "replacement",
 		"directResponse: {status: 101}": "status", "directResponse: {body: a, configMapRef: {name: a}}": "configMapRef"} {
 		refusedBySchema(t, policy("RouteFilter", "bad", "", fields), field)
 	}

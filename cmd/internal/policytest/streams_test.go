@@ -102,7 +102,8 @@ func TestAddressesOfStreams(t *testing.T) {
 		r.until("those who enter are "+want, func() bool {
 			var got []string
 			for _, from := range []string{"2", "3"} {
-				for what, ok := range []bool{greets("127.0.0."+from, tcp), shakesHands("127.0.0."+from, passthrough, "a.example"),
+				for what, ok := range []bool{greets("127.0.0."+from, tcp),
+					shakesHands("127.0.0."+from, passthrough, "a.example"),
 					shakesHands("127.0.0."+from, passthrough, "b.example")} {
 					if ok {
 						got = append(got, from+[]string{"db", "a", "b"}[what])

@@ -110,7 +110,8 @@ func TestUpgradesAtEveryLevel(t *testing.T) {
 			}
 			gets(101, "derp", "rules.example/")
 			gets(101, tailscale, "rules.example/")
-			for _, target := range []string{"public.example/", "rules.example/", "rules.example/health", "shut.example/"} {
+			for _, target := range []string{"public.example/", "rules.example/", "rules.example/health",
+				"shut.example/"} {
 				gets(403, spdy, target)
 			}
 			gets(403, derp, "rules.example/health")
@@ -149,7 +150,8 @@ func TestStreamIdleTimeout(t *testing.T) {
 	r := start(t, routeWithRules("a", "{"+silent+"}")+routeWithRules("never", "{"+silent+"}")+
 		routeWithRules("timed", "{timeouts: {request: 10m}, "+silent+"}",
 			"{matches: [{path: {value: /short}}], timeouts: {request: 2m}, "+silent+"}")+
-		routeWithRules("own", "{"+silent+"}")+policy("TrafficPolicy", "own", "HTTPRoute/own", "streamIdleTimeout: 50ms")+
+		routeWithRules("own", "{"+silent+"}")+policy("TrafficPolicy", "own", "HTTPRoute/own",
+		"streamIdleTimeout: 50ms")+
 		policy("TrafficPolicy", "never", "HTTPRoute/never", "streamIdleTimeout: 0s"))
 	arrived, release := make(chan struct{}, 3), make(chan struct{})
 	r.apply(r.service("silent", http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
@@ -256,7 +258,8 @@ func TestGRPCWeb(t *testing.T) {
 
 	r.apply(policy("TrafficPolicy", "edge", "Gateway/edge", "grpcWeb: true"))
 	call(answered, "a.example/Shop/Get", message, web)
-	call("200|content-type: application/grpc\n|"+message, "a.example/Shop/Get", message, "content-type: application/grpc")
+	call("200|content-type: application/grpc\n|"+message, "a.example/Shop/Get", message,
+		"content-type: application/grpc")
 	call("415", "off.example/Shop/Get", message, web)
 	call("404", "a.example/Shop/Get", message, "content-type: text/plain")
 

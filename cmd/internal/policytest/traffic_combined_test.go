@@ -109,7 +109,8 @@ func TestExplainFollowsRouteFilters(t *testing.T) {
 	t.Parallel()
 	r := start(t, policy("RouteFilter", "swap", "", regexRewrite(`/(\w+)/(\d+)`, "/${2}0/$$$1"))+
 		policy("RouteFilter", "gone", "", "directResponse: {status: 410}")+
-		routeWithRules("swap", "{"+withFilters("swap")+", "+toWeb+"}")+routeWithRules("gone", "{"+withFilters("gone")+"}")+
+		routeWithRules("swap", "{"+withFilters("swap")+", "+toWeb+"}")+
+		routeWithRules("gone", "{"+withFilters("gone")+"}")+
 		grpcRouteWith("calls", "calls", "")+policy("TrafficPolicy", "edge", "Gateway/edge", "grpcWeb: true"))
 	for host, want := range map[string]string{"swap": "/70/$user", "gone": "RouteFilter gone has a fixed response",
 		"calls": "Service shop/calls"} {

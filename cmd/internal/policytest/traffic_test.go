@@ -134,7 +134,8 @@ func TestRouteHasLimitedRoomForPages(t *testing.T) {
 	t.Parallel()
 	r := start(t, routeWithRules("a", "{matches: [{path: {value: /few}}], backendRefs: [{name: absent, port: 80}]}",
 		"{matches: ["+strings.Repeat("{path: {value: /many}}, ", 20)+"], backendRefs: [{name: absent, port: 80}]}")+
-		policy("TrafficPolicy", "a", "HTTPRoute/a", "errorPages: [{codes: [500], body: "+strings.Repeat("y", 30000)+"}]"))
+		policy("TrafficPolicy", "a", "HTTPRoute/a", "errorPages: [{codes: [500], body: "+strings.Repeat("y", 30000)+
+			"}]"))
 	r.answers("500|yyy", "GET a.example/few")
 	r.answers("500|!yyy", "GET a.example/many")
 	if got := r.ruleProblems("HTTPRoute", "a"); !strings.Contains(got, "errorPages of TrafficPolicy a is ignored") {

@@ -312,9 +312,10 @@ func TestCulpritIsFound(t *testing.T) {
 // first returns the index of the first resource of a type, or -1. Envoy reads a secret only if something uses it.
 func (f fleet) first(of resource.Type) int {
 	return slices.IndexFunc(f.resources, func(r resource.Resource) bool {
-		return r.Type == of && (of != resource.Secret || slices.ContainsFunc(f.resources, func(l resource.Resource) bool {
-			return l.Type == resource.Listener && slices.Contains(l.Uses, r.Name)
-		}))
+		return r.Type == of && (of != resource.Secret ||
+			slices.ContainsFunc(f.resources, func(l resource.Resource) bool {
+				return l.Type == resource.Listener && slices.Contains(l.Uses, r.Name)
+			}))
 	})
 }
 

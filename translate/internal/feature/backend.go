@@ -50,7 +50,8 @@ func Backend(spec *v1alpha1.BackendSettings) (out []record.Setting, problems []r
 			problems = append(problems, problemOf(field.name, err))
 			continue
 		}
-		out = append(out, record.Setting{Field: field.name, Value: cmp.Or(strings.Join(f.words, ", "), none), Cluster: b})
+		out = append(out, record.Setting{Field: field.name, Value: cmp.Or(strings.Join(f.words, ", "), none),
+			Cluster: b})
 	}
 	return out, problems
 }

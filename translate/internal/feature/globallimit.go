@@ -41,7 +41,8 @@ func addGlobalLimits(g *Guard) error {
 		EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: envoy.RateLimitCluster}}}
 	g.Quota, err = envoy.InSlot(&ratelimitv3.RateLimit{
 		Domain: quotaDomain, RateLimits: quotas, Timeout: durationpb.New(quotaTimeout), EnableRetryAfterHeader: true,
-		RateLimitService: &rlsv3.RateLimitServiceConfig{GrpcService: service, TransportApiVersion: corev3.ApiVersion_V3},
+		RateLimitService: &rlsv3.RateLimitServiceConfig{GrpcService: service,
+			TransportApiVersion: corev3.ApiVersion_V3},
 	})
 	return err
 }
@@ -56,5 +57,6 @@ func (l limit) descriptor() *routev3.RateLimit_Action {
 	hash := &metadatav3.MetadataKey{Key: "envoy.filters.http.ext_authz",
 		Path: []*metadatav3.MetadataKey_PathSegment{{Segment: &metadatav3.MetadataKey_PathSegment_Key{Key: l.id}}}}
 	return &routev3.RateLimit_Action{ActionSpecifier: &routev3.RateLimit_Action_Metadata{
-		Metadata: &routev3.RateLimit_Action_MetaData{DescriptorKey: l.class.Name, MetadataKey: hash, DefaultValue: l.id}}}
+		Metadata: &routev3.RateLimit_Action_MetaData{DescriptorKey: l.class.Name, MetadataKey: hash,
+			DefaultValue: l.id}}}
 }

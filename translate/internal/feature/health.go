@@ -65,7 +65,8 @@ func httpCheck(in *v1alpha1.HealthCheck, f *backendField) *corev3.HealthCheck_Ht
 		if status < 200 || status > 599 {
 			f.fail("status %d is not valid: write 200 to 599", status)
 		}
-		out.ExpectedStatuses = append(out.ExpectedStatuses, &typev3.Int64Range{Start: int64(status), End: int64(status) + 1})
+		out.ExpectedStatuses = append(out.ExpectedStatuses,
+			&typev3.Int64Range{Start: int64(status), End: int64(status) + 1})
 	}
 	return out
 }
