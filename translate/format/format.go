@@ -54,8 +54,12 @@ const (
 	SecretAuthorities = 3
 	// Policies allows AccessPolicy, TrafficPolicy and RouteFilter, and the settings of listeners in an EnvoyFleet.
 	Policies = 4
+	// OperatorActions lets the history record what operators do, such as draining a replica.
+	OperatorActions = 5
+	// RouteMetrics allows the metrics of Envoy by route and backend.
+	RouteMetrics = 5
 	// Newest is the highest level that this build supports.
-	Newest = 4
+	Newest = 5
 )
 
 // Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.

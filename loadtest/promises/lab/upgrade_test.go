@@ -52,10 +52,10 @@ func TestMeasureUpgrade(t *testing.T) {
 	}
 	u.says("you can still go back", "status")
 	u.whileRoutesChange("## Finish")
-	u.says("format level 4: no upgrade is left", "upgrade", "status")
+	u.says("format level 5: no upgrade is left", "upgrade", "status")
 	u.remembers(before)
 	u.vaultAnswers(http.StatusForbidden)
-	u.records("level-4")
+	u.records("level-5")
 	stopTrying()
 	u.opensVault()
 	if measuring {
@@ -81,7 +81,7 @@ func TestMeasureUpgradeOfTheFirstRelease(t *testing.T) {
 	u.must(u.follows("## From ff09fa4"))
 	u.everythingRuns("fleetgate")
 	u.yards[0].serves("after")
-	u.says("format level 4: no upgrade is left", "upgrade", "status")
+	u.says("format level 5: no upgrade is left", "upgrade", "status")
 }
 
 // hasGateway installs the examples in a cluster, with an HTTPS listener.
