@@ -52,6 +52,7 @@ type Controller struct {
 
 	mu       sync.Mutex
 	queue    []event.Event
+	queued   time.Time          // when the first event in queue arrived
 	dirty    map[store.Key]bool // backends and secrets of this shard whose referrers may have changed
 	earlier  map[store.Key]bool // routes whose earlier contents may have changed
 	resync   bool               // check all references again, then sweep
@@ -75,6 +76,7 @@ type Controller struct {
 	sweepReported bool // the group knows that the shard was swept (store.Shard.Swept)
 	pending       *pending
 	authors       map[event.Ref]string // who made the changes that still have to be proposed, as far as known
+	unproposed    time.Time            // when the oldest event arrived whose result is not proposed yet; zero = none
 	onDemand      onDemand
 	placed        map[store.Key]bool // records for which a placeholder was proposed
 	// mayExist reports whether the object of a record exists in the cluster, or may exist, as far as this session
@@ -158,6 +160,9 @@ func (c *Controller) isRelevant(id event.Ref) bool {
 // deliver queues events; it never blocks.
 func (c *Controller) deliver(events []event.Event, synced bool) {
 	c.mu.Lock()
+	if len(c.queue) == 0 {
+		c.queued = time.Now()
+	}
 	c.queue = append(c.queue, events...)
 	c.synced = c.synced || synced
 	c.mu.Unlock()
@@ -207,6 +212,9 @@ func (c *Controller) isDrained() bool {
 func (c *Controller) take() (events []event.Event, dirty map[store.Key]bool, resync, synced, draining bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(c.queue) > 0 && c.unproposed.IsZero() {
+		c.unproposed = c.queued
+	}
 	events, dirty, resync = c.queue, c.dirty, c.resync
 	c.queue, c.dirty, c.resync = nil, map[store.Key]bool{}, false
 	return events, dirty, resync, c.synced, c.draining
@@ -309,6 +317,9 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 			ops = append(c.placeholders(now, ops), ops...)
 		}
 		c.sent = c.send(ctx, ops, all)
+		if (all || len(ops) == 0) && !c.compiler.HasPending() {
+			c.unproposed = time.Time{}
+		}
 		if all {
 			clear(c.authors)
 		}
@@ -607,6 +618,7 @@ func (c *Controller) send(ctx context.Context, ops []store.Op, all bool) proposa
 	cmd := store.Command{Put: &store.PutCommand{Proposer: c.session, Shard: c.shard.ID, Epoch: c.shard.Epoch, Seq: c.seq,
 		Ops: ops, Swept: swept, Time: time.Now().Unix(), By: c.authorsOf(ops)}}
 	c.stamp(cmd.Put, all)
+	c.addTimes(cmd.Put, time.Now())
 	p := proposal{ops, swept, all, make(chan result, 1)}
 	c.sending.Go(func() { p.result <- c.put(ctx, cmd) })
 	return p

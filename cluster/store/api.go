@@ -154,6 +154,10 @@ type PutCommand struct {
 	Recompiled []bool `cbor:",omitempty" level:"2"`
 	// Compiler, if set, becomes Shard.Compiler: these operations complete a recompilation.
 	Compiler int `cbor:",omitempty" level:"2"`
+	// Received is when the oldest event behind Ops reached the proposer, and Proposed when it proposed them, in Unix
+	// microseconds; 0 = unknown. They are for metrics, and are not stored.
+	Received int64 `cbor:",omitempty" level:"5"`
+	Proposed int64 `cbor:",omitempty" level:"5"`
 }
 
 // TableCommand replaces shards by compare-and-set on the version of the table.

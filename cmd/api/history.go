@@ -21,6 +21,8 @@ type Change struct {
 	// Differences names the fields that changed, with their values. It is empty for Created and Deleted, and if nothing
 	// changed for Envoy.
 	Differences []string `json:"differences,omitempty"`
+	// Live is nil if the entry is nothing that proxies could run, or if the replica is of an earlier release.
+	Live *Liveness `json:"live,omitempty"`
 }
 
 // The values of Change.Action.

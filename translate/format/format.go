@@ -58,6 +58,8 @@ const (
 	OperatorActions = 5
 	// RouteMetrics allows the metrics of Envoy by route and backend.
 	RouteMetrics = 5
+	// Timing lets the log say when a change was received and when it was proposed.
+	Timing = 5
 	// Newest is the highest level that this build supports.
 	Newest = 5
 )
