@@ -9,6 +9,8 @@ GEN    := $(CACHE)/bin/controller-gen-0.23.0
 HELM   := $(CACHE)/helm-4.1.3/helm
 VALKEY := $(CACHE)/valkey-9.1.0/bin/valkey-server
 LIMITS := $(CACHE)/ratelimit-3fb70258/ratelimit
+PROM   := $(CACHE)/prometheus-2.34.0/prometheus
+RULES  := $(or $(shell command -v promtool),$(CACHE)/promtool-2.42.0/promtool)
 # Code that is newer than this commit must pass the linter.
 BASE   := 7663c32
 SYFT   := $(CACHE)/syft-1.44.0/syft
@@ -61,7 +63,7 @@ check: lint $(ENVOY) ## What a change must pass: lint, go vet, unit tests; under
 test: $(GO) $(LINT) $(SUM) ## All that must hold, and what CI runs: lint, unit tests, a tenth of `measure`, the conformance suite and the labs (PACKAGES=./xds/... for some)
 	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test $(PACKAGES)
 
-tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
+tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) $(PROM) $(RULES) ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
 
 lab: $(GO) $(ENVOY) $(KUBE) ## The labs on a local Kubernetes, from install to uninstall
 	$(GO) test -v -timeout 30m ./loadtest/promises/lab
@@ -128,6 +130,12 @@ $(SYFT):
 
 $(VALKEY):
 	@$(PYTHON) deploy/fetch.py valkey $(dir $(@D))
+
+$(PROM):
+	@$(PYTHON) deploy/fetch.py prometheus $(@D)
+
+$(CACHE)/promtool-2.42.0/promtool:
+	@$(PYTHON) deploy/fetch.py promtool $(@D)
 
 $(LIMITS): | $(GO)
 	@echo "build: envoyproxy/ratelimit (once)"

@@ -7,6 +7,8 @@
     python3 deploy/fetch.py oauth2-proxy DIRECTORY         oauth2-proxy, for the test of forward authentication
     python3 deploy/fetch.py kubernetes DIRECTORY           the control plane of the oldest supported Kubernetes
     python3 deploy/fetch.py valkey DIRECTORY               Valkey, in which tests count requests for global rate limits
+    python3 deploy/fetch.py prometheus DIRECTORY           Prometheus, which scrapes replicas and Envoys in tests
+    python3 deploy/fetch.py promtool DIRECTORY             promtool, which tests the alert rules; needs Debian 12
 
 Wheels are pinned in deploy/tools.txt, packages of conda-forge here. The latter stay available after a newer one is out.
 """
@@ -31,7 +33,10 @@ OAUTH2_PROXY = ("oauth2-proxy ==7.15.1 ha8f183a_0", "8783036839c1f9ea9bf7225aa0c
 KUBERNETES = ("kubernetes-server ==1.30.3 haa56f51_0",
               "f56586392571c56af013cdf364167ae8dc7d7ab93acc06bab90d5133f62a60f6")
 VALKEY = ("valkey-server ==9.1.0 h519b1b1_0", "0246587170f378baf8f72175e680b049abe39cf5ce412b6f1635fa12f93a1806")
+PROMETHEUS = ("prometheus ==2.34.0 ha8f183a_0", "8fa3d0b91d722c2e98ce9f74f497f9e5a7134f60cd9454766a84bd887b948954")
 OPENSSL = ("openssl ==3.6.5 h781a0a9_0", "9c1533f1cf784f0e250919c0c9762d0b0e6bc727a79290ffb7cea1ceca1d038c")
+# conda-forge has no promtool. Debian's package has it, but its server cannot discover the pods of Kubernetes.
+PROMTOOL = ("prometheus:amd64=2.42.0+ds-5+deb12u1", "81d59a24fce84f7fbe97a45a4f2914b6a5881b5cd1db2a6a0e129e515e1a5f55")
 
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 LOADERS = {"amd64": "lib64/ld-linux-x86-64.so.2", "arm64": "lib/ld-linux-aarch64.so.1"}
@@ -73,10 +78,32 @@ async def extract(spec: str, sha256: str, subdir: str, files: dict[str, pathlib.
     with tempfile.TemporaryDirectory() as directory:
         archive = pathlib.Path(directory) / record.file_name
         await download_to_path(rattler.Client(), record.url, archive)
-        if (found := hashlib.sha256(archive.read_bytes()).hexdigest()) != sha256:
-            sys.exit(f"{record.file_name} has the SHA-256 {found}, not {sha256}: do not use it")
+        verify(archive, sha256)
         for path, content in (await (await PackageArchive.from_path(archive)).read_files(files)).items():
             write(files[path], content)
+
+
+def from_debian(package: tuple[str, str], member: str, to: pathlib.Path) -> None:
+    """Extract one file of a package. apt keeps its lists in a temporary directory, so it needs no privileges."""
+    spec, sha256 = package
+    with tempfile.TemporaryDirectory() as directory:
+        apt = ["apt-get", "-qq", "-o", f"Dir::State::Lists={directory}", "-o", f"Dir::Cache={directory}",
+               "-o", "APT::Sandbox::User=root"]
+        try:
+            subprocess.run([*apt, "update"], check=False)  # a source that fails matters only if it has the package
+            subprocess.run([*apt, "download", spec], cwd=directory, check=True)
+        except (FileNotFoundError, subprocess.CalledProcessError) as error:
+            sys.exit(f"cannot fetch Debian's {spec} ({error}): install {to.name} on PATH instead")
+        [archive] = pathlib.Path(directory).glob("*.deb")
+        verify(archive, sha256)
+        subprocess.run(["dpkg-deb", "--extract", archive, archive.with_name("files")], check=True)
+        write(to, (archive.with_name("files") / member).read_bytes())
+
+
+def verify(archive: pathlib.Path, sha256: str) -> None:
+    """Exit unless an archive has the pinned checksum."""
+    if (found := hashlib.sha256(archive.read_bytes()).hexdigest()) != sha256:
+        sys.exit(f"{archive.name} has the SHA-256 {found}, not {sha256}: do not use it")
 
 
 def write(to: pathlib.Path, content: bytes) -> None:
@@ -108,6 +135,10 @@ elif sys.argv[1] == "oauth2-proxy":
 elif sys.argv[1] == "kubernetes":
     programs = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"]
     from_conda_forge(KUBERNETES, "linux-64", {f"bin/{name}": pathlib.Path(sys.argv[2]) / name for name in programs})
+elif sys.argv[1] == "prometheus":
+    from_conda_forge(PROMETHEUS, "linux-64", {"bin/prometheus": pathlib.Path(sys.argv[2]) / "prometheus"})
+elif sys.argv[1] == "promtool":
+    from_debian(PROMTOOL, "usr/bin/promtool", pathlib.Path(sys.argv[2]) / "promtool")
 elif sys.argv[1] == "valkey":
     for package, paths in (OPENSSL, ["lib/libssl.so.3", "lib/libcrypto.so.3"]), (VALKEY, ["bin/valkey-server"]):
         from_conda_forge(package, "linux-64", {path: pathlib.Path(sys.argv[2]) / path for path in paths})

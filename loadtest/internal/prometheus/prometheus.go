@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package prometheus runs the real Prometheus and promtool in tests. It fetches them if `make tools` has not.
+package prometheus
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/model"
+
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
+)
+
+// patience is how long Start and Await wait.
+const patience = 2 * time.Minute
+
+// Promtool returns the path of promtool: the one on PATH, or else the pinned one.
+func Promtool(t testing.TB) string {
+	t.Helper()
+	if path, err := exec.LookPath("promtool"); err == nil {
+		return path
+	}
+	return fetch(t, "promtool", "2.42.0")
+}
+
+// fetch returns the path of a program in .cache, where the Makefile puts it too.
+func fetch(t testing.TB, name, version string) string {
+	t.Helper()
+	root := repository(t)
+	path := filepath.Join(root, ".cache", name+"-"+version, name)
+	if _, err := os.Stat(path); err == nil {
+		return path
+	}
+	cmd := exec.Command(cmp.Or(os.Getenv("PYTHON"), "python3"), filepath.Join(root, "deploy", "fetch.py"), name,
+		filepath.Dir(path))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("fetching %s: %v\n%s", name, err, out)
+	}
+	return path
+}
+
+// repository returns the nearest directory with a go.mod, from the working directory upwards.
+func repository(t testing.TB) string {
+	t.Helper()
+	dir, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			return dir
+		}
+	}
+	t.Fatal("the working directory is not in the repository")
+	return ""
+}
+
+// Server is a running Prometheus.
+type Server struct {
+	URL string // without a trailing slash
+	log string // the file of its output
+}
+
+// Start runs Prometheus with the text of a prometheus.yml until the test ends, and returns once it is ready. Files in
+// the configuration need absolute paths. Prometheus scrapes its first target about five seconds later.
+func Start(t testing.TB, config string) *Server {
+	t.Helper()
+	dir, address := t.TempDir(), freeport.Address(t)
+	s := &Server{URL: "http://" + address, log: filepath.Join(dir, "log")}
+	if err := os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	log, err := os.Create(s.log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = log.Close() }()
+	cmd := exec.Command(fetch(t, "prometheus", "2.34.0"), "--web.listen-address="+address)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan struct{})
+	go func() { _ = cmd.Wait(); close(ended) }()
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		<-ended
+	})
+	for deadline := time.After(patience); ; {
+		if _, err := s.Query("1"); err == nil {
+			return s
+		}
+		select {
+		case <-ended:
+			t.Fatalf("Prometheus ended:\n%s", s.Log())
+		case <-deadline:
+			t.Fatalf("Prometheus did not start within %v:\n%s", patience, s.Log())
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// Log returns what Prometheus has logged.
+func (s *Server) Log() string {
+	text, err := os.ReadFile(s.log)
+	if err != nil {
+		return err.Error()
+	}
+	return string(text)
+}
+
+// Get decodes the field "data" of an answer of the HTTP API, such as that to "targets" or "alerts".
+func (s *Server) Get(path string, data any) error {
+	client := http.Client{Timeout: patience}
+	resp, err := client.Get(s.URL + "/api/v1/" + path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	answer := struct {
+		Error string
+		Data  any
+	}{Data: data}
+	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil {
+		return fmt.Errorf("%s: %w", resp.Status, err)
+	}
+	if answer.Error != "" {
+		return fmt.Errorf("%s: %s", resp.Status, answer.Error)
+	}
+	return nil
+}
+
+// Query evaluates an expression at the present time. A scalar becomes one sample without labels.
+func (s *Server) Query(expr string) (model.Vector, error) {
+	var data struct {
+		ResultType string
+		Result     json.RawMessage
+	}
+	if err := s.Get("query?query="+url.QueryEscape(expr), &data); err != nil {
+		return nil, err
+	}
+	if data.ResultType == "scalar" {
+		var scalar model.Scalar
+		err := json.Unmarshal(data.Result, &scalar)
+		return model.Vector{{Value: scalar.Value, Timestamp: scalar.Timestamp}}, err
+	}
+	var samples model.Vector
+	err := json.Unmarshal(data.Result, &samples)
+	return samples, err
+}
+
+// Await returns the samples of an expression once it has some. If it has none in time, the test fails.
+func (s *Server) Await(t testing.TB, expr string) model.Vector {
+	t.Helper()
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
+		samples, err := s.Query(expr)
+		if err != nil {
+			t.Fatalf("%s: %v", expr, err)
+		}
+		if len(samples) > 0 {
+			return samples
+		}
+	}
+	t.Fatalf("no data within %v: %s\ntargets:\n%s", patience, expr, s.Targets())
+	return nil
+}
+
+// Targets describes the health of each target, one on a line.
+func (s *Server) Targets() (text string) {
+	var data struct {
+		ActiveTargets []struct{ ScrapePool, ScrapeURL, Health, LastError string }
+	}
+	if err := s.Get("targets?state=active", &data); err != nil {
+		return err.Error()
+	}
+	for _, target := range data.ActiveTargets {
+		text += fmt.Sprintln(target.ScrapePool, target.ScrapeURL, target.Health, target.LastError)
+	}
+	return text
+}
