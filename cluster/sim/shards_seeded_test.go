@@ -30,7 +30,7 @@ var seededShards = []seeded.Fault{
 
 // seededServing are defects of serving proxies.
 var seededServing = []seeded.Fault{
-	{Name: "a new group takes what it has not read yet from proxies", File: "cmd/replica/complete.go",
+	{Name: "a new group takes what it has not read yet from proxies", File: "cmd/replica/internal/serving/complete.go",
 		Right: "	return p.complete.ofFleet(cluster, fleet)\n",
 		Wrong: "	_ = cluster\n	return nil\n"},
 	{Name: "endpoints are sent while the log is replayed", File: "xds/hold.go",

@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -165,14 +166,6 @@ func newAcks(replica string, log *slog.Logger) *acks {
 // local records the report of one of this replica's own streams. It does not block.
 func (a *acks) local(r xds.Report) { a.own.put(r, a.wake) }
 
-// notify puts a token into a channel that holds one.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // send passes this replica's reports to the leader until ctx is done. It sends all of them in each term, since a leader
 // that restarts may be elected again before any follower notices that it was down.
 //
@@ -248,7 +241,7 @@ func (a *acks) receive(b reportBatch) {
 		}
 		if len(r.Rejected) > 0 {
 			a.rejecting[r.Fleet] = true
-			notify(a.rejected)
+			loop.Notify(a.rejected)
 		}
 	}
 	if b.More || b.Full {

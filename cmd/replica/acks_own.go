@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -51,9 +52,9 @@ func (o *ownReports) put(r xds.Report, wake chan struct{}) {
 	}
 	o.gathering = true
 	if pause := time.Duration(len(o.byProxy)) * gatherPerProxy; pause < minGather {
-		notify(wake)
+		loop.Notify(wake)
 	} else {
-		time.AfterFunc(min(pause, maxGather), func() { notify(wake) })
+		time.AfterFunc(min(pause, maxGather), func() { loop.Notify(wake) })
 	}
 }
 

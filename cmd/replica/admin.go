@@ -163,7 +163,7 @@ func (r *replica) admin() http.Handler {
 		func(ctx context.Context, q api.HistoryQuery) ([]api.Change, error) { return history(ctx, r.db, q) }))
 	mux.Handle("GET /v1/drift", r.caughtUp(answer(r, "comparing the clusters", api.ParseHistoryQuery,
 		func(ctx context.Context, q api.HistoryQuery) ([]api.Drift, error) {
-			return drift(ctx, r.pipe.assembled(), q)
+			return drift(ctx, r.pipe.Assembled(), q)
 		})))
 	mux.Handle("GET /v1/explain", r.caughtUp(answer(r, "explaining the request", api.ParseExplainQuery, r.explainRequest)))
 	mux.HandleFunc("POST /v1/fleets", r.setFleet)

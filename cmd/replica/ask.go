@@ -37,7 +37,7 @@ func (r *replica) encodeView(ctx context.Context, request viewRequest) (body []b
 	ctx, cancel := context.WithTimeout(ctx, request.Wait)
 	defer cancel()
 	for {
-		served, news := r.pipe.nextStep(), r.news.Wait()
+		served, news := r.pipe.NextStep(), r.news.Wait()
 		v, revision := r.view(request.Query, request.Known)
 		if v != nil {
 			body, err = json.Marshal(v)

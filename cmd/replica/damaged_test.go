@@ -21,6 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -37,17 +38,17 @@ func TestDamagedStoreServesWhatCanBeRead(t *testing.T) {
 	}
 	if err == nil {
 		err = certs.IssueProxy(dir,
-			xds.Identity{Cluster: testCluster, Namespace: "default", Gateway: "gw", Proxy: "u1"}.URI())
+			xds.Identity{Cluster: replicatest.Cluster, Namespace: "default", Gateway: "gw", Proxy: "u1"}.URI())
 	}
 	if err = errors.Join(err, seal.Create(in(sealKeyFile))); err != nil {
 		t.Fatal(err)
 	}
-	c := newCommitted(t)
-	c.put(gatewayWith("8080"))
-	c.propose(store.Op{Key: store.Key{Cluster: testCluster, Namespace: "n", Kind: "route", Name: "HTTPRoute/r"},
+	c := replicatest.NewCommitted(t)
+	c.Put(replicatest.GatewayWith("8080"))
+	c.Propose(store.Op{Key: store.Key{Cluster: replicatest.Cluster, Namespace: "n", Kind: "route", Name: "HTTPRoute/r"},
 		Content: &store.Content{Payload: []byte("rotten-rotten")}})
-	c.apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.seq + 1, Swept: true}})
-	copyDamaged(t, c.db, in("data/store/store.db"), []byte("rotten-rotten"))
+	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq + 1, Swept: true}})
+	copyDamaged(t, c.DB, in("data/store/store.db"), []byte("rotten-rotten"))
 
 	peer := freeport.Address(t)
 	r := &replica{log: slog.New(slog.DiscardHandler), ready: make(chan struct{}), metrics: newMetrics(),
@@ -57,7 +58,7 @@ func TestDamagedStoreServesWhatCanBeRead(t *testing.T) {
 			XDSListen: freeport.Address(t), SealKeyFile: in(sealKeyFile),
 			PeerCert: in("peer.crt"), PeerKey: in("peer.key"), PeerCA: in("peers-ca.crt"), ProxyCert: in("xds.crt"),
 			ProxyKey: in("xds.key"), ProxyCA: in("proxies-ca.crt"),
-			ListenAddress: "0.0.0.0", ControllerNames: []string{ourController},
+			ListenAddress: "0.0.0.0", ControllerNames: []string{replicatest.Controller},
 		}}
 	if err := r.loadCertificates(); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/enroll"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -79,7 +80,7 @@ func isUID(proxy string) bool { return len(proxy) == 36 && strings.Count(proxy, 
 
 // checkPods periodically disconnects the proxies of deleted pods, until ctx is done.
 func (r *replica) checkPods(ctx context.Context) error {
-	every(ctx, podCheckInterval, func() { r.disconnectDeletedPods(ctx) })
+	loop.Every(ctx, podCheckInterval, func() { r.disconnectDeletedPods(ctx) })
 	return nil
 }
 

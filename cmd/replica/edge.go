@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -70,7 +71,8 @@ func (r *replica) openCopy() (records []*store.Record, err error) {
 		TLS:     func() (*tls.Config, error) { return enroll.Trust(r.cfg.GroupCA, pki.ServerName) },
 		Seal:    func(c store.Change) (store.Change, error) { return recode(c, r.key.Seal) },
 		Reports: func(all bool) []xds.Report { return r.acks.take("", all).Reports }, Reported: r.acks.wake,
-		Traffic: r.takeTraffic, Keys: r.takeKeyNotice, KeyReport: r.keyReport, Offer: r.edgeOffer, Log: r.log,
+		Traffic: func(authority []byte) error { return r.pipe.TakeAuthority(authority) },
+		Keys:    r.takeKeyNotice, KeyReport: r.keyReport, Offer: r.edgeOffer, Log: r.log,
 		Stamp: filepath.Join(r.cfg.DataDir, "copied")}
 	return r.withoutUnsealable(cluster, records)
 }
@@ -101,16 +103,16 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 	if !ok {
 		return fmt.Errorf("member cluster %s has no API server", c.Name)
 	}
-	source.Only(endpointKinds...)
-	endpoints := newOwnEndpoints(c.Name, r.db, r.pipe)
-	c.valve.deliver = endpoints.observe
+	source.Only(serving.EndpointKinds...)
+	endpoints := serving.NewOwnEndpoints(c.Name, r.pipe)
+	c.valve.deliver = endpoints.Observe
 	run("following the group", r.follower.Run)
-	run("aligning the indexes of fleets", r.alignEdge)
+	run("aligning the indexes of fleets", r.pipe.AlignEdge)
 	run("watching the endpoints of the cluster", func(ctx context.Context) error {
 		r.keepFollowing(ctx, c)
 		return nil
 	})
-	run("comparing endpoints with those of the group", endpoints.run)
+	run("comparing endpoints with those of the group", endpoints.Run)
 	if r.cfg.HomeNamespace != "" {
 		run("following the authorities of the group", r.followGroupCA)
 		run("publishing the authority of the admin port", r.publishEdgeAuthority)

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
 // An edge replica matters most while the group is away, so it answers `fleetgate status` by itself.
@@ -20,7 +21,7 @@ func (r *replica) asEdge(v *api.View) {
 	}
 	v.Edge = &api.EdgeReplica{Cluster: r.follower.Cluster, Group: r.follower.Address, Ready: r.hasCopy(),
 		Connected: r.follower.Connected(), Current: r.follower.Current().UTC().Truncate(time.Second),
-		Gateways: len(r.gatewaysOf(r.follower.Cluster)), Routes: len(r.pipe.routes())}
+		Gateways: len(r.gatewaysOf(r.follower.Cluster)), Routes: len(r.pipe.Routes())}
 	if err := r.follower.Trouble(); err != nil && !v.Edge.Connected {
 		v.Edge.Trouble = err.Error()
 	}
@@ -34,7 +35,7 @@ func (r *replica) asEdge(v *api.View) {
 }
 
 // hasCopy reports whether this is an edge replica that has the configuration of its cluster, of whatever age.
-func (r *replica) hasCopy() bool { return r.follower != nil && len(completeClusters(r.db)) > 0 }
+func (r *replica) hasCopy() bool { return r.follower != nil && len(serving.CompleteClusters(r.db)) > 0 }
 
 // publishEdgeAuthority writes the CA certificate of the admin port to the ConfigMap of the edge replicas, where users
 // and scrapers find it. It retries until the API server answers.

@@ -18,7 +18,7 @@ import (
 
 // explainRequest returns how Gateways answer a request: see api.Explanation.
 func (r *replica) explainRequest(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
-	state, probe := r.pipe.assembled(), explain.Probe{URL: q.URL, Method: q.Method, Header: q.Header}
+	state, probe := r.pipe.Assembled(), explain.Probe{URL: q.URL, Method: q.Method, Header: q.Header}
 	probe.From, _ = netip.ParseAddr(q.From) // stays zero for ""
 	var routed, listening, named []api.Explanation
 	for _, k := range state.Gateways() {
@@ -33,7 +33,7 @@ func (r *replica) explainRequest(ctx context.Context, q api.ExplainQuery) ([]api
 		e := api.Explanation{Cluster: k.Cluster, Namespace: k.Namespace, Gateway: k.Name, Listener: a.Listener,
 			Hostname: a.Hostname, Route: a.Route, Answer: a.String(), Others: a.Others, Outcomes: a.Outcomes,
 			Requires: a.Requires, Notes: a.Notes, Policies: a.Policies,
-			Index: r.pipe.due(record.FleetName(k.Cluster, k.Namespace, k.Name), a.Index)}
+			Index: r.pipe.Due(record.FleetName(k.Cluster, k.Namespace, k.Name), a.Index)}
 		switch {
 		case a.Route != "":
 			routed = append(routed, e)
@@ -62,7 +62,7 @@ func (r *replica) caughtUp(h http.Handler) http.HandlerFunc {
 		}
 		ctx, cancel := context.WithTimeout(req.Context(), 4*time.Second)
 		defer cancel()
-		if err := r.pipe.await(ctx, index); err != nil {
+		if err := r.pipe.Await(ctx, index); err != nil {
 			http.Error(w, "this replica lags behind the leader: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}

@@ -36,7 +36,7 @@ func (r *replica) edgeFeed(pods *enroll.Server) *edge.Feed {
 			return pod.Name, ok
 		},
 		Traffic: func(cluster string) ([]byte, error) {
-			return r.pipe.issuer.authority.Load().Delegate(record.TrustDomain(cluster))
+			return r.issuer.Authority().Delegate(record.TrustDomain(cluster))
 		},
 		Committed: func(ctx context.Context) (uint64, error) {
 			if !r.joined() {

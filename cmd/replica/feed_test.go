@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -75,7 +76,8 @@ func TestSecretsAreSealedForTheEdge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content := record.NewContent(encoded(t, record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload, nil)
+	content := record.NewContent(replicatest.Encoded(t, record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload,
+		nil)
 	before := store.Change{Key: k, Record: &store.Record{Key: k, Cur: content, Prev: &content}}
 	sent, err := recode(before, keys[0].Open)
 	if err != nil {

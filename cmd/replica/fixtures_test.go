@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/loadtest/fixtures"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -179,16 +179,8 @@ func (v releasedVolume) hasRegistrationAndHistory() {
 }
 
 func (v releasedVolume) hasTrafficAuthority() {
-	sealed, err := os.ReadFile(filepath.Join(v.data, "traffic.sealed"))
-	if err != nil {
-		v.Fatal(err)
-	}
-	plain, err := v.key.Open(sealed, trafficContext)
-	if err == nil {
-		_, err = pki.OpenTraffic(plain)
-	}
-	if err != nil {
-		v.Error(err)
+	if issuer, err := serving.OpenEdgeIssuer(v.data, v.key); err != nil || issuer.Authority() == nil {
+		v.Errorf("there is no authority for traffic between clusters: %v", err)
 	}
 }
 

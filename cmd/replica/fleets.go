@@ -114,7 +114,7 @@ func (r *replica) fleetsOf(cluster string) [][2]string {
 
 func (r *replica) gatewaysOf(cluster string) [][2]string {
 	var out [][2]string
-	for _, k := range r.pipe.gateways() {
+	for _, k := range r.pipe.Gateways() {
 		if k.Cluster == cluster {
 			out = append(out, [2]string{k.Namespace, k.Name})
 		}
@@ -133,7 +133,7 @@ func (r *replica) decide(cluster, namespace, name string) (fleet.Gateway, fleet.
 	switch {
 	case !ok:
 		return r.orphaned(cluster, namespace, name)
-	case !r.pipe.complete.has(cluster): // ListenerSets, and therefore ports, may still be missing
+	case !r.pipe.IsComplete(cluster): // ListenerSets, and therefore ports, may still be missing
 		return fleet.Gateway{}, fleet.Unknown
 	}
 	g := fleet.Gateway{Cluster: cluster, Namespace: namespace, Name: name, UID: i.Object.UID, Class: i.Class,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -20,8 +21,8 @@ func FuzzAdmin(f *testing.F) {
 		`{"name": {}}`, `[[[[`, `null`} {
 		f.Add([]byte(body))
 	}
-	c := newCommitted(f)
-	r := &replica{db: c.db, pipe: c.serving(),
+	c := replicatest.NewCommitted(f)
+	r := &replica{db: c.DB, pipe: newPipeline(f, c, nil),
 		members: newMembers(&memberCluster{ClusterConfig: ClusterConfig{Name: "dev", Dirs: []string{"manifests"}}}),
 		ready:   make(chan struct{})}
 	pages := map[string]http.HandlerFunc{"/v1/fleets": r.setFleet, "/v1/deletions/release": r.postRelease,
@@ -53,15 +54,15 @@ func FuzzCalls(f *testing.F) {
 	} {
 		f.Add([]byte(body))
 	}
-	c := newCommitted(f)
-	c.put(gatewayWith("8080") + oneBackend)
-	p := c.serving()
+	c := replicatest.NewCommitted(f)
+	c.Put(replicatest.GatewayWith("8080") + replicatest.OneBackend)
+	p := newPipeline(f, c, nil)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r := &replica{pipe: p, leader: &shard.Leader{Store: c.db, Now: time.Now},
+		r := &replica{pipe: p, leader: &shard.Leader{Store: c.DB, Now: time.Now},
 			acks: newAcks("a", slog.New(slog.DiscardHandler))}
 		r.leader.Begin()
 		r.acks.lead(1)
-		for _, answer := range []group.Handler{r.handleHeartbeat, r.handleReports, r.handleEndpoints} {
+		for _, answer := range []group.Handler{r.handleHeartbeat, r.handleReports, p.HandleEndpoints} {
 			_, _ = answer(t.Context(), "b-1", body)
 		}
 		r.acks.refresh(func(string) bool { return true }, func(string) []string { return nil })

@@ -47,7 +47,7 @@ func (r *replica) touchSelections(keys []record.Key) {
 
 func (r *replica) selectionsOf(cluster string) [][2]string {
 	var out [][2]string
-	for _, k := range r.pipe.selections() {
+	for _, k := range r.pipe.Selections() {
 		if _, namespace, name := translate.ObjectOf(k); k.Cluster == cluster {
 			out = append(out, [2]string{namespace, name})
 		}

@@ -8,6 +8,8 @@ import (
 	heapmetrics "runtime/metrics"
 	"sync/atomic"
 	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
 // Garbage is collected when the heap has grown by this percentage since the last time, unless GOGC is set. While a
@@ -64,7 +66,7 @@ func readHeap() heap {
 // for the next garbage collections: after a start or a large change, that is as much as the replica needs.
 func returnMemory(ctx context.Context) {
 	before := readHeap()
-	every(ctx, 5*time.Second, func() {
+	loop.Every(ctx, 5*time.Second, func() {
 		now := readHeap()
 		if now.worthReturning(before) {
 			debug.FreeOSMemory()

@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
 // Names of the objects that replicas share in the namespace in which they run.
@@ -250,7 +251,7 @@ func (c *Config) issueOwn() error {
 // renewOwn reissues this replica's certificates every day, long before they expire. Connections stay open, and the next
 // handshake uses the new certificates.
 func (r *replica) renewOwn(ctx context.Context) error {
-	every(ctx, 24*time.Hour, func() {
+	loop.Every(ctx, 24*time.Hour, func() {
 		r.keys.mu.Lock()
 		defer r.keys.mu.Unlock()
 		if err := r.cfg.issueOwn(); err != nil {

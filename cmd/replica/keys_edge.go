@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -69,7 +70,7 @@ func (r *replica) followGroupCA(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	every(ctx, keysInterval, func() {
+	loop.Every(ctx, keysInterval, func() {
 		n := r.edgeKeys.notice.Load()
 		if !r.follower.Connected() || r.hasGroupCA(n) {
 			return

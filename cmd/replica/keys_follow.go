@@ -16,6 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
 // A replica uses the keys that the Secret of its own cluster holds, or the files that its flags name, and follows
@@ -83,7 +85,7 @@ func (c *Config) keysOfFlags() (*keyset.Set, error) {
 func (r *replica) followKeys(ctx context.Context) error {
 	follow := func() { _ = r.refreshKeys(ctx, nil) } // it logs and reports its errors
 	follow()
-	every(ctx, keysInterval, follow)
+	loop.Every(ctx, keysInterval, follow)
 	return nil
 }
 
@@ -141,14 +143,12 @@ func (r *replica) useKeys(set *keyset.Set) error {
 			return err
 		}
 	}
-	traffic, err := trafficAuthority(set.Ring)
+	traffic, err := serving.TrafficAuthority(set.Ring)
 	if err != nil {
 		return err
 	}
 	r.key.Replace(set.Ring)
-	if r.pipe.issuer.authority.Swap(traffic).ID() != traffic.ID() {
-		r.pipe.reissue()
-	}
+	r.pipe.UseAuthority(traffic)
 	r.xds.Disconnect(func(ca *x509.Certificate) bool { return !set.Has(keyset.Proxies, pki.Fingerprint(ca)) })
 	r.keys.set.Store(set)
 	r.keys.changed.Fire()
@@ -180,7 +180,7 @@ const reconnectInterval = 15 * time.Second
 
 // reconnectProxies lets proxies show their new certificates while their authority is rotated.
 func (r *replica) reconnectProxies(ctx context.Context) error {
-	every(ctx, reconnectInterval, func() {
+	loop.Every(ctx, reconnectInterval, func() {
 		if set := r.keys.set.Load(); set.Is(keyset.Proxies, keyset.Reissue) {
 			r.xds.Disconnect(func(ca *x509.Certificate) bool { return !isSuccessor(set, ca) })
 		}

@@ -1,12 +1,6 @@
 package replica
 
-import (
-	"maps"
-	"slices"
-
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
-	"github.com/fleetgate/fleetgate/xds/resource"
-)
+import "github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 
 // proxiesWithKeys returns the proxies that are connected to this replica, if they must confirm the phase of a rotation.
 func (r *replica) proxiesWithKeys(set *keyset.Set) (out []keyset.Proxy) {
@@ -29,23 +23,11 @@ func (r *replica) fleetsWithKeys(set *keyset.Set) map[string][]string {
 		return nil
 	}
 	out := map[string][]string{}
-	for _, name := range r.pipe.fleetNames() {
-		if set.Key == keyset.Proxies || r.pipe.crossesClusters(name) {
+	for _, name := range r.pipe.FleetNames() {
+		if set.Key == keyset.Proxies || r.pipe.CrossesClusters(name) {
 			state, _ := r.db.Fleet(name)
 			out[name] = state.Proxies
 		}
 	}
 	return out
-}
-
-func (p *pipeline) fleetNames() []string {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return slices.Collect(maps.Keys(p.fleets))
-}
-
-// crossesClusters reports whether a fleet has a certificate for traffic between clusters.
-func (p *pipeline) crossesClusters(fleet string) bool {
-	_, ok := p.assembled().Resource(fleet, resource.Secret, fleet+"/identity")
-	return ok
 }

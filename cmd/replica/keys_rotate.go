@@ -151,7 +151,7 @@ func (r *replica) handleKeysCall(ctx context.Context, _ string, body []byte) ([]
 	// The version comes first, so that the proxies are described as of that version or a later one.
 	answer := keysAnswer{Report: *r.keys.state.Load()}
 	set := r.keys.set.Load()
-	answer.Served, answer.Proxies = r.pipe.servedIndex(), r.proxiesWithKeys(set)
+	answer.Served, answer.Proxies = r.pipe.ServedIndex(), r.proxiesWithKeys(set)
 	if set.Serial > 0 && set.Version.After(q.Version) {
 		answer.Entries = set.Entries
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -31,7 +33,7 @@ func orPanic[T any](v T, err error) T {
 func ringOf(lines ...[]byte) *seal.Key { return orPanic(seal.Parse(slices.Concat(lines...))) }
 
 func TestRotationWaitsForTheUpgrade(t *testing.T) {
-	r := &replica{db: newCommitted(t).db}
+	r := &replica{db: replicatest.NewCommitted(t).DB}
 	if err := r.beginRotation(t.Context(), api.RotateKeyRequest{Name: "seal"}); err == nil ||
 		!strings.Contains(err.Error(), "fleetgate upgrade finish") {
 		t.Errorf("at level %d: %v", r.db.Level(), err)
@@ -42,32 +44,33 @@ func TestRotationWaitsForTheUpgrade(t *testing.T) {
 // Until then, a key file without the old key is refused.
 func TestResealing(t *testing.T) {
 	a, b := seal.Generate(), seal.Generate()
-	k := record.Key{Cluster: testCluster, Namespace: "default", Kind: record.KindSecret, Name: "cert"}
+	k := record.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindSecret, Name: "cert"}
 	compiled := func(ring *seal.Key, plain string) *store.Content {
-		return encoded(t, record.Secret{Name: "cert", Hosts: []string{"a.example"}, Version: ring.Version([]byte(plain)),
-			Sealed: orPanic(ring.Seal([]byte(plain), translate.SecretContext(k)))})
+		return replicatest.Encoded(t, record.Secret{Name: "cert", Hosts: []string{"a.example"},
+			Version: ring.Version([]byte(plain)),
+			Sealed:  orPanic(ring.Seal([]byte(plain), translate.SecretContext(k)))})
 	}
-	c := newCommitted(t)
-	c.apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
-	c.propose(store.Op{Key: k, Content: compiled(ringOf(a), "earlier")})
-	c.propose(store.Op{Key: k, Content: compiled(ringOf(b), "newest")})
-	c.apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "far", UID: "u",
+	c := replicatest.NewCommitted(t)
+	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
+	c.Propose(store.Op{Key: k, Content: compiled(ringOf(a), "earlier")})
+	c.Propose(store.Op{Key: k, Content: compiled(ringOf(b), "newest")})
+	c.Apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "far", UID: "u",
 		Access: orPanic(ringOf(a).Seal([]byte("{}"), accessContext("far")))}}})
-	r := &replica{db: c.db, key: ringOf(b, a)}
+	r := &replica{db: c.DB, key: ringOf(b, a)}
 	if err := r.checkRing(ringOf(b)); err == nil || !strings.Contains(err.Error(), ringOf(a).Fingerprint()) {
 		t.Errorf("the old key is dropped too early: %v", err)
 	}
 	for _, command := range orPanic(r.sealedOtherwise(r.key)).commands() {
-		c.apply(command)
+		c.Apply(command)
 	}
 	if err := r.checkRing(ringOf(b)); err != nil {
 		t.Error(err)
 	}
 	r.key = ringOf(b)
-	if _, err := r.unsealAccess(c.db.Clusters()[0]); err != nil {
+	if _, err := r.unsealAccess(c.DB.Clusters()[0]); err != nil {
 		t.Error(err)
 	}
-	if got := orPanic(c.db.Get(k)); !slices.Equal(got.Cur.Payload, compiled(r.key, "newest").Payload) ||
+	if got := orPanic(c.DB.Get(k)); !slices.Equal(got.Cur.Payload, compiled(r.key, "newest").Payload) ||
 		!slices.Equal(got.Prev.Payload, compiled(r.key, "earlier").Payload) {
 		t.Error("the secret differs from what a compiler makes of it")
 	}
@@ -78,7 +81,7 @@ func TestTrafficAuthorityFollowsTheRing(t *testing.T) {
 	a, b := seal.Generate(), seal.Generate()
 	var steps []*pki.Traffic
 	for _, ring := range []*seal.Key{ringOf(a), ringOf(a, b), ringOf(b, a), ringOf(b)} {
-		steps = append(steps, orPanic(pki.OpenTraffic(orPanic(orPanic(trafficAuthority(ring)).Delegate("c")))))
+		steps = append(steps, orPanic(pki.OpenTraffic(orPanic(orPanic(serving.TrafficAuthority(ring)).Delegate("c")))))
 	}
 	accepts := func(reader, writer int) bool {
 		chain, _, err := steps[writer].Issue("spiffe://c/gw", time.Now().Add(time.Hour))

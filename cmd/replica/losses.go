@@ -38,11 +38,11 @@ func (r *replica) losses(_ context.Context, q api.LossesRequest) (answer api.Clu
 	entry, _ := r.db.Cluster(q.Cluster)
 	w := withdrawal{cluster: q.Cluster, from: entry.Scope, to: q.Scope}
 	exporters := map[[2]string][]string{} // by namespace and name of a Service
-	for _, k := range r.pipe.exports() {
+	for _, k := range r.pipe.Exports() {
 		service := [2]string{k.Namespace, k.Name}
 		exporters[service] = append(exporters[service], k.Cluster)
 	}
-	for _, k := range r.pipe.objects() {
+	for _, k := range r.pipe.Objects() {
 		loss, err := r.lossOf(w, k, exporters)
 		if err != nil {
 			return answer, err

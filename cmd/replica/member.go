@@ -148,7 +148,7 @@ func recordsOf(cluster string, events []event.Event) (keys []record.Key) {
 
 // served returns the objects of a cluster that are currently served.
 func (r *replica) served(cluster string) (out []event.Ref) {
-	for _, k := range r.pipe.objects() {
+	for _, k := range r.pipe.Objects() {
 		if k.Cluster == cluster {
 			kind, namespace, name := translate.ObjectOf(k)
 			out = append(out, event.Ref{Kind: kind, Namespace: namespace, Name: name})

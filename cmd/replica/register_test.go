@@ -7,6 +7,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 )
 
 func TestTokensAreRenewedAtLeastHourly(t *testing.T) {
@@ -23,7 +24,7 @@ func TestTokensAreRenewedAtLeastHourly(t *testing.T) {
 // TestNewSettingsWaitForTheUpgrade: replicas of an earlier release would ignore the pause of a configured cluster, and
 // cannot store the settings of a voter. Its address, which they know, is still accepted.
 func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
-	r := &replica{db: newCommitted(t).db}
+	r := &replica{db: replicatest.NewCommitted(t).DB}
 	r.members = newMembers(r.newMember(ClusterConfig{Name: "home"}))
 	keep := func(w api.Workload) error {
 		return r.keepWorkload(t.Context(), store.Cluster{}, w, func(c *store.Cluster) *[]byte { return &c.VoterWorkload })

@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
 // followRegistrations opens, changes and closes member clusters as their registrations in the store change, until ctx
@@ -116,7 +117,7 @@ func (r *replica) change(c *memberCluster, entry store.Cluster) {
 	}
 	c.registration.Store(&entry)
 	c.valve.pause(entry.Paused)
-	notify(c.renewed)
+	loop.Notify(c.renewed)
 }
 
 // configOf returns the configuration of a registered cluster.

@@ -1,9 +1,9 @@
 // Package replica implements `fleetgate serve`, one replica of the control plane. Run starts a replica, and participate
 // stops it.
 //
-// Changes of member clusters arrive in member.go and are compiled by package shard. pipeline.go passes committed
-// records to the proxies. acks.go collects their ACKs, which package status writes back to the member clusters on the
-// leader. admin.go serves users and probes.
+// Changes of member clusters arrive in member.go and are compiled by package shard. Package serving passes
+// committed records to the proxies. acks.go collects their ACKs, which package status writes back to the member
+// clusters on the leader. admin.go serves users and probes.
 package replica
 
 import (
@@ -35,6 +35,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -54,12 +56,13 @@ type replica struct {
 	edgeKeys    edgeKeys
 	users       *installation.Authorizer // of the admin port; nil = it has none
 	rotation    rotation                 // used only while this replica leads
-	pipe        *pipeline
+	pipe        *serving.Pipeline
+	issuer      *serving.Issuer // of certificates for traffic between clusters
 	xds         *xds.Server
 	group       *group.Group
 	session     string
 	manager     *shard.Manager
-	broadcaster *broadcaster
+	broadcaster *serving.Broadcaster
 	leader      *shard.Leader
 	status      *status.Writer
 	acks        *acks
@@ -157,8 +160,8 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 			}
 		})
 	}
-	run("serving committed state", r.pipe.run)
-	run("renewing certificates for traffic between clusters", r.renewTraffic)
+	run("serving committed state", r.pipe.Run)
+	run("renewing certificates for traffic between clusters", r.pipe.RenewTraffic)
 	if r.cfg.HomeNamespace != "" {
 		run("renewing own certificates", r.renewOwn)
 	}
@@ -288,22 +291,26 @@ func (r *replica) checkSealed(rec *store.Record) error {
 
 // serveXDS serves proxies from disk, before this replica is in contact with the others.
 func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop func(), err error) {
-	issuer, err := r.newIssuer()
+	if r.cfg.EdgeOf != "" {
+		r.issuer, err = serving.OpenEdgeIssuer(r.cfg.DataDir, r.key)
+	} else {
+		r.issuer, err = serving.NewIssuer(r.key)
+	}
 	if err != nil {
 		return nil, err
 	}
-	s, err := NewServing(ServingConfig{Store: r.db, Logger: r.log,
+	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log,
 		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.acks.local, Gate: !r.cfg.TestGateOff,
 			WaitCaughtUp: r.catchUp, Refuse: r.departed.refuse, MaxProxies: r.cfg.Limits.Proxies,
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
 		Open: r.key.Open, AskOwner: r.ownerCaller(),
-		issuer: issuer, check: r.checkSealed, touch: r.touch, selects: r.touchSelections}, records)
+		Issuer: r.issuer, Check: r.checkSealed, Touch: r.touch, Selects: r.touchSelections}, records)
 	if err != nil {
 		return nil, err
 	}
-	r.pipe, r.xds = s.pipeline, s.Server
+	r.pipe, r.xds = pipe, pipe.Server()
 	lis, err := listen("xDS port", "--xds-listen", r.cfg.XDSListen)
 	if err != nil {
 		return nil, err
@@ -311,7 +318,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	sctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan error, 1)
 	go func() { done <- r.xds.Serve(sctx, lis, r.proxies.ServerConfig("h2")) }()
-	s.Load()
+	pipe.Load()
 	return func() {
 		dctx, stop := context.WithTimeout(context.Background(), 5*time.Second)
 		defer stop()
@@ -392,8 +399,8 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	r.build()
 	r.handle()
 	run("following the shard table", func(ctx context.Context) error { r.manager.Run(ctx); return nil })
-	run("broadcasting endpoints", r.broadcaster.run)
-	run("aligning the indexes of fleets", r.alignWithLeader)
+	run("broadcasting endpoints", r.broadcaster.Run)
+	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
 	run("checking for deleted pods", r.checkPods)
 	run("sending heartbeats", func(ctx context.Context) error { r.sendHeartbeats(ctx); return nil })
 	run("reporting proxies", func(ctx context.Context) error {
@@ -422,11 +429,8 @@ func (r *replica) leaderID() string { id, _ := r.group.Leader(); return id }
 
 // build creates the parts that only a member of the group has.
 func (r *replica) build() {
-	r.broadcaster = newBroadcaster(func(ctx context.Context, to string, body []byte) error {
-		_, err := r.group.Call(ctx, to, "endpoints", body)
-		return err
-	}, r.log)
-	r.manager = shard.NewManager(shard.Config{SendEndpoints: r.sendEndpoints, Corrupt: r.group.ReplaceState,
+	r.broadcaster = serving.NewBroadcaster(r.pipe, r.group)
+	r.manager = shard.NewManager(shard.Config{SendEndpoints: r.broadcaster.Send, Corrupt: r.group.ReplaceState,
 		Session: r.session, Store: r.db, Proposer: r.group, Logger: r.log, Guard: shard.Guard{Share: 0.5, Min: 10},
 		Request: r.want, SlicesFollow: r.slicesFollow, Hears: r.isFollowing,
 		Addresses: r.configuredAddresses,
@@ -455,7 +459,7 @@ func (r *replica) makeStatus() {
 	}
 	r.acks = newAcks(r.cfg.Pod, r.log)
 	r.acks.changed, r.acks.reported = r.status.Acked, r.status.Reported
-	r.acks.recheckAll = func() { r.reviewStatus(r.pipe.objects()) }
+	r.acks.recheckAll = func() { r.reviewStatus(r.pipe.Objects()) }
 }
 
 // committedPayload returns the committed payload of a record. It stays in use if the record's object makes the compiler
@@ -479,7 +483,7 @@ func (r *replica) lead(ctx context.Context) {
 	wg.Go(func() { r.leader.Run(ctx) })
 	wg.Go(func() { r.watchProxies(ctx) })
 	wg.Go(func() { r.maintainPins(ctx) })
-	wg.Go(func() { r.reviewStatus(r.pipe.objects()); r.writeStatus(ctx) })
+	wg.Go(func() { r.reviewStatus(r.pipe.Objects()); r.writeStatus(ctx) })
 	wg.Go(func() { r.withFleetBundle(ctx, r.provision) })
 	wg.Go(func() { r.rotateKeys(ctx) })
 	wg.Go(func() { r.selectPods(ctx) })
@@ -489,7 +493,7 @@ func (r *replica) lead(ctx context.Context) {
 	wg.Go(func() { r.finishRemovals(ctx) })
 	wg.Go(func() { r.watchUnconnected(ctx) })
 	wg.Go(func() { r.followDeclarations(ctx) })
-	wg.Go(func() { every(ctx, time.Second, func() { r.removeNonMembers(ctx) }) })
+	wg.Go(func() { loop.Every(ctx, time.Second, func() { r.removeNonMembers(ctx) }) })
 	wg.Wait()
 	r.leading.Store(false)
 	r.status.Forget()
@@ -521,7 +525,7 @@ func (r *replica) writeStatus(ctx context.Context) {
 
 // watchProxies checks every second which proxies are connected.
 func (r *replica) watchProxies(ctx context.Context) {
-	every(ctx, time.Second, func() {
+	loop.Every(ctx, time.Second, func() {
 		live := r.leader.Live()
 		r.acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, func(fleet string) []string {
 			state, _ := r.db.Fleet(fleet)
@@ -550,18 +554,6 @@ func (r *replica) maintainPins(ctx context.Context) {
 				r.propose(ctx, store.Command{Pin: &pin})
 			}
 		}
-	}
-}
-
-// every calls do at each interval until ctx is done, first after about one interval.
-func every(ctx context.Context, interval time.Duration, do func()) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(group.Tick(interval)):
-		}
-		do()
 	}
 }
 
@@ -596,9 +588,9 @@ func (r *replica) propose(ctx context.Context, cmd store.Command) {
 func (r *replica) handle() {
 	r.group.Handle("beat", r.handleHeartbeat)
 	r.group.Handle("reports", r.handleReports)
-	r.group.Handle("endpoints", r.handleEndpoints)
+	r.group.Handle(serving.EndpointsCall, r.pipe.HandleEndpoints)
 	r.group.Handle(OwnerCall, r.handleOwnerCall)
-	r.group.Handle(alignCall, r.handleAlign)
+	r.group.Handle(serving.AlignCall, r.pipe.HandleAlign)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
 	r.handleKeys()
@@ -739,7 +731,7 @@ func (r *replica) catchUp(ctx context.Context, _ string) error {
 		if err := r.follower.CatchUp(ctx); err != nil {
 			return err
 		}
-		return r.pipe.await(ctx, r.db.Applied())
+		return r.pipe.Await(ctx, r.db.Applied())
 	}
 	select {
 	case <-r.ready:
@@ -752,7 +744,7 @@ func (r *replica) catchUp(ctx context.Context, _ string) error {
 	if err != nil {
 		return err
 	}
-	return r.pipe.await(ctx, index)
+	return r.pipe.Await(ctx, index)
 }
 
 // The methods below implement status.StateReader.
@@ -760,7 +752,7 @@ func (r *replica) catchUp(ctx context.Context, _ string) error {
 // Converged returns how many proxies of a fleet have ACKed everything up to an index.
 func (r *replica) Converged(fleet string, index uint64, part record.Key) status.Convergence {
 	state, _ := r.db.Fleet(fleet)
-	return r.acks.converged(fleet, r.pipe.due(fleet, index), part, countedProxies(state))
+	return r.acks.converged(fleet, r.pipe.Due(fleet, index), part, countedProxies(state))
 }
 
 // countedProxies returns the proxies of a fleet whose ACKs its status depends on, or nil for all that were seen within
@@ -777,7 +769,7 @@ func countedProxies(state store.Fleet) []string {
 func (r *replica) AckedIndex(fleet string) (uint64, bool) {
 	state, _ := r.db.Fleet(fleet)
 	index, rejects := r.acks.reached(fleet, countedProxies(state))
-	if index >= r.pipe.due(fleet, math.MaxUint64) && index > 0 {
+	if index >= r.pipe.Due(fleet, math.MaxUint64) && index > 0 {
 		index = math.MaxUint64
 	}
 	return index, rejects
@@ -797,7 +789,7 @@ func (r *replica) Route(k record.Key) (assemble.RouteStatus, bool) {
 // ifComplete returns a status from read, unless the configuration of the object's cluster is still incomplete; see
 // completeness.
 func ifComplete[T any](r *replica, k record.Key, read func(record.Key) (T, bool)) (status T, ok bool) {
-	if !r.pipe.complete.has(k.Cluster) {
+	if !r.pipe.IsComplete(k.Cluster) {
 		return status, false
 	}
 	return read(k)

@@ -28,7 +28,7 @@ func (p *reporter) next(fresh shard.Report, now time.Time) *shard.Report {
 // report returns what only this replica knows. The leader gets it with every heartbeat. `fleetgate status` shows
 // nothing that is missing here.
 func (r *replica) report() *shard.Report {
-	out := shard.Report{Held: r.held(), Problems: append(r.manager.Problems(), unusableRecords(r.pipe.setAside())...)}
+	out := shard.Report{Held: r.held(), Problems: append(r.manager.Problems(), unusableRecords(r.pipe.SetAside())...)}
 	out.FleetImage = r.cfg.FleetImage
 	out.Problems = append(out.Problems, r.unconnectedProblems()...)
 	for _, c := range r.members.list() {

@@ -39,10 +39,10 @@ func (r *replica) postRollback(w http.ResponseWriter, req *http.Request) {
 		ctx, cancel := context.WithTimeout(req.Context(), rollbackTimeout)
 		defer cancel()
 		key := record.Key{Cluster: q.Cluster, Namespace: q.Namespace, Kind: record.KindRoute, Name: q.Kind + "/" + q.Name}
-		if err = r.pipe.await(ctx, newest); err == nil { // this replica may lag behind what the operator has seen
+		if err = r.pipe.Await(ctx, newest); err == nil { // this replica may lag behind what the operator has seen
 			answer, err = r.rollBack(ctx, key, q)
 		}
-		if err == nil && r.pipe.await(ctx, answer.Index) == nil {
+		if err == nil && r.pipe.Await(ctx, answer.Index) == nil {
 			rec, _ := r.db.Get(key) // the change is made, whether or not this can be read
 			answer.Problems = r.problemsOf(key, routeVersionsOf(rec).served())
 		}

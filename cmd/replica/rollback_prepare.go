@@ -68,7 +68,7 @@ func (r *replica) compileBackends(ctx context.Context, c store.RollbackCommand, 
 	for began := time.Now(); ; {
 		res, err := r.group.Propose(ctx, store.Command{Rollback: &c})
 		if err == nil {
-			err = r.pipe.await(ctx, res.Index)
+			err = r.pipe.Await(ctx, res.Index)
 		}
 		switch {
 		case err != nil || res.Code == "":
@@ -103,9 +103,7 @@ func (r *replica) problemsOf(key record.Key, c *store.Content) []string {
 	if c == nil {
 		return nil
 	}
-	r.pipe.mu.RLock()
-	out := r.pipe.state.Preview(key, *c)
-	r.pipe.mu.RUnlock()
+	out := r.pipe.Preview(key, *c)
 	for _, ref := range c.Refs {
 		if kind, name := ref.BackendObject(); ref.Kind == record.KindEndpoints && r.hasNoEndpoints(ref) {
 			out = append(out, fmt.Sprintf("%s %s/%s has no ready endpoints", kind, ref.Namespace, name))

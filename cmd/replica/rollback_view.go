@@ -71,7 +71,7 @@ func (r *replica) isDeleted(k record.Key, s assemble.RouteStatus) bool {
 // unheard means that it is too early to tell for all of them.
 func (r *replica) unconverged(cluster string) (fleets []string, unheard bool) {
 	heard := false
-	for _, k := range r.pipe.gateways() {
+	for _, k := range r.pipe.Gateways() {
 		if cluster != "" && k.Cluster != cluster {
 			continue
 		}

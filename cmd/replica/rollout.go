@@ -11,6 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 )
 
@@ -26,7 +27,7 @@ type envoyRollout struct {
 const rolloutInterval = time.Second
 
 // Wake implements fleet.Rollout.
-func (e *envoyRollout) Wake() { notify(e.wake) }
+func (e *envoyRollout) Wake() { loop.Notify(e.wake) }
 
 // Replan implements fleet.Rollout.
 func (e *envoyRollout) Replan() {
@@ -85,7 +86,7 @@ func (r *replica) surveys(now time.Time) (out []fleet.Survey) {
 		}
 		entry, _ := r.db.Cluster(c.Name)
 		s.Cluster, s.Paused = c.Name, entry.Paused
-		s.Unknown = s.Unknown || !r.isFollowing(c.Name) || !r.pipe.complete.has(c.Name)
+		s.Unknown = s.Unknown || !r.isFollowing(c.Name) || !r.pipe.IsComplete(c.Name)
 		out = append(out, s)
 	}
 	for _, entry := range r.db.Clusters() { // those that are being opened, or opened again

@@ -9,9 +9,10 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
-	"github.com/fleetgate/fleetgate/xds"
 )
 
 // TestWrongSealKeyIsNoticedAtTheStart: a replica that cannot open the group's secrets would remove listeners with TLS
@@ -25,23 +26,17 @@ func TestWrongSealKeyIsNoticedAtTheStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := record.Key{Cluster: testCluster, Namespace: "default", Kind: record.KindSecret, Name: "cert"}
+	key := record.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindSecret, Name: "cert"}
 	sealed, err := ours.Seal([]byte("key"), translate.SecretContext(key))
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newCommitted(t)
-	c.propose(store.Op{Key: key, Content: encoded(t, record.Secret{Name: "dev/default/cert",
+	c := replicatest.NewCommitted(t)
+	c.Propose(store.Op{Key: key, Content: replicatest.Encoded(t, record.Secret{Name: "dev/default/cert",
 		Sealed: sealed})})
-	var records []*store.Record
-	if err := c.db.Scan(func(r *store.Record) error { records = append(records, r); return nil }); err != nil {
-		t.Fatal(err)
-	}
 	start := func(k *seal.Key) error {
-		p := &pipeline{db: c.db, log: slog.New(slog.DiscardHandler), server: xds.New(xds.Config{}), open: k.Open,
-			check: (&replica{key: k}).checkSealed}
-		err := p.prepare(records)
-		p.cancel()
+		_, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler), Open: k.Open,
+			Check: (&replica{key: k}).checkSealed}, c.Records())
 		return err
 	}
 	if err := start(ours); err != nil {

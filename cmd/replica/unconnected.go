@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -45,7 +46,7 @@ func (c *memberCluster) runningPods() []fleet.RunningPod {
 
 // watchUnconnected looks for Envoys that have not started or connected, until ctx is done. It runs on the leader.
 func (r *replica) watchUnconnected(ctx context.Context) {
-	every(ctx, connectTimeout/3, func() {
+	loop.Every(ctx, connectTimeout/3, func() {
 		proxies := r.acks.all()
 		for _, c := range r.members.list() {
 			c.unconnected.Store(new(withoutProxy(c.runningPods(), proxies, time.Now())))

@@ -38,7 +38,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	rollouts := r.rollouts()
 	for i := range v.Clusters {
 		v.Clusters[i].Rollout = rollouts[v.Clusters[i].Name]
-		v.Clusters[i].Incomplete = !r.pipe.complete.has(v.Clusters[i].Name)
+		v.Clusters[i].Incomplete = !r.pipe.IsComplete(v.Clusters[i].Name)
 	}
 	v.Knowledge = r.knowledge(v.Replicas, reported, now)
 	r.statusesOf(&v).addObjects(&v, q)
@@ -59,7 +59,7 @@ func (r *replica) revision(v api.View, reported map[string]shard.Report) string 
 	for i := range v.Replicas {
 		v.Replicas[i].LastHeard = time.Time{}
 	}
-	b, err := json.Marshal([]any{v, reported, r.pipe.servedIndex(), r.observed.Load(), r.rollouts()})
+	b, err := json.Marshal([]any{v, reported, r.pipe.ServedIndex(), r.observed.Load(), r.rollouts()})
 	if err != nil {
 		r.log.Warn("cannot tell whether a view has changed", "err", err)
 		return ""
@@ -69,7 +69,7 @@ func (r *replica) revision(v api.View, reported map[string]shard.Report) string 
 
 // addObjects adds the objects that a query selects.
 func (r statusView) addObjects(v *api.View, q api.Query) {
-	for _, k := range r.pipe.gateways() {
+	for _, k := range r.pipe.Gateways() {
 		if !selects(q, api.Gateways, k) {
 			continue
 		}
@@ -86,7 +86,8 @@ func (r statusView) addObjects(v *api.View, q api.Query) {
 // addRoutes adds the routes that a query selects.
 func (r statusView) addRoutes(v *api.View, q api.Query) {
 	if q == (api.Query{OmitLive: true}) && r.leading.Load() {
-		v.LiveRoutes, v.Routes = r.routeViews.read(fmt.Sprint(r.pipe.lastRebuild(), r.detached), r.pipe.routes, r.viewRoute)
+		v.LiveRoutes, v.Routes = r.routeViews.read(fmt.Sprint(r.pipe.LastRebuild(), r.detached), r.pipe.Routes,
+			r.viewRoute)
 	} else if q.Only == api.AllObjects || q.Only == api.Routes {
 		for _, k := range r.routeKeys(q) {
 			if !selects(q, api.Routes, k) {
@@ -113,7 +114,7 @@ func (r *replica) addExports(v *api.View, q api.Query) {
 	if q.Only != api.AllObjects {
 		return
 	}
-	for _, k := range r.pipe.exports() {
+	for _, k := range r.pipe.Exports() {
 		s, ok := r.pipe.Export(k)
 		if conditions := api.Conditions(s.Conditions); ok && selects(q, api.AllObjects, k) &&
 			api.FirstBad(conditions) != nil {
@@ -176,7 +177,7 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		Replicas: []api.Replica{}, Gateways: []api.Gateway{}, ListenerSets: []api.ListenerSet{}, Routes: []api.Route{},
 		Policies: []api.Policy{}, Shards: []api.Shard{}}
 	v.Proxies = slices.DeleteFunc(withoutReplaced(r.acks.all(), r.db.Fleet), func(p xds.Report) bool {
-		return !p.Connected && r.pipe.due(p.Fleet, math.MaxUint64) == 0 // its Gateway is gone too
+		return !p.Connected && r.pipe.Due(p.Fleet, math.MaxUint64) == 0 // its Gateway is gone too
 	})
 	if r.joined() {
 		v.Leader = r.leaderID()
@@ -232,7 +233,7 @@ func (r *replica) clustersInStore() []string {
 	for _, c := range r.db.Clusters() {
 		out = append(out, c.Name)
 	}
-	out = append(out, r.pipe.clusters()...)
+	out = append(out, r.pipe.Clusters()...)
 	slices.Sort(out)
 	return slices.Compact(out)
 }
@@ -445,5 +446,5 @@ func refName(p gatewayv1.ParentReference, namespace string) string {
 
 // touchFleet queues the statuses that depend on a Gateway, after the set of proxies that count for it has changed.
 func (r *replica) touchFleet(cluster, namespace, name string) {
-	r.reviewStatus(r.pipe.dependents(gatewayKey(cluster, namespace, name)))
+	r.reviewStatus(r.pipe.Dependents(gatewayKey(cluster, namespace, name)))
 }

@@ -10,9 +10,9 @@ import (
 // routeKeys returns the records of the routes that a query may select, sorted. They need not exist.
 func (r *replica) routeKeys(q api.Query) (out []record.Key) {
 	if q.Namespace == "" || q.Name == "" {
-		return r.pipe.routes()
+		return r.pipe.Routes()
 	}
-	for _, cluster := range r.pipe.clusters() {
+	for _, cluster := range r.pipe.Clusters() {
 		for _, kind := range []string{"GRPCRoute", "HTTPRoute", "TCPRoute", "TLSRoute", "UDPRoute"} {
 			out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindRoute,
 				Name: record.Join(kind, q.Name)})
@@ -27,11 +27,11 @@ func (r *replica) attachedKeys(q api.Query) (out []record.Key) {
 	case q.Only != api.AllObjects && q.Only != api.ListenerSets && q.Only != api.Policies:
 		return nil
 	case q.Namespace == "" || q.Name == "":
-		return r.pipe.attached()
+		return r.pipe.Attached()
 	}
-	for _, cluster := range r.pipe.clusters() {
+	for _, cluster := range r.pipe.Clusters() {
 		out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindListenerSet, Name: q.Name})
-		out = append(out, r.pipe.assembled().PoliciesOf(cluster, q.Namespace)...)
+		out = append(out, r.pipe.Assembled().PoliciesOf(cluster, q.Namespace)...)
 	}
 	return out
 }

@@ -46,7 +46,7 @@ func (r statusView) read(cluster string, o record.Object, into any) (compose boo
 			r.log.Debug("cannot read a status", "object", o, "err", err)
 		}
 	}
-	return (!found || slices.Contains(r.detached, cluster)) && r.leading.Load() && r.pipe.complete.has(cluster)
+	return (!found || slices.Contains(r.detached, cluster)) && r.leading.Load() && r.pipe.IsComplete(cluster)
 }
 
 func (r statusView) isOurs(c gatewayv1.GatewayController) bool {
@@ -72,7 +72,7 @@ func (r statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus
 // older than a change of its targets or its credentials.
 func (r statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
 	if r.read(k.Cluster, s.Object, &st) ||
-		record.HasTargets(s.Object.Kind) && r.leading.Load() && r.pipe.complete.has(k.Cluster) {
+		record.HasTargets(s.Object.Kind) && r.leading.Load() && r.pipe.IsComplete(k.Cluster) {
 		return status.EnforcedPolicy(s, status.Enforcements(r.replica, s), metav1.Time{}, st, r.isOurs)
 	}
 	return st

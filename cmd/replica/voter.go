@@ -222,7 +222,7 @@ func (r *replica) serveOwnCluster(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-r.pipe.complete.of(r.cfg.VoterIn):
+	case <-r.pipe.Completed(r.cfg.VoterIn):
 	}
 	retry := time.NewTicker(time.Second)
 	defer retry.Stop()

@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -14,7 +14,7 @@ import (
 const maxStep = 2048
 
 // step serves events, in as few calls of State.Apply as possible.
-func (p *pipeline) step(events ...store.Event) error {
+func (p *Pipeline) step(events ...store.Event) error {
 	for len(events) > 0 {
 		n := together(events)
 		if !events[0].Reset {
@@ -28,7 +28,7 @@ func (p *pipeline) step(events ...store.Event) error {
 }
 
 // waiting returns an event and those that have arrived after it. It does not block.
-func (p *pipeline) waiting(first store.Event) []store.Event {
+func (p *Pipeline) waiting(first store.Event) []store.Event {
 	events := []store.Event{first}
 	for range len(p.events) {
 		events = append(events, <-p.events)
@@ -67,7 +67,7 @@ func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
 }
 
 // apply serves events that can be applied as one; see together.
-func (p *pipeline) apply(events []store.Event) {
+func (p *Pipeline) apply(events []store.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := events[len(events)-1]

@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"crypto/tls"
@@ -6,7 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -40,27 +41,23 @@ func TestAwaitedPartsAreAssembledFirst(t *testing.T) {
 // TestProxiesWaitWhileAReplicaStarts: a proxy that connects before its configuration was read must not receive an empty
 // one.
 func TestProxiesWaitWhileAReplicaStarts(t *testing.T) {
-	c := newCommitted(t)
-	c.put(gatewayWith("8080", "9090"))
-	c.swept()
-	var records []*store.Record
-	if err := c.db.Scan(func(r *store.Record) error { records = append(records, r); return nil }); err != nil {
-		t.Fatal(err)
-	}
+	c := replicatest.NewCommitted(t)
+	c.Put(replicatest.GatewayWith("8080", "9090"))
+	c.Swept()
 	asked := make(chan struct{}, 1)
-	s, err := NewServing(ServingConfig{Store: c.db, Logger: slog.New(slog.DiscardHandler),
-		Assembly: assemble.Config{ControllerNames: []string{ourController}},
+	s, err := New(Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler),
+		Assembly: assemble.Config{ControllerNames: []string{replicatest.Controller}},
 		XDS: xds.Config{Gate: true, Identify: func(*tls.ConnectionState) (xds.Identity, error) {
-			notify(asked)
-			return xds.Identity{Cluster: testCluster, Namespace: "default", Gateway: "gw", Proxy: "p"}, nil
-		}}}, records)
+			loop.Notify(asked)
+			return xds.Identity{Cluster: replicatest.Cluster, Namespace: "default", Gateway: "gw", Proxy: "p"}, nil
+		}}}, c.Records())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.cancel)
-	next := listens(t, s.Server)
+	next := replicatest.Listens(t, s.Server())
 	<-asked
-	if n := len(s.Server.Proxies()); n != 0 {
+	if n := len(s.Server().Proxies()); n != 0 {
 		t.Errorf("%d proxies are served before anything was read", n)
 	}
 	s.Load()

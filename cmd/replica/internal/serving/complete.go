@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"cmp"
@@ -101,15 +101,21 @@ func (c *completeness) has(cluster string) bool {
 	}
 }
 
+// IsComplete reports whether the configuration of a cluster is complete and served.
+func (p *Pipeline) IsComplete(cluster string) bool { return p.complete.has(cluster) }
+
+// Completed returns the channel that is closed once IsComplete holds.
+func (p *Pipeline) Completed(cluster string) <-chan struct{} { return p.complete.of(cluster) }
+
 // completeFleet returns the channel that is closed once a fleet's configuration is complete. Routes of any namespace
 // may attach to a Gateway, so its whole cluster must be complete.
-func (p *pipeline) completeFleet(fleet string) <-chan struct{} {
+func (p *Pipeline) completeFleet(fleet string) <-chan struct{} {
 	cluster, _, _ := record.SplitName(fleet)
 	return p.complete.ofFleet(cluster, fleet)
 }
 
 // finish records that the configuration of clusters is complete and served. The caller holds mu.
-func (p *pipeline) finish(clusters ...string) {
+func (p *Pipeline) finish(clusters ...string) {
 	for _, cluster := range clusters {
 		if p.complete.has(cluster) {
 			continue
@@ -121,8 +127,8 @@ func (p *pipeline) finish(clusters ...string) {
 	}
 }
 
-// completeClusters returns the member clusters whose configuration is complete.
-func completeClusters(db *store.Store) []string {
+// CompleteClusters returns the member clusters whose configuration is complete.
+func CompleteClusters(db *store.Store) []string {
 	_, shards := db.Table()
 	var out []string
 	for _, shard := range shards {

@@ -1,14 +1,16 @@
-package replica
+package serving
 
 import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"runtime/debug"
 	"slices"
 	"sync"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -17,12 +19,12 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// pipeline turns committed records into xDS resources. It needs no leader, no quorum and no Kubernetes API.
-type pipeline struct {
+// Pipeline turns committed records into xDS resources. It needs no leader, no quorum and no Kubernetes API.
+type Pipeline struct {
 	db      *store.Store
 	server  *xds.Server
 	open    func(sealed, additional []byte) ([]byte, error)
-	issuer  *issuer                   // nil = there is no traffic between clusters
+	issuer  *Issuer                   // nil = there is no traffic between clusters
 	check   func(*store.Record) error // returns an error if this replica must not start with a record
 	touch   func(keys []record.Key)   // called with the records whose objects may need a new status
 	selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
@@ -53,8 +55,8 @@ type pipeline struct {
 
 // rebuild assembles everything from the store. That takes seconds, during which the old state is served, with the
 // endpoints that are sent ahead of the log.
-func (p *pipeline) rebuild() error {
-	clusters := completeClusters(p.db) // read before the scan: a cluster that becomes complete later causes an event
+func (p *Pipeline) rebuild() error {
+	clusters := CompleteClusters(p.db) // read before the scan: a cluster that becomes complete later causes an event
 	p.unread = unread{changed: true}
 	var changes []assemble.Change
 	index, err := p.db.Snapshot(func(c store.Change) error {
@@ -74,7 +76,7 @@ func (p *pipeline) rebuild() error {
 	old := p.fleets
 	p.state, p.fleets, p.missedStep, p.from = state, map[string]uint64{}, map[string]bool{}, index
 	if len(p.uncommitted) > 0 { // they may be older or newer than the snapshot
-		notify(p.confirming.doubted)
+		loop.Notify(p.confirming.doubted)
 	}
 	p.publish(span{first: index}, delta)
 	for fleet := range old {
@@ -84,33 +86,33 @@ func (p *pipeline) rebuild() error {
 	}
 	p.markServed(index)
 	p.finish(clusters...)
-	notify(p.rebuilt)
+	loop.Notify(p.rebuilt)
 	return nil
 }
 
 // markServed records that everything up to an index is served. The caller holds mu.
-func (p *pipeline) markServed(index uint64) {
+func (p *Pipeline) markServed(index uint64) {
 	p.served = index
 	close(p.advanced)
 	p.advanced = make(chan struct{})
 }
 
-// servedIndex returns the index up to which everything is served.
-func (p *pipeline) servedIndex() uint64 {
+// ServedIndex returns the index up to which everything is served.
+func (p *Pipeline) ServedIndex() uint64 {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.served
 }
 
-// nextStep returns a channel that is closed when a further index is served.
-func (p *pipeline) nextStep() <-chan struct{} {
+// NextStep returns a channel that is closed when a further index is served.
+func (p *Pipeline) NextStep() <-chan struct{} {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.advanced
 }
 
-// await waits until everything up to an index is served, which happens after the store has applied it.
-func (p *pipeline) await(ctx context.Context, index uint64) error {
+// Await waits until everything up to an index is served, which happens after the store has applied it.
+func (p *Pipeline) Await(ctx context.Context, index uint64) error {
 	for {
 		p.mu.RLock()
 		served, moved := p.served, p.advanced
@@ -126,8 +128,8 @@ func (p *pipeline) await(ctx context.Context, index uint64) error {
 	}
 }
 
-// run applies every committed step until ctx is done.
-func (p *pipeline) run(ctx context.Context) error {
+// Run applies every committed step until ctx is done. Load must have returned before.
+func (p *Pipeline) Run(ctx context.Context) error {
 	defer p.cancel()
 	if p.confirming.call != nil {
 		var work sync.WaitGroup
@@ -153,7 +155,7 @@ func (p *pipeline) run(ctx context.Context) error {
 }
 
 // change converts a stored record to the input of assembly. For a deletion, the caller holds mu.
-func (p *pipeline) change(c store.Change) assemble.Change {
+func (p *Pipeline) change(c store.Change) assemble.Change {
 	p.dropDeleted(c)
 	p.unread.note(c)
 	out, r := assemble.Change{Key: c.Key}, c.Record
@@ -175,7 +177,7 @@ func (p *pipeline) change(c store.Change) assemble.Change {
 }
 
 // publish passes the changes of a step to xds. The caller holds mu.
-func (p *pipeline) publish(at span, d assemble.Delta) {
+func (p *Pipeline) publish(at span, d assemble.Delta) {
 	for _, u := range d.Unusable {
 		p.log.Error("a record was set aside, since it makes Fleetgate fail; everything else is served. Change its "+
 			"object, and report this", "record", u.Key, "panic", u.Reason)
@@ -208,7 +210,7 @@ func (p *pipeline) publish(at span, d assemble.Delta) {
 }
 
 // updateFleet passes the changes of one fleet to xds. The caller holds mu.
-func (p *pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
+func (p *Pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 	if p.missedStep[f.Fleet] && !f.Gone {
 		f.Whole, f.Resources = true, p.state.Resources(f.Fleet)
 	}
@@ -228,7 +230,7 @@ func (p *pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 
 // guard runs f for one fleet, and recovers from a panic, so that only this fleet is affected: its proxies keep their
 // configuration. It reports whether f returned without a panic.
-func (p *pipeline) guard(fleet string, f func()) (done bool) {
+func (p *Pipeline) guard(fleet string, f func()) (done bool) {
 	defer func() {
 		if crash := recover(); crash != nil {
 			p.log.Error("a change was not sent to the proxies of a fleet; they receive it with the next one, and "+
@@ -240,20 +242,20 @@ func (p *pipeline) guard(fleet string, f func()) (done bool) {
 	return true
 }
 
-// setAside returns the records whose newest content this replica cannot use.
-func (p *pipeline) setAside() []assemble.Unusable {
-	return p.assembled().SetAside()
+// SetAside returns the records whose newest content this replica cannot use.
+func (p *Pipeline) SetAside() []assemble.Unusable {
+	return p.Assembled().SetAside()
 }
 
-// assembled returns the state that proxies are served from.
-func (p *pipeline) assembled() *assemble.State {
+// Assembled returns the state that proxies are served from.
+func (p *Pipeline) Assembled() *assemble.State {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.state
 }
 
 // trial returns a resource as it would be if some records were pinned.
-func (p *pipeline) trial(fleet string, t resource.Type, name string,
+func (p *Pipeline) trial(fleet string, t resource.Type, name string,
 	refuse map[string]string) (resource.Resource, bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -266,7 +268,7 @@ func (p *pipeline) trial(fleet string, t resource.Type, name string,
 
 // unseal returns a resource in the form in which it is sent: it decrypts a sealed secret, and issues the certificates
 // for traffic between clusters. It returns false if that fails.
-func (p *pipeline) unseal(r resource.Resource) (resource.Resource, bool) {
+func (p *Pipeline) unseal(r resource.Resource) (resource.Resource, bool) {
 	if r.Issue != resource.None {
 		if p.issuer == nil {
 			return r, false
@@ -298,96 +300,116 @@ func secretContext(name string) []byte {
 }
 
 // Class returns the committed state that a GatewayClass's status is computed from.
-func (p *pipeline) Class(k record.Key) (assemble.ClassStatus, bool) {
-	return p.assembled().ClassStatus(k)
+func (p *Pipeline) Class(k record.Key) (assemble.ClassStatus, bool) {
+	return p.Assembled().ClassStatus(k)
 }
 
 // Gateway returns the committed state that a Gateway's status is computed from.
-func (p *pipeline) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
-	return p.assembled().GatewayStatus(k)
+func (p *Pipeline) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
+	return p.Assembled().GatewayStatus(k)
 }
 
 // Infrastructure returns what a Gateway requires of its fleet.
-func (p *pipeline) Infrastructure(k record.Key) (assemble.Infrastructure, bool) {
-	return p.assembled().Infrastructure(k)
+func (p *Pipeline) Infrastructure(k record.Key) (assemble.Infrastructure, bool) {
+	return p.Assembled().Infrastructure(k)
 }
 
 // Selection returns which pods an XBackend selects.
-func (p *pipeline) Selection(k record.Key) (*assemble.Selection, bool) {
-	return p.assembled().Selection(k)
+func (p *Pipeline) Selection(k record.Key) (*assemble.Selection, bool) {
+	return p.Assembled().Selection(k)
 }
 
-// selections returns the records of all XBackends.
-func (p *pipeline) selections() []record.Key {
-	return p.assembled().Selections()
+// Selections returns the records of all XBackends.
+func (p *Pipeline) Selections() []record.Key {
+	return p.Assembled().Selections()
 }
 
 // ListenerSet returns the committed state that a ListenerSet's status is computed from.
-func (p *pipeline) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
-	return p.assembled().ListenerSetStatus(k)
+func (p *Pipeline) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
+	return p.Assembled().ListenerSetStatus(k)
 }
 
 // Route returns the committed state that a route's status is computed from.
-func (p *pipeline) Route(k record.Key) (assemble.RouteStatus, bool) {
-	return p.assembled().RouteStatus(k)
+func (p *Pipeline) Route(k record.Key) (assemble.RouteStatus, bool) {
+	return p.Assembled().RouteStatus(k)
 }
 
-// due returns the index that a fleet must have ACKed for everything up to index to be live. There is nothing to ACK
+// Due returns the index that a fleet must have ACKed for everything up to index to be live. There is nothing to ACK
 // beyond the fleet's last change. It waits for the step in progress, whose index the caller may have read from state.
-func (p *pipeline) due(fleet string, index uint64) uint64 {
+func (p *Pipeline) Due(fleet string, index uint64) uint64 {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return min(index, p.fleets[fleet])
 }
 
 // Policy returns the committed state that a backend policy's status is computed from.
-func (p *pipeline) Policy(k record.Key) (assemble.PolicyStatus, bool) {
-	return p.assembled().PolicyStatus(k)
+func (p *Pipeline) Policy(k record.Key) (assemble.PolicyStatus, bool) {
+	return p.Assembled().PolicyStatus(k)
 }
 
 // Export returns the committed state that a ServiceExport's status is computed from.
-func (p *pipeline) Export(k record.Key) (assemble.ExportStatus, bool) {
-	return p.assembled().ExportStatus(k)
+func (p *Pipeline) Export(k record.Key) (assemble.ExportStatus, bool) {
+	return p.Assembled().ExportStatus(k)
 }
 
-// exports returns the records of all ServiceExports.
-func (p *pipeline) exports() []record.Key {
-	return p.assembled().Exports()
+// Exports returns the records of all ServiceExports.
+func (p *Pipeline) Exports() []record.Key {
+	return p.Assembled().Exports()
 }
 
-// objects returns all records whose objects have a status, the one that changed last first.
-func (p *pipeline) objects() []record.Key {
-	return p.assembled().NewestObjects()
+// Objects returns all records whose objects have a status, the one that changed last first.
+func (p *Pipeline) Objects() []record.Key {
+	return p.Assembled().NewestObjects()
 }
 
-// attached returns the records of ListenerSets and policies, which have a status because of a Gateway.
-func (p *pipeline) attached() []record.Key {
-	return p.assembled().SortedKeys(record.KindListenerSet, record.KindPolicy)
+// Attached returns the records of ListenerSets and policies, which have a status because of a Gateway.
+func (p *Pipeline) Attached() []record.Key {
+	return p.Assembled().SortedKeys(record.KindListenerSet, record.KindPolicy)
 }
 
-// dependents returns the records whose status depends on the proxies of one Gateway.
-func (p *pipeline) dependents(gateway record.Key) []record.Key {
-	return p.assembled().Dependents(gateway)
+// Dependents returns the records whose status depends on the proxies of one Gateway.
+func (p *Pipeline) Dependents(gateway record.Key) []record.Key {
+	return p.Assembled().Dependents(gateway)
 }
 
-// gateways returns the records of the managed Gateways, sorted.
-func (p *pipeline) gateways() []record.Key {
-	return p.assembled().Gateways()
+// Gateways returns the records of the managed Gateways, sorted.
+func (p *Pipeline) Gateways() []record.Key {
+	return p.Assembled().Gateways()
 }
 
-// routes returns the records of all routes, sorted.
-func (p *pipeline) routes() []record.Key {
-	return p.assembled().SortedKeys(record.KindRoute)
+// Routes returns the records of all routes, sorted.
+func (p *Pipeline) Routes() []record.Key {
+	return p.Assembled().SortedKeys(record.KindRoute)
 }
 
-// clusters returns the member clusters that have a record.
-func (p *pipeline) clusters() []string {
-	return p.assembled().Clusters()
+// Clusters returns the member clusters that have a record.
+func (p *Pipeline) Clusters() []string {
+	return p.Assembled().Clusters()
 }
 
-// lastRebuild returns the index of the last rebuild.
-func (p *pipeline) lastRebuild() uint64 {
+// LastRebuild returns the index of the last rebuild.
+func (p *Pipeline) LastRebuild() uint64 {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return p.from
+}
+
+// FleetNames returns the names of all fleets.
+func (p *Pipeline) FleetNames() []string {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return slices.Collect(maps.Keys(p.fleets))
+}
+
+// CrossesClusters reports whether a fleet has a certificate for traffic between clusters.
+func (p *Pipeline) CrossesClusters(fleet string) bool {
+	_, ok := p.Assembled().Resource(fleet, resource.Secret, fleet+"/identity")
+	return ok
+}
+
+// Preview returns why requests would fail if a content of a route were served now.
+func (p *Pipeline) Preview(key record.Key, c store.Content) []string {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.state.Preview(key, c)
 }

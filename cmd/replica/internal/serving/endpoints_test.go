@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/member/directory"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -14,7 +15,8 @@ import (
 // backendAt returns the events of the objects that endpoints are compiled from, as an edge replica reads them.
 func backendAt(t *testing.T, address string) (out []event.Event) {
 	t.Helper()
-	objects, problems := directory.Decode(map[string][]byte{"in.yaml": []byte(strings.ReplaceAll(oneBackend, "10.0.0.1",
+	objects, problems := directory.Decode(map[string][]byte{"in.yaml": []byte(strings.ReplaceAll(replicatest.OneBackend,
+		"10.0.0.1",
 		address))})
 	if len(problems) > 0 {
 		t.Fatal(problems)
@@ -30,38 +32,38 @@ func backendAt(t *testing.T, address string) (out []event.Event) {
 // TestEdgeReplicaKnowsItsPodsBest: an edge replica serves the current endpoints of its own cluster, whatever the group
 // sends. Until it has read the cluster, and for Services that it does not know, it serves the group's endpoints.
 func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
-	c := newCommitted(t)
-	p := c.serving()
-	o := newOwnEndpoints(testCluster, c.db, p)
+	c := replicatest.NewCommitted(t)
+	p := newPipeline(t, c)
+	o := NewOwnEndpoints(replicatest.Cluster, p)
 	group := func(address string) { // what the group commits, and the edge replica gets
 		t.Helper()
-		c.put(gatewayWith("8080") + strings.ReplaceAll(oneBackend, "10.0.0.1", address))
+		c.Put(replicatest.GatewayWith("8080") + strings.ReplaceAll(replicatest.OneBackend, "10.0.0.1", address))
 		take(t, p)
 		var all []store.Change
-		if _, err := c.db.Snapshot(func(c store.Change) error { all = append(all, c); return nil }); err != nil {
+		if _, err := c.DB.Snapshot(func(c store.Change) error { all = append(all, c); return nil }); err != nil {
 			t.Fatal(err)
 		}
 		o.follow(all)
 	}
 	serves := func(what, address string) {
 		t.Helper()
-		records, err := c.db.List(record.KindEndpoints, testCluster)
+		records, err := c.DB.List(record.KindEndpoints, replicatest.Cluster)
 		if err != nil || len(records) != 1 {
 			t.Fatal(len(records), err)
 		}
-		r := asks(t, p.server, resource.Endpoints, record.ClusterName(records[0].Key))()
+		r := replicatest.Asks(t, p.server, resource.Endpoints, record.ClusterName(records[0].Key))()
 		if len(r.Resources) != 1 || !strings.Contains(string(r.Resources[0].Resource.Value), address) {
 			t.Errorf("%s: served %v, want %s", what, r.Resources, address)
 		}
 	}
 	group("10.0.0.1")
-	o.observe(backendAt(t, "10.0.0.2")[:1], false) // the Service without its slices
+	o.Observe(backendAt(t, "10.0.0.2")[:1], false) // the Service without its slices
 	serves("before the cluster was read", "10.0.0.1")
-	o.observe(backendAt(t, "10.0.0.2"), true)
+	o.Observe(backendAt(t, "10.0.0.2"), true)
 	serves("a pod has moved", "10.0.0.2")
 	group("10.0.0.3")
 	serves("the group sends old endpoints", "10.0.0.2")
-	o.observe(backendAt(t, "10.0.0.4"), true)
+	o.Observe(backendAt(t, "10.0.0.4"), true)
 	serves("a pod has moved again", "10.0.0.4")
 
 	if err := p.rebuild(); err != nil {

@@ -1,23 +1,23 @@
-package replica
+package serving
 
 import (
-	"crypto/tls"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-const testFleet = testCluster + "/default/gw"
+const testFleet = replicatest.Cluster + "/default/gw"
 
 // takeAll applies the next n events as if all had been waiting.
-func takeAll(t *testing.T, p *pipeline, n int) {
+func takeAll(t *testing.T, p *Pipeline, n int) {
 	t.Helper()
 	var events []store.Event
 	for len(events) < n {
@@ -31,18 +31,18 @@ func takeAll(t *testing.T, p *pipeline, n int) {
 // TestWaitingEventsAreOneStep: 5 or 50 entries are assembled once, with the result of applying them one by one.
 func TestWaitingEventsAreOneStep(t *testing.T) {
 	for _, n := range []int{5, 50} {
-		c := newCommitted(t)
-		merged, single, steps := c.serving(), c.serving(), 0
+		c := replicatest.NewCommitted(t)
+		merged, single, steps := newPipeline(t, c), newPipeline(t, c), 0
 		merged.touch = func([]record.Key) { steps++ }
 		for i := range n {
-			c.put(gatewayWith("80", fmt.Sprint(8000+i)))
+			c.Put(replicatest.GatewayWith("80", fmt.Sprint(8000+i)))
 			take(t, single)
 		}
 		takeAll(t, merged, n)
 		same := slices.EqualFunc(merged.state.Resources(testFleet), single.state.Resources(testFleet),
 			func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version })
-		if steps != 1 || !same || merged.servedIndex() != c.db.Applied() || merged.fleets[testFleet] != c.db.Applied() {
-			t.Errorf("%d entries: %d steps up to %d, fleets %v, same resources: %t", n, steps, merged.servedIndex(),
+		if steps != 1 || !same || merged.ServedIndex() != c.DB.Applied() || merged.fleets[testFleet] != c.DB.Applied() {
+			t.Errorf("%d entries: %d steps up to %d, fleets %v, same resources: %t", n, steps, merged.ServedIndex(),
 				merged.fleets, same)
 		}
 	}
@@ -72,18 +72,16 @@ func TestEventsThatEndAStep(t *testing.T) {
 }
 
 // reporting returns a pipeline whose server sends the reports of its proxies to a channel.
-func (c *committed) reporting() (*pipeline, <-chan xds.Report) {
-	p, reports := c.serving(), make(chan xds.Report, 100)
+func reporting(t *testing.T, c *replicatest.Committed) (*Pipeline, <-chan xds.Report) {
+	p, reports := newPipeline(t, c), make(chan xds.Report, 100)
 	p.server = xds.New(xds.Config{Report: func(r xds.Report) { reports <- r },
-		Identify: func(*tls.ConnectionState) (xds.Identity, error) {
-			return xds.Identity{Cluster: testCluster, Namespace: "default", Gateway: "gw", Proxy: "p"}, nil
-		}})
+		Identify: replicatest.Identify})
 	return p, reports
 }
 
 // tcpGateway has no route configurations, so a proxy that asks only for listeners has everything.
 func tcpGateway(ports ...string) string {
-	return strings.ReplaceAll(gatewayWith(ports...), "protocol: HTTP", "protocol: TCP") + `---
+	return strings.ReplaceAll(replicatest.GatewayWith(ports...), "protocol: HTTP", "protocol: TCP") + `---
 apiVersion: gateway.networking.k8s.io/v1
 kind: TCPRoute
 metadata: {name: db, namespace: default}
@@ -95,44 +93,46 @@ spec:
 
 // TestStepIsNotAckedInPart: until a proxy has answered a step, it has none of the step's entries.
 func TestStepIsNotAckedInPart(t *testing.T) {
-	c := newCommitted(t)
-	p, reports := c.reporting()
-	c.put(tcpGateway("8080"))
+	c := replicatest.NewCommitted(t)
+	p, reports := reporting(t, c)
+	c.Put(tcpGateway("8080"))
 	take(t, p)
-	before, next := c.db.Applied(), listens(t, p.server)
+	before, next := c.DB.Applied(), replicatest.Listens(t, p.server)
 	next()
 	for (<-reports).Acked != before {
 	}
 	for _, port := range []string{"8081", "8082", "8083"} {
-		c.put(tcpGateway("8080", port))
+		c.Put(tcpGateway("8080", port))
 	}
 	takeAll(t, p, 3)
 	if r := <-reports; r.Acked != before {
 		t.Errorf("without an answer, the proxy has %d after %d", r.Acked, before)
 	}
 	next()
-	for (<-reports).Acked != c.db.Applied() {
+	for (<-reports).Acked != c.DB.Applied() {
 	}
 }
 
 // TestProxiesReachTheIndexOfTheLeader: the leader has merged the last change of a fleet with an entry that does not
 // concern it, and a follower has not.
 func TestProxiesReachTheIndexOfTheLeader(t *testing.T) {
-	c := newCommitted(t)
-	leader := c.serving()
-	follower, reports := c.reporting()
-	c.put(tcpGateway("8080"))
+	c := replicatest.NewCommitted(t)
+	leader := newPipeline(t, c)
+	follower, reports := reporting(t, c)
+	c.Put(tcpGateway("8080"))
 	take(t, follower)
-	listens(t, follower.server)()
-	c.propose(store.Op{Key: store.Key{Cluster: testCluster, Namespace: "other", Kind: record.KindNamespace, Name: "other"},
-		Content: encoded(t, record.Namespace{})})
+	replicatest.Listens(t, follower.server)()
+	c.Propose(store.Op{Key: store.Key{Cluster: replicatest.Cluster, Namespace: "other", Kind: record.KindNamespace,
+		Name: "other"},
+		Content: replicatest.Encoded(t, record.Namespace{})})
 	takeAll(t, leader, 2)
-	last := c.db.Applied()
+	last := c.DB.Applied()
 	if aligned := follower.raise(leader.indexesAfter(0)); aligned != last-1 || follower.fleets[testFleet] != last-1 {
 		t.Fatalf("a follower that serves %d has adopted %d: %v", last-1, aligned, follower.fleets)
 	}
 	take(t, follower)
-	if follower.raise(leader.indexesAfter(last-1)) != last || follower.fleets[testFleet] != leader.due(testFleet, last) {
+	if follower.raise(leader.indexesAfter(last-1)) != last ||
+		follower.fleets[testFleet] != leader.Due(testFleet, last) {
 		t.Fatalf("the follower has %v, the leader %v", follower.fleets, leader.fleets)
 	}
 	for (<-reports).Acked != last {
@@ -168,19 +168,19 @@ spec: {parentRefs: [{kind: ListenerSet, name: NAME}], rules: [{}]}
 `)
 	}
 	const allow = "  allowedListeners: {namespaces: {from: All}}\n"
-	_, other, _ := strings.Cut(strings.ReplaceAll(gatewayWith("8080"), "name: gw", "name: other"), "---")
+	_, other, _ := strings.Cut(strings.ReplaceAll(replicatest.GatewayWith("8080"), "name: gw", "name: other"), "---")
 	for _, n := range []int{3, 30} {
-		manifests := gatewayWith("8080") + allow + tenant("own", "gw") + "---" + other + allow
+		manifests := replicatest.GatewayWith("8080") + allow + tenant("own", "gw") + "---" + other + allow
 		for i := range n {
 			manifests += tenant(fmt.Sprint("t", i), "other")
 		}
-		c := newCommitted(t)
-		p := c.serving()
-		c.put(manifests)
+		c := replicatest.NewCommitted(t)
+		p := newPipeline(t, c)
+		c.Put(manifests)
 		take(t, p)
-		own, others := p.dependents(gatewayKey(testCluster, "default", "gw")),
-			p.dependents(gatewayKey(testCluster, "default", "other"))
-		if len(own) != 3 || len(others) != 1+2*n || len(p.attached()) != 1+n || len(p.routes()) != 1+n {
+		own, others := p.Dependents(gatewayKey(replicatest.Cluster, "default", "gw")),
+			p.Dependents(gatewayKey(replicatest.Cluster, "default", "other"))
+		if len(own) != 3 || len(others) != 1+2*n || len(p.Attached()) != 1+n || len(p.Routes()) != 1+n {
 			t.Errorf("beside %d tenants: %v, and %d of the other Gateway", n, own, len(others))
 		}
 	}

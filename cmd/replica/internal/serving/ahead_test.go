@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"context"
@@ -6,40 +6,19 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
-
-const oneBackend = `
----
-apiVersion: gateway.networking.k8s.io/v1
-kind: HTTPRoute
-metadata: {name: web, namespace: default}
-spec:
-  parentRefs: [{name: gw}]
-  rules: [{backendRefs: [{name: web, port: 80}]}]
----
-apiVersion: v1
-kind: Service
-metadata: {name: web, namespace: default}
-spec: {ports: [{port: 80}]}
----
-apiVersion: discovery.k8s.io/v1
-kind: EndpointSlice
-metadata: {name: web-1, namespace: default, labels: {kubernetes.io/service-name: web}}
-addressType: IPv4
-ports: [{name: "", port: 80}]
-endpoints: [{addresses: [10.0.0.1]}]
-`
 
 // TestLogReplacesEndpointsSentAhead: updates of endpoints may be lost, duplicated or late. In the end a replica serves
 // the endpoints that were committed last.
 func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 	type of struct {
 		t   *testing.T
-		c   *committed
-		p   *pipeline
+		c   *replicatest.Committed
+		p   *Pipeline
 		op  store.Op
 		seq uint64
 	}
@@ -58,26 +37,26 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 	}
 	say := func(o *of, content string) shard.EndpointUpdate {
 		o.seq++
-		return shard.EndpointUpdate{Key: o.op.Key, Epoch: 1, Seq: o.seq, After: o.c.seq,
+		return shard.EndpointUpdate{Key: o.op.Key, Epoch: 1, Seq: o.seq, After: o.c.Seq,
 			Payload: change(o, content).Content.Payload}
 	}
 	commit := func(o *of, op store.Op) {
-		o.c.propose(op)
+		o.c.Propose(op)
 		take(o.t, o.p)
 	}
 	handOver := func(o *of) {
-		version, _ := o.c.db.Table()
-		o.c.apply(store.Command{Table: &store.TableCommand{Expect: version,
-			Shards: []store.Shard{{ID: 1, Cluster: testCluster, Owner: "next", Epoch: 2}}}})
+		version, _ := o.c.DB.Table()
+		o.c.Apply(store.Command{Table: &store.TableCommand{Expect: version,
+			Shards: []store.Shard{{ID: 1, Cluster: replicatest.Cluster, Owner: "next", Epoch: 2}}}})
 		take(o.t, o.p)
-		o.c.apply(store.Command{Put: &store.PutCommand{Proposer: "next", Shard: 1, Epoch: 2, Seq: 1,
+		o.c.Apply(store.Command{Put: &store.PutCommand{Proposer: "next", Shard: 1, Epoch: 2, Seq: 1,
 			Ops: []store.Op{change(o, "of the new owner")}}})
 		take(o.t, o.p)
 	}
 	confirm := func(o *of, pending ...shard.EndpointUpdate) {
-		_, shards := o.c.db.Table()
+		_, shards := o.c.DB.Table()
 		o.p.confirming.call = func(context.Context, string) ([]byte, error) {
-			return json.Marshal(ownerAnswer{Shards: shards, Index: o.c.db.Applied(), Updates: pending})
+			return json.Marshal(ownerAnswer{Shards: shards, Index: o.c.DB.Applied(), Updates: pending})
 		}
 		if got := o.p.askOwners(o.t.Context()); len(got) != 1 {
 			o.t.Fatalf("confirmed: %v", got)
@@ -89,43 +68,43 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 		want string
 	}{
 		{"what is ahead waits for the log", func(o *of) {
-			o.p.takeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
 		}, "x"},
 		{"what was on its way through the log puts older endpoints back", func(o *of) {
-			o.c.seq++
+			o.c.Seq++
 			a := say(o, "x")
-			o.c.seq--
-			o.p.takeUncommitted([]shard.EndpointUpdate{a})
+			o.c.Seq--
+			o.p.TakeUncommitted([]shard.EndpointUpdate{a})
 			commit(o, change(o, "older"))
 		}, "x"},
 		{"after a lost message older endpoints stay", func(o *of) {
-			o.p.takeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
 			say(o, "y")
 			commit(o, change(o, "y"))
 		}, "y"},
 		{"after a lost message that took a change back the change stays", func(o *of) {
-			o.p.takeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
 			commit(o, o.op)
 		}, "before"},
 		{"endpoints that cannot be read take the place of what is ahead", func(o *of) {
-			o.c.seq++
+			o.c.Seq++
 			a, unreadable := say(o, "x"), say(o, "y")
-			o.c.seq--
+			o.c.Seq--
 			unreadable.Payload = []byte{0xff}
-			o.p.takeUncommitted([]shard.EndpointUpdate{a})
-			o.p.takeUncommitted([]shard.EndpointUpdate{unreadable})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{a})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{unreadable})
 			commit(o, change(o, "older"))
 		}, "x"},
 		{"a message that comes late brings older endpoints back", func(o *of) {
 			x := say(o, "x")
-			o.p.takeUncommitted([]shard.EndpointUpdate{x})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{x})
 			commit(o, change(o, "x"))
 			commit(o, change(o, "y"))
-			o.p.takeUncommitted([]shard.EndpointUpdate{x})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{x})
 		}, "y"},
 		{"after a snapshot older endpoints stay", func(o *of) {
-			o.p.takeUncommitted([]shard.EndpointUpdate{say(o, "x")})
-			o.c.propose(change(o, "y"))
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			o.c.Propose(change(o, "y"))
 			<-o.p.events
 			if err := o.p.step(store.Event{Reset: true}); err != nil {
 				o.t.Fatal(err)
@@ -133,17 +112,17 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 			confirm(o)
 		}, "y"},
 		{"a snapshot brings older endpoints back", func(o *of) {
-			o.p.takeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
 			if err := o.p.step(store.Event{Reset: true}); err != nil {
 				o.t.Fatal(err)
 			}
 		}, "x"},
 		{"a new owner brings older endpoints back", func(o *of) {
-			o.p.takeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
 			handOver(o)
 		}, "x"},
 		{"what a former owner sent stays for ever", func(o *of) {
-			o.p.takeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
 			handOver(o)
 			confirm(o)
 		}, "of the new owner"},
@@ -153,11 +132,11 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			o := &of{t: t, c: newCommitted(t)}
-			o.p = o.c.serving()
-			o.c.put(gatewayWith("8080") + oneBackend)
+			o := &of{t: t, c: replicatest.NewCommitted(t)}
+			o.p = newPipeline(t, o.c)
+			o.c.Put(replicatest.GatewayWith("8080") + replicatest.OneBackend)
 			take(t, o.p)
-			all, err := o.c.db.List(record.KindEndpoints, "")
+			all, err := o.c.DB.List(record.KindEndpoints, "")
 			if err != nil || len(all) != 1 {
 				t.Fatalf("%d records of endpoints, %v", len(all), err)
 			}
@@ -169,7 +148,7 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 			if err := record.Unmarshal(o.op.Content.Payload, &e); err != nil {
 				t.Fatal(err)
 			}
-			r := asks(t, o.p.server, resource.Endpoints, e.Name)()
+			r := replicatest.Asks(t, o.p.server, resource.Endpoints, e.Name)()
 			if len(r.Resources) != 1 || r.Resources[0].Version != record.Hash([]byte(c.want)) {
 				t.Errorf("served: %v, want version %s", r, record.Hash([]byte(c.want)))
 			}

@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -14,9 +16,9 @@ import (
 // leader's is higher, it would wait for an ACK that never comes. So each replica raises its indexes to those of the
 // leader, once it serves them. That sends nothing to proxies.
 
-// alignCall is the name of the call that returns the leader's fleetIndexes. Its body is the index after which they are
+// AlignCall is the name of the call that returns the leader's fleetIndexes. Its body is the index after which they are
 // wanted.
-const alignCall = "fleet-indexes"
+const AlignCall = "fleet-indexes"
 
 // alignInterval is how often a replica compares its indexes, while there are changes.
 const alignInterval = time.Second
@@ -28,7 +30,7 @@ type fleetIndexes struct {
 }
 
 // indexesAfter returns the fleets whose last change is newer than an index.
-func (p *pipeline) indexesAfter(index uint64) fleetIndexes {
+func (p *Pipeline) indexesAfter(index uint64) fleetIndexes {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	out := fleetIndexes{Served: p.served, Fleets: map[string]uint64{}}
@@ -41,7 +43,7 @@ func (p *pipeline) indexesAfter(index uint64) fleetIndexes {
 }
 
 // raise adopts the indexes that are higher than this replica's. It returns the index up to which both agree.
-func (p *pipeline) raise(to fleetIndexes) (aligned uint64) {
+func (p *Pipeline) raise(to fleetIndexes) (aligned uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for fleet, index := range to.Fleets {
@@ -54,56 +56,57 @@ func (p *pipeline) raise(to fleetIndexes) (aligned uint64) {
 	return min(p.served, to.Served)
 }
 
-// alignWithLeader raises the indexes of fleets to those of the leader, until ctx is done.
-func (r *replica) alignWithLeader(ctx context.Context) error {
+// AlignWithLeader raises the indexes of fleets to those of the leader, until ctx is done.
+func (p *Pipeline) AlignWithLeader(ctx context.Context, g *group.Group) error {
 	var term, aligned uint64
-	every(ctx, alignInterval, func() {
-		if now := r.group.Term(); now != term {
+	loop.Every(ctx, alignInterval, func() {
+		if now := g.Term(); now != term {
 			term, aligned = now, 0
 		}
-		if aligned >= r.pipe.servedIndex() {
+		if aligned >= p.ServedIndex() {
 			return
 		}
-		if to, err := r.askIndexes(ctx, aligned); err != nil {
-			r.log.Debug("the leader did not return the indexes of fleets, retrying", "err", err)
+		if to, err := askIndexes(ctx, g, aligned); err != nil {
+			p.log.Debug("the leader did not return the indexes of fleets, retrying", "err", err)
 		} else {
-			aligned = r.pipe.raise(to)
+			aligned = p.raise(to)
 		}
 	})
 	return nil
 }
 
-func (r *replica) askIndexes(ctx context.Context, after uint64) (out fleetIndexes, err error) {
+func askIndexes(ctx context.Context, g *group.Group, after uint64) (out fleetIndexes, err error) {
 	ctx, cancel := context.WithTimeout(ctx, alignInterval)
 	defer cancel()
-	body, err := r.group.CallLeader(ctx, alignCall, fmt.Append(nil, after))
+	body, err := g.CallLeader(ctx, AlignCall, fmt.Append(nil, after))
 	if err == nil {
 		err = json.Unmarshal(body, &out)
 	}
 	return out, err
 }
 
-func (r *replica) handleAlign(_ context.Context, _ string, body []byte) ([]byte, error) {
+// HandleAlign answers AlignCall.
+func (p *Pipeline) HandleAlign(_ context.Context, _ string, body []byte) ([]byte, error) {
 	var after uint64
 	if err := json.Unmarshal(body, &after); err != nil {
 		return nil, fmt.Errorf("decoding a request for the indexes of fleets: %w", err)
 	}
-	return json.Marshal(r.pipe.indexesAfter(after))
+	return json.Marshal(p.indexesAfter(after))
 }
 
-// alignEdge raises the indexes of all fleets to the served one, until ctx is done. An edge replica cannot ask the
+// AlignEdge raises the indexes of all fleets to the served one, until ctx is done. An edge replica cannot ask the
 // leader, but receives every entry that span.indexOf may choose for its fleets.
-func (r *replica) alignEdge(ctx context.Context) error {
+func (p *Pipeline) AlignEdge(ctx context.Context) error {
 	var aligned uint64
-	every(ctx, alignInterval, func() {
-		if aligned == r.pipe.servedIndex() {
+	loop.Every(ctx, alignInterval, func() {
+		if aligned == p.ServedIndex() {
 			return
 		}
-		to := r.pipe.indexesAfter(0)
+		to := p.indexesAfter(0)
 		for fleet := range to.Fleets {
 			to.Fleets[fleet] = to.Served
 		}
-		aligned = r.pipe.raise(to)
+		aligned = p.raise(to)
 	})
 	return nil
 }

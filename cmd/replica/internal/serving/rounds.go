@@ -1,9 +1,11 @@
-package replica
+package serving
 
 import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
 // rounds lets many callers share the answer to a question, because thousands of proxies may reconnect at once. Each
@@ -34,7 +36,7 @@ func (r *rounds[T]) next(ctx context.Context) (answer T, ok bool) {
 	if r.begun.Load() > before {
 		return r.last, true
 	}
-	if !pause(ctx, r.interval-time.Since(r.began)) {
+	if !loop.Pause(ctx, r.interval-time.Since(r.began)) {
 		return answer, false
 	}
 	r.begun.Add(1)
@@ -59,13 +61,4 @@ func inRounds(caughtUp func(context.Context, string) error) func(context.Context
 		}
 		return ctx.Err()
 	}
-}
-
-// pause waits for a while, and reports whether ctx has not ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
 }

@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -70,12 +71,12 @@ func (l *loading) finish(p *loadingPart) {
 	close(p.done)
 }
 
-// prepare checks the records on disk, and divides them into the parts that load assembles.
-func (p *pipeline) prepare(records []*store.Record) error {
+// prepare checks the records on disk, and divides them into the parts that Load assembles.
+func (p *Pipeline) prepare(records []*store.Record) error {
 	p.logged, p.advanced, p.rebuilt = map[store.Key]logged{}, make(chan struct{}), make(chan struct{}, 1)
 	p.confirming.doubted, p.confirming.owners = make(chan struct{}, 1), newRounds(roundInterval, p.askOwners)
 	p.events, p.cancel = p.db.Subscribe()
-	p.loading.index, p.loading.complete = p.db.Applied(), completeClusters(p.db)
+	p.loading.index, p.loading.complete = p.db.Applied(), CompleteClusters(p.db)
 	p.state, p.fleets, p.missedStep = assemble.New(p.config), map[string]uint64{}, map[string]bool{}
 	p.uncommitted = map[store.Key]shard.EndpointUpdate{}
 	pins := map[store.Key][]store.Pin{}
@@ -97,8 +98,8 @@ func (p *pipeline) prepare(records []*store.Record) error {
 	return nil
 }
 
-// load assembles the records on disk.
-func (p *pipeline) load() {
+// Load assembles the records on disk. Proxies that connect meanwhile wait for the configuration of their fleet.
+func (p *Pipeline) Load() {
 	index, complete := p.loading.index, p.loading.complete
 	for part := p.loading.next(); part != nil; part = p.loading.next() {
 		p.mu.Lock()
@@ -117,5 +118,5 @@ func (p *pipeline) load() {
 	p.from = index
 	p.markServed(index)
 	p.finish(complete...)
-	notify(p.rebuilt)
+	loop.Notify(p.rebuilt)
 }

@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"context"
@@ -14,16 +14,16 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// endpointKinds are the kinds of objects from which endpoints are compiled.
-var endpointKinds = []string{"Service", "EndpointSlice", "XBackend"}
+// EndpointKinds are the kinds of objects from which endpoints are compiled.
+var EndpointKinds = []string{"Service", "EndpointSlice", "XBackend"}
 
-// ownEndpoints keeps the endpoints of an edge replica's cluster up to date, whether or not the group can be reached. It
+// OwnEndpoints keeps the endpoints of an edge replica's cluster up to date, whether or not the group can be reached. It
 // compiles the endpoints that the store contains from the current objects of the cluster, and serves the result instead
 // of the stored version, in the same way as uncommitted endpoints (ahead.go).
-type ownEndpoints struct {
+type OwnEndpoints struct {
 	cluster string
 	db      *store.Store
-	pipe    *pipeline
+	pipe    *Pipeline
 
 	mu       sync.Mutex
 	compiler *translate.Compiler
@@ -33,8 +33,9 @@ type ownEndpoints struct {
 	seq      uint64
 }
 
-func newOwnEndpoints(cluster string, db *store.Store, pipe *pipeline) *ownEndpoints {
-	o := &ownEndpoints{cluster: cluster, db: db, pipe: pipe, served: map[record.Key]bool{},
+// NewOwnEndpoints returns the OwnEndpoints of the edge replica that has this pipeline.
+func NewOwnEndpoints(cluster string, pipe *Pipeline) *OwnEndpoints {
+	o := &OwnEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, served: map[record.Key]bool{},
 		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true,
 			Owns: func(string) bool { return true }})}
 	pipe.confirming.own.Store(o)
@@ -42,14 +43,14 @@ func newOwnEndpoints(cluster string, db *store.Store, pipe *pipeline) *ownEndpoi
 }
 
 // isCurrent reports whether the endpoints that are served are those of the cluster.
-func (o *ownEndpoints) isCurrent() bool {
+func (o *OwnEndpoints) isCurrent() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.synced && o.compared
 }
 
-// observe applies events of the cluster.
-func (o *ownEndpoints) observe(events []event.Event, synced bool) {
+// Observe applies events of the cluster.
+func (o *OwnEndpoints) Observe(events []event.Event, synced bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	changed := keysOf(o.compiler.Apply(events))
@@ -66,9 +67,9 @@ func keysOf(out translate.Output) (keys []record.Key) {
 	return keys
 }
 
-// run follows the store until ctx is done. Changed records may need other endpoints, or contain newer ones from the
+// Run follows the store until ctx is done. Changed records may need other endpoints, or contain newer ones from the
 // group.
-func (o *ownEndpoints) run(ctx context.Context) error {
+func (o *OwnEndpoints) Run(ctx context.Context) error {
 	events, cancel := o.db.Subscribe()
 	defer cancel()
 	for {
@@ -83,7 +84,7 @@ func (o *ownEndpoints) run(ctx context.Context) error {
 			if !ok {
 				return nil
 			}
-			if err := o.pipe.await(ctx, e.Index); err != nil {
+			if err := o.pipe.Await(ctx, e.Index); err != nil {
 				return nil // ctx is done
 			}
 			o.follow(e.Changes)
@@ -92,7 +93,7 @@ func (o *ownEndpoints) run(ctx context.Context) error {
 }
 
 // readAll compares all endpoints in the store with those of the cluster.
-func (o *ownEndpoints) readAll() error {
+func (o *OwnEndpoints) readAll() error {
 	var all []store.Change
 	_, err := o.db.SnapshotCluster(o.cluster, func(c store.Change) error {
 		if c.Key.Kind == record.KindEndpoints {
@@ -108,7 +109,7 @@ func (o *ownEndpoints) readAll() error {
 }
 
 // follow compares the endpoints among changed records with those of the cluster.
-func (o *ownEndpoints) follow(changes []store.Change) {
+func (o *OwnEndpoints) follow(changes []store.Change) {
 	needed := map[record.Key]bool{}
 	for _, c := range changes {
 		if c.Key.Kind == record.KindEndpoints && c.Key.Cluster == o.cluster {
@@ -125,7 +126,7 @@ func (o *ownEndpoints) follow(changes []store.Change) {
 }
 
 // serve serves the compiled endpoints among the records keys, if they differ from the store. The caller holds mu.
-func (o *ownEndpoints) serve(keys []record.Key) {
+func (o *OwnEndpoints) serve(keys []record.Key) {
 	if !o.synced {
 		return
 	}
@@ -149,6 +150,6 @@ func (o *ownEndpoints) serve(keys []record.Key) {
 			Payload: put.Payload})
 	}
 	if len(out) > 0 {
-		o.pipe.takeUncommitted(out)
+		o.pipe.TakeUncommitted(out)
 	}
 }

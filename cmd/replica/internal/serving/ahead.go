@@ -1,17 +1,12 @@
-package replica
+package serving
 
 import (
 	"bytes"
-	"context"
-	"encoding/json"
-	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -25,9 +20,9 @@ import (
 // endpoints. If the shard has a new owner by then, the update stays until that one sends another or confirms the log
 // (confirm.go): a replica that was cut off replays entries of the new owner that are older than the update.
 
-// takeUncommitted serves endpoints that are newer than the served ones, and remembers them, since endpoints that are
+// TakeUncommitted serves endpoints that are newer than the served ones, and remembers them, since endpoints that are
 // committed later may be older.
-func (p *pipeline) takeUncommitted(all []shard.EndpointUpdate) {
+func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, a := range all {
@@ -51,7 +46,7 @@ func (p *pipeline) takeUncommitted(all []shard.EndpointUpdate) {
 
 // serveEndpoints passes the resources for the payload of an endpoints record to serve, and reports whether it was
 // usable. The caller holds mu.
-func (p *pipeline) serveEndpoints(k store.Key, payload []byte, serve func(string, []resource.Resource)) bool {
+func (p *Pipeline) serveEndpoints(k store.Key, payload []byte, serve func(string, []resource.Resource)) bool {
 	byFleet, err := p.state.UncommittedEndpoints(k, func(of record.Key) ([]byte, bool) {
 		if of == k {
 			return payload, true
@@ -69,13 +64,13 @@ func (p *pipeline) serveEndpoints(k store.Key, payload []byte, serve func(string
 }
 
 // uncommittedPayload returns the uncommitted payload of an endpoints record, if there is one. The caller holds mu.
-func (p *pipeline) uncommittedPayload(k record.Key) ([]byte, bool) {
+func (p *Pipeline) uncommittedPayload(k record.Key) ([]byte, bool) {
 	a, ok := p.uncommitted[k]
 	return a.Payload, ok
 }
 
 // epoch returns the epoch of the shard that a key belongs to.
-func (p *pipeline) epoch(k store.Key) uint64 {
+func (p *Pipeline) epoch(k store.Key) uint64 {
 	_, shards := p.db.Table()
 	for _, shard := range shards {
 		if shard.Covers(k) {
@@ -96,7 +91,7 @@ func (l logged) supersedes(a shard.EndpointUpdate) bool {
 // dropCommitted drops uncommitted endpoints once their owner has committed the same or newer ones, or their deletion.
 // Since messages can be lost or late, the dropped endpoints may be older than the committed ones, which are then
 // served. The caller holds mu.
-func (p *pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) {
+func (p *Pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) {
 	if put == nil {
 		return
 	}
@@ -123,13 +118,13 @@ func (p *pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) 
 }
 
 // serveCommitted serves endpoints from the log in place of uncommitted ones. The caller holds mu.
-func (p *pipeline) serveCommitted(fleet string, resources []resource.Resource) {
+func (p *Pipeline) serveCommitted(fleet string, resources []resource.Resource) {
 	p.server.Apply([]xds.Update{{Fleet: fleet, Index: p.fleets[fleet], Resources: resources}})
 }
 
 // dropDeleted forgets a deleted record. Endpoints from an owner may be newer than the deletion, and stay. The caller
 // holds mu.
-func (p *pipeline) dropDeleted(c store.Change) {
+func (p *Pipeline) dropDeleted(c store.Change) {
 	if c.Record != nil {
 		return
 	}
@@ -140,17 +135,17 @@ func (p *pipeline) dropDeleted(c store.Change) {
 }
 
 // doubtStale has the owners asked if there are uncommitted endpoints of a former owner. The caller holds mu.
-func (p *pipeline) doubtStale() {
+func (p *Pipeline) doubtStale() {
 	for k, a := range p.uncommitted {
 		if a.Epoch != p.epoch(k) {
-			notify(p.confirming.doubted)
+			loop.Notify(p.confirming.doubted)
 			return
 		}
 	}
 }
 
 // uncommittedNow returns a copy of the uncommitted endpoints.
-func (p *pipeline) uncommittedNow() map[store.Key]shard.EndpointUpdate {
+func (p *Pipeline) uncommittedNow() map[store.Key]shard.EndpointUpdate {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return maps.Clone(p.uncommitted)
@@ -159,7 +154,7 @@ func (p *pipeline) uncommittedNow() map[store.Key]shard.EndpointUpdate {
 func sameUpdate(a, b shard.EndpointUpdate) bool { return a.Epoch == b.Epoch && a.Seq == b.Seq }
 
 // revert serves the committed endpoints in place of updates, unless newer ones have arrived since.
-func (p *pipeline) revert(updates map[store.Key]shard.EndpointUpdate) {
+func (p *Pipeline) revert(updates map[store.Key]shard.EndpointUpdate) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for k, a := range updates {
@@ -174,7 +169,7 @@ func (p *pipeline) revert(updates map[store.Key]shard.EndpointUpdate) {
 }
 
 // newest returns r with uncommitted endpoints in place of the committed ones, if there are any. The caller holds mu.
-func (p *pipeline) newest(fleet string, r resource.Resource) resource.Resource {
+func (p *Pipeline) newest(fleet string, r resource.Resource) resource.Resource {
 	if r.Type != resource.Endpoints || len(p.uncommitted) == 0 {
 		return r
 	}
@@ -191,116 +186,4 @@ func (p *pipeline) newest(fleet string, r resource.Resource) resource.Resource {
 		}
 	}
 	return r
-}
-
-// broadcaster sends uncommitted endpoints to the other replicas. Each replica has at most one call in flight. Meanwhile
-// the newest update of each key waits.
-type broadcaster struct {
-	call func(ctx context.Context, replica string, body []byte) error
-	log  *slog.Logger
-
-	mu    sync.Mutex
-	boxes map[string]*outbox // by replica
-	wake  chan struct{}
-}
-
-type outbox struct {
-	busy    bool
-	waiting map[store.Key]shard.EndpointUpdate
-}
-
-func newBroadcaster(call func(context.Context, string, []byte) error, log *slog.Logger) *broadcaster {
-	return &broadcaster{call: call, log: log, boxes: map[string]*outbox{}, wake: make(chan struct{}, 1)}
-}
-
-// enqueue queues endpoints for replicas. It does not block.
-func (s *broadcaster) enqueue(replicas []string, all []shard.EndpointUpdate) {
-	s.mu.Lock()
-	for _, id := range replicas {
-		box := s.boxes[id]
-		if box == nil {
-			box = &outbox{waiting: map[store.Key]shard.EndpointUpdate{}}
-			s.boxes[id] = box
-		}
-		for _, a := range all {
-			if old, ok := box.waiting[a.Key]; !ok || a.Newer(old) {
-				box.waiting[a.Key] = a
-			}
-		}
-	}
-	s.mu.Unlock()
-	notify(s.wake)
-}
-
-// run delivers queued endpoints until ctx is done. It drops what cannot be delivered, because the owner sends that
-// again.
-func (s *broadcaster) run(ctx context.Context) error {
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	for {
-		for id, all := range s.ready() {
-			calls.Go(func() { s.deliver(ctx, id, all) })
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-s.wake:
-		}
-	}
-}
-
-// ready dequeues the updates for replicas without a call in flight.
-func (s *broadcaster) ready() map[string][]shard.EndpointUpdate {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	out := map[string][]shard.EndpointUpdate{}
-	for id, box := range s.boxes {
-		if box.busy || len(box.waiting) == 0 {
-			continue
-		}
-		for _, a := range box.waiting {
-			out[id] = append(out[id], a)
-		}
-		clear(box.waiting)
-		box.busy = true
-	}
-	return out
-}
-
-func (s *broadcaster) deliver(ctx context.Context, replica string, all []shard.EndpointUpdate) {
-	body, err := json.Marshal(all)
-	if err == nil {
-		cctx, cancel := context.WithTimeout(ctx, time.Second)
-		err = s.call(cctx, replica, body)
-		cancel()
-	}
-	if err != nil {
-		s.log.Debug("endpoints did not reach a replica, resending until they are committed", "replica",
-			replica, "err", err)
-	}
-	s.mu.Lock()
-	s.boxes[replica].busy = false
-	s.mu.Unlock()
-	notify(s.wake)
-}
-
-// sendEndpoints serves endpoints of this replica's shards, here and on all other replicas.
-func (r *replica) sendEndpoints(all []shard.EndpointUpdate) {
-	r.pipe.takeUncommitted(all)
-	var others []string
-	for _, m := range r.group.Members() {
-		if m.ID != r.group.ID() {
-			others = append(others, m.ID)
-		}
-	}
-	r.broadcaster.enqueue(others, all)
-}
-
-func (r *replica) handleEndpoints(_ context.Context, _ string, body []byte) ([]byte, error) {
-	var all []shard.EndpointUpdate
-	if err := json.Unmarshal(body, &all); err != nil {
-		return nil, fmt.Errorf("decoding uncommitted endpoints: %w", err)
-	}
-	r.pipe.takeUncommitted(all)
-	return nil, nil
 }

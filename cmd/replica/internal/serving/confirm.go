@@ -1,4 +1,4 @@
-package replica
+package serving
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -30,7 +31,7 @@ import (
 // The same answers show that every shard was compiled anew since this replica started. Until then, the log of a
 // recovered group may lack changes that proxies already have.
 
-// OwnerCall is the name of the call between replicas that Serving.AnswerAsOwner answers.
+// OwnerCall is the name of the call between replicas that AnswerAsOwner answers.
 const OwnerCall = "current-endpoints"
 
 const (
@@ -53,14 +54,14 @@ type ownerAnswer struct {
 type confirming struct {
 	call     func(ctx context.Context, replica string) ([]byte, error) // nil = there are no owners to ask
 	caughtUp func(ctx context.Context, fleet string) error
-	own      atomic.Pointer[ownEndpoints] // set in an edge replica
+	own      atomic.Pointer[OwnEndpoints] // set in an edge replica
 	doubted  chan struct{}                // holds a token if uncommitted endpoints may be outdated
 	compiled sync.Map                     // member clusters whose shards were all confirmed once
 	owners   *rounds[[]store.Shard]       // of askOwners
 }
 
-// answerAsOwner returns the answer to OwnerCall.
-func (p *pipeline) answerAsOwner(shards []store.Shard, index uint64) ([]byte, error) {
+// AnswerAsOwner returns the answer to OwnerCall, given the results of shard.Manager.Current.
+func (p *Pipeline) AnswerAsOwner(shards []store.Shard, index uint64) ([]byte, error) {
 	p.mu.RLock()
 	out := ownerAnswer{Shards: shards, Index: max(index, p.served)}
 	for _, a := range p.uncommitted {
@@ -73,7 +74,7 @@ func (p *pipeline) answerAsOwner(shards []store.Shard, index uint64) ([]byte, er
 }
 
 // askOwners returns the shards whose owners have confirmed the endpoints that this replica serves.
-func (p *pipeline) askOwners(ctx context.Context) (confirmed []store.Shard) {
+func (p *Pipeline) askOwners(ctx context.Context) (confirmed []store.Shard) {
 	_, table := p.db.Table()
 	owners := map[string]bool{}
 	for _, s := range table {
@@ -98,7 +99,7 @@ func (p *pipeline) askOwners(ctx context.Context) (confirmed []store.Shard) {
 }
 
 // askOwner serves the endpoints that a replica has as an owner, and returns the shards that it confirmed.
-func (p *pipeline) askOwner(ctx context.Context, replica string) ([]store.Shard, error) {
+func (p *Pipeline) askOwner(ctx context.Context, replica string) ([]store.Shard, error) {
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
 	outdated := p.uncommittedNow()
@@ -110,11 +111,11 @@ func (p *pipeline) askOwner(ctx context.Context, replica string) ([]store.Shard,
 	if err := json.Unmarshal(body, &answer); err != nil {
 		return nil, fmt.Errorf("decoding the answer of an owner: %w", err)
 	}
-	if err := p.await(ctx, answer.Index); err != nil {
+	if err := p.Await(ctx, answer.Index); err != nil {
 		return nil, err
 	}
 	confirmed := slices.DeleteFunc(answer.Shards, p.replaced)
-	p.takeUncommitted(answer.Updates)
+	p.TakeUncommitted(answer.Updates)
 	for _, a := range answer.Updates {
 		delete(outdated, a.Key)
 	}
@@ -126,7 +127,7 @@ func (p *pipeline) askOwner(ctx context.Context, replica string) ([]store.Shard,
 }
 
 // replaced reports whether the table no longer has a shard in this epoch.
-func (p *pipeline) replaced(s store.Shard) bool {
+func (p *Pipeline) replaced(s store.Shard) bool {
 	_, table := p.db.Table()
 	return !hasEpoch(table, s)
 }
@@ -138,7 +139,7 @@ func hasEpoch(shards []store.Shard, s store.Shard) bool {
 
 // untilConfirmed asks the owners until done, which gets all shards confirmed so far, returns true. If they cannot
 // answer, it waits for the log instead. It returns false in that case, and if ctx ends.
-func (p *pipeline) untilConfirmed(ctx context.Context, done func([]store.Shard) bool) bool {
+func (p *Pipeline) untilConfirmed(ctx context.Context, done func([]store.Shard) bool) bool {
 	begin := time.Now()
 	// At a lower level, owners may be of a release that does not know the call.
 	givesUp := func() bool { return time.Since(begin) >= ownerPatience || p.db.Level() < format.Confirming }
@@ -154,14 +155,14 @@ func (p *pipeline) untilConfirmed(ctx context.Context, done func([]store.Shard) 
 			return true
 		}
 		// An empty store learns its level from the log.
-		if givesUp() && p.confirming.caughtUp(ctx, "") == nil && givesUp() || !pause(ctx, ownerRetry) {
+		if givesUp() && p.confirming.caughtUp(ctx, "") == nil && givesUp() || !loop.Pause(ctx, ownerRetry) {
 			return false
 		}
 	}
 }
 
 // confirm implements xds.Config.Confirm.
-func (p *pipeline) confirm(ctx context.Context, fleet string, progress func(xds.Confirmed)) {
+func (p *Pipeline) confirm(ctx context.Context, fleet string, progress func(xds.Confirmed)) {
 	if p.confirming.call == nil {
 		progress(xds.Confirmed{Others: true})
 		p.awaitOwnEndpoints(ctx)
@@ -177,14 +178,14 @@ func (p *pipeline) confirm(ctx context.Context, fleet string, progress func(xds.
 	})
 }
 
-func (p *pipeline) isCompiled(cluster string) bool {
+func (p *Pipeline) isCompiled(cluster string) bool {
 	_, ok := p.confirming.compiled.Load(cluster)
 	return ok
 }
 
 // noteConfirmed records the member clusters whose shards are all among the confirmed ones. It reports whether there
 // are clusters, and this holds for each.
-func (p *pipeline) noteConfirmed(confirmed []store.Shard) (all bool) {
+func (p *Pipeline) noteConfirmed(confirmed []store.Shard) (all bool) {
 	_, table := p.db.Table()
 	open := map[string]bool{}
 	for _, s := range table {
@@ -216,7 +217,7 @@ func cover(shards []store.Shard, parts resource.Parts) (covered bool) {
 }
 
 // awaitOwnEndpoints waits until an edge replica has read its cluster, or, if it cannot, until it has the group's state.
-func (p *pipeline) awaitOwnEndpoints(ctx context.Context) {
+func (p *Pipeline) awaitOwnEndpoints(ctx context.Context) {
 	for begin := time.Now(); ; {
 		if own := p.confirming.own.Load(); own != nil && own.isCurrent() {
 			ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
@@ -224,7 +225,7 @@ func (p *pipeline) awaitOwnEndpoints(ctx context.Context) {
 			cancel()
 			return
 		}
-		if time.Since(begin) >= ownerPatience && p.confirming.caughtUp(ctx, "") == nil || !pause(ctx, ownerRetry) {
+		if time.Since(begin) >= ownerPatience && p.confirming.caughtUp(ctx, "") == nil || !loop.Pause(ctx, ownerRetry) {
 			return
 		}
 	}
@@ -232,9 +233,9 @@ func (p *pipeline) awaitOwnEndpoints(ctx context.Context) {
 
 // confirmClusters has each member cluster confirmed once, so that a proxy that reconnects later does not wait for its
 // routes until an owner that has just died is replaced.
-func (p *pipeline) confirmClusters(ctx context.Context) {
+func (p *Pipeline) confirmClusters(ctx context.Context) {
 	for {
-		if clusters := slices.DeleteFunc(completeClusters(p.db), p.isCompiled); len(clusters) > 0 {
+		if clusters := slices.DeleteFunc(CompleteClusters(p.db), p.isCompiled); len(clusters) > 0 {
 			p.untilConfirmed(ctx, p.noteConfirmed)
 			if ctx.Err() != nil {
 				return
@@ -243,14 +244,14 @@ func (p *pipeline) confirmClusters(ctx context.Context) {
 				p.confirming.compiled.Store(cluster, true)
 			}
 		}
-		if !pause(ctx, group.Tick(time.Second)) {
+		if !loop.Pause(ctx, group.Tick(time.Second)) {
 			return
 		}
 	}
 }
 
 // resolveDoubts drops uncommitted endpoints that the log will not replace, once their owners confirm the log.
-func (p *pipeline) resolveDoubts(ctx context.Context) {
+func (p *Pipeline) resolveDoubts(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():

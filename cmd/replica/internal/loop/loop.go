@@ -1,0 +1,38 @@
+// Package loop holds what the background loops of a replica wait and wake each other with.
+package loop
+
+import (
+	"context"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+)
+
+// Every calls do at each interval until ctx is done, first after about one interval.
+func Every(ctx context.Context, interval time.Duration, do func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(group.Tick(interval)):
+		}
+		do()
+	}
+}
+
+// Pause waits for a while, and reports whether ctx has not ended.
+func Pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// Notify puts a token into a channel that holds one.
+func Notify(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

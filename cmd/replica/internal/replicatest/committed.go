@@ -1,0 +1,124 @@
+// Package replicatest gives tests a store with compiled records, and proxies that ask for them.
+package replicatest
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/member/directory"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Cluster is the member cluster of the tests.
+const Cluster = "dev"
+
+// Controller is their controller name.
+const Controller = "fleetgate.io/gatewayclass-controller"
+
+// Committed is a store with the records that the owner of all shards would commit.
+type Committed struct {
+	t   testing.TB
+	DB  *store.Store
+	Seq uint64 // of the owner's last proposal
+}
+
+// NewCommitted returns an empty store whose only shard covers Cluster.
+func NewCommitted(t testing.TB) *Committed {
+	t.Helper()
+	db, err := store.Open(filepath.Join(t.TempDir(), "store"), store.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = db.Close() })
+	c := &Committed{t: t, DB: db}
+	c.Apply(store.Command{Table: &store.TableCommand{Shards: []store.Shard{{ID: 1, Cluster: Cluster, Owner: "owner",
+		Epoch: 1}}}})
+	return c
+}
+
+// Apply commits a command, which must succeed.
+func (c *Committed) Apply(cmd store.Command) {
+	c.t.Helper()
+	data, err := store.EncodeCommand(cmd)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	res, err := c.DB.Apply([]store.Entry{{Index: c.DB.Applied() + 1, Data: data}})
+	if err != nil || res[0].Code != "" {
+		c.t.Fatalf("%+v: %v", res, err)
+	}
+}
+
+// Put commits the records compiled from these manifests, and deletes all others.
+func (c *Committed) Put(manifests string) {
+	c.t.Helper()
+	objects, problems := directory.Decode(map[string][]byte{"in.yaml": []byte(manifests)})
+	if len(problems) > 0 {
+		c.t.Fatal(problems)
+	}
+	compiler := translate.New(translate.Config{Cluster: Cluster, ControllerNames: []string{Controller},
+		Owns: func(string) bool { return true }})
+	events := make([]event.Event, len(objects))
+	for i, o := range objects {
+		events[i] = event.Of(o)
+	}
+	compiler.Apply(events)
+	named := map[record.Key]bool{}
+	for _, p := range compiler.Records() {
+		for _, k := range p.Refs {
+			named[k] = true
+		}
+	}
+	compiler.UpdateReferenced(named)
+	put := &store.PutCommand{}
+	there := map[store.Key]bool{}
+	for k, p := range compiler.Records() {
+		there[k] = true
+		put.Ops = append(put.Ops, store.Op{Key: k, Content: new(p.Content())})
+	}
+	if err := c.DB.Scan(func(r *store.Record) error {
+		if !there[r.Key] {
+			put.Ops = append(put.Ops, store.Op{Key: r.Key})
+		}
+		return nil
+	}); err != nil {
+		c.t.Fatal(err)
+	}
+	c.Propose(put.Ops...)
+}
+
+// Propose commits operations as the owner's proposal.
+func (c *Committed) Propose(ops ...store.Op) {
+	c.t.Helper()
+	c.Seq++
+	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq, Ops: ops}})
+}
+
+// Swept commits the end of the first sweep of the only shard.
+func (c *Committed) Swept() {
+	c.t.Helper()
+	c.Seq++
+	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq, Swept: true}})
+}
+
+// Records returns all records, as a store passes them on when it is opened.
+func (c *Committed) Records() (all []*store.Record) {
+	c.t.Helper()
+	if err := c.DB.Scan(func(r *store.Record) error { all = append(all, r); return nil }); err != nil {
+		c.t.Fatal(err)
+	}
+	return all
+}
+
+// Encoded returns the content of a record.
+func Encoded(t *testing.T, v any) *store.Content {
+	t.Helper()
+	b, err := record.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &store.Content{Payload: b}
+}

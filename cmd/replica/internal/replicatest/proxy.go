@@ -1,0 +1,78 @@
+package replicatest
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"slices"
+	"testing"
+
+	discovery "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/fleetgate/fleetgate/xds"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// Identify is an xds.Config.Identify for which every client is a proxy of the Gateway default/gw.
+func Identify(*tls.ConnectionState) (xds.Identity, error) {
+	return xds.Identity{Cluster: Cluster, Namespace: "default", Gateway: "gw", Proxy: "p"}, nil
+}
+
+// Listens connects a proxy that subscribes to listeners. next ACKs the next response and returns its names, with "-"
+// before those of removed listeners.
+func Listens(t *testing.T, s *xds.Server) (next func() []string) {
+	t.Helper()
+	answer := Asks(t, s, resource.Listener)
+	return func() (out []string) {
+		t.Helper()
+		r := answer()
+		for _, l := range r.Resources {
+			out = append(out, l.Name)
+		}
+		for _, name := range r.RemovedResources {
+			out = append(out, "-"+name)
+		}
+		slices.Sort(out)
+		return out
+	}
+}
+
+// Asks connects a proxy that subscribes to one type. next returns the next response and ACKs it.
+func Asks(t *testing.T, s *xds.Server, ty resource.Type,
+	names ...string) (next func() *discovery.DeltaDiscoveryResponse) {
+	t.Helper()
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- s.Serve(ctx, lis, nil) }()
+	conn, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close(); cancel(); <-done })
+	stream, err := discovery.NewAggregatedDiscoveryServiceClient(conn).DeltaAggregatedResources(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	say := func(r *discovery.DeltaDiscoveryRequest) {
+		r.TypeUrl = resource.URLs[ty]
+		if err := stream.Send(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	say(&discovery.DeltaDiscoveryRequest{ResourceNamesSubscribe: names})
+	return func() *discovery.DeltaDiscoveryResponse {
+		t.Helper()
+		r, err := stream.Recv()
+		if err != nil {
+			t.Fatal(err)
+		}
+		say(&discovery.DeltaDiscoveryRequest{ResponseNonce: r.Nonce})
+		return r
+	}
+}

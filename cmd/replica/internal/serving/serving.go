@@ -1,0 +1,48 @@
+// Package serving turns the committed records of a store into xDS resources, and serves them to proxies. It needs no
+// leader, no quorum and no Kubernetes API, so a replica serves from its own disk before it has reached any other.
+package serving
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// Config is the configuration of a Pipeline.
+type Config struct {
+	Store    *store.Store
+	XDS      xds.Config // without Trial, Complete and Confirm
+	Assembly assemble.Config
+	Logger   *slog.Logger
+	// Open decrypts a sealed secret.
+	Open func(sealed, additional []byte) ([]byte, error)
+	// AskOwner sends OwnerCall to a replica of the group, which may be this one; nil = this replica is in no group.
+	AskOwner func(ctx context.Context, replica string) ([]byte, error)
+
+	// The rest may be nil. Touch and Selects are called during a step, so they must not call the pipeline.
+	Issuer  *Issuer
+	Check   func(*store.Record) error // returns an error if this replica must not start with a record
+	Touch   func(keys []record.Key)   // called with the records whose objects may need a new status
+	Selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
+}
+
+// New prepares to serve proxies from the records on disk. records must be all records that the store read when it was
+// opened, and nothing may have been applied to the store since.
+func New(c Config, records []*store.Record) (*Pipeline, error) {
+	p := &Pipeline{db: c.Store, open: c.Open, issuer: c.Issuer, check: c.Check, touch: c.Touch, selects: c.Selects,
+		log: c.Logger, config: c.Assembly}
+	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.await
+	if c.XDS.WaitCaughtUp != nil {
+		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm
+		p.confirming.call, p.confirming.caughtUp = c.AskOwner, c.XDS.WaitCaughtUp
+	}
+	p.server = xds.New(c.XDS)
+	return p, p.prepare(records)
+}
+
+// Server returns the xDS server to which the pipeline passes its resources.
+func (p *Pipeline) Server() *xds.Server { return p.server }

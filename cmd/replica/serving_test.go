@@ -1,0 +1,111 @@
+package replica
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet"
+	"github.com/fleetgate/fleetgate/cluster/registration"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// newPipeline returns a running pipeline over the committed store. touch may be nil.
+func newPipeline(t testing.TB, c *replicatest.Committed, touch func([]record.Key)) *serving.Pipeline {
+	t.Helper()
+	p, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler), Touch: touch,
+		Assembly: assemble.Config{ControllerNames: []string{replicatest.Controller}}}, c.Records())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Load()
+	done := make(chan error, 1)
+	go func() { done <- p.Run(t.Context()) }()
+	t.Cleanup(func() { <-done })
+	return p
+}
+
+// Before the cluster was read completely, a status would claim that there are no routes, and a fleet would lose the
+// ports of ListenerSets.
+func TestNothingIsSaidOrChangedOfAHalfReadCluster(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	var touched []record.Key
+	r := &replica{db: c.DB, log: slog.New(slog.DiscardHandler),
+		pipe: newPipeline(t, c, func(keys []record.Key) { touched = append(touched, keys...) })}
+	served := func() {
+		if err := r.pipe.Await(t.Context(), c.DB.Applied()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Put(replicatest.GatewayWith("8080"))
+	served()
+	gateway, class := gatewayKey(replicatest.Cluster, "default", "gw"),
+		record.Key{Cluster: replicatest.Cluster, Kind: record.KindClass,
+			Name: "envoy"}
+	known := func() []bool {
+		_, a := r.Gateway(gateway)
+		_, b := r.Class(class)
+		_, decision := r.decide(replicatest.Cluster, "default", "gw")
+		return []bool{a, b, decision == fleet.Run}
+	}
+	if got := known(); slices.Contains(got, true) {
+		t.Errorf("before the sweep ended: Gateway, class, fleet = %v", got)
+	}
+	touched = nil
+	c.Swept()
+	served()
+	if got := known(); slices.Contains(got, false) {
+		t.Errorf("afterwards: Gateway, class, fleet = %v", got)
+	}
+	if !slices.Contains(touched, gateway) || !slices.Contains(touched, class) {
+		t.Errorf("the objects that had to wait are not reconciled; only these are: %v", touched)
+	}
+}
+
+// A Secret that cannot be read is set aside like any other record. It used to prevent every start.
+func TestSecretThatCannotBeReadEndsNoStart(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	secret := store.Key{Cluster: replicatest.Cluster, Namespace: "n", Kind: record.KindSecret, Name: "s"}
+	c.Propose(store.Op{Key: secret, Content: &store.Content{Payload: []byte{0xff}}})
+	if err := c.DB.Scan((&replica{}).checkSealed); err != nil {
+		t.Error(err)
+	}
+}
+
+// The status of an object whose record cannot be read does not show the problem, so the replica reports it.
+func TestUnreadableRecordIsReported(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	key := store.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindRoute, Name: "HTTPRoute/web"}
+	c.Propose(store.Op{Key: key, Content: &store.Content{Payload: []byte{0xff}}})
+	problems := unusableRecords(newPipeline(t, c, nil).SetAside())
+	if len(problems) != 1 || problems[0].Cluster != replicatest.Cluster ||
+		problems[0].Object != "HTTPRoute default/web" ||
+		!strings.Contains(problems[0].Message, "change the object") {
+		t.Errorf("problems: %+v", problems)
+	}
+}
+
+// TestEastWestNamespace: east-west Gateways belong in the namespace that registration creates.
+func TestEastWestNamespace(t *testing.T) {
+	if translate.SystemNamespace != registration.Namespace {
+		t.Errorf("namespace %s, want %s", translate.SystemNamespace, registration.Namespace)
+	}
+}
+
+func write(t *testing.T, file, content string) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
