@@ -27,8 +27,8 @@ func newPipeline(t testing.TB, c *replicatest.Committed, touch func([]record.Key
 		t.Fatal(err)
 	}
 	p.Load()
-	done := make(chan error, 1)
-	go func() { done <- p.Run(t.Context()) }()
+	ctx, done := t.Context(), make(chan error, 1)
+	go func() { done <- p.Run(ctx) }()
 	t.Cleanup(func() { <-done })
 	return p
 }
