@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -29,6 +30,15 @@ const assignmentGroups, groupEndpoints, groupPriority, entryKey = 2, 2, 5, 1
 func hasHints(r resource.Resource) bool {
 	return r.Type == resource.Endpoints && slices.ContainsFunc(r.Bytes,
 		func(piece []byte) bool { return bytes.Contains(piece, []byte(resource.HintPrefix)) })
+}
+
+// placeOf returns the node or the zone that a client states in a header, for its Report.
+func placeOf(g grpc.ServerStream, header string) string {
+	values := metadata.ValueFromIncomingContext(g.Context(), header)
+	if len(values) == 0 {
+		return ""
+	}
+	return printable(values[0][:min(len(values[0]), 253)]) // the longest name of a node
 }
 
 // ownHints returns the marshalled hints for this client, the preferred one first.

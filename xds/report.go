@@ -15,6 +15,9 @@ type Report struct {
 	Rejected  []Rejection `json:"rejected,omitempty"`
 	SinceUnix int64       `json:"since"`
 	Level     int         `json:"level,omitempty"` // format level of the release that wrote its bootstrap; 0 = the oldest
+	// Node and Zone are where the proxy says that it runs, "" = unknown. They are only for people to read.
+	Node string `json:"node,omitempty"`
+	Zone string `json:"zone,omitempty"`
 }
 
 // Name returns what people know the proxy by.

@@ -256,6 +256,7 @@ func (s *Server) join(id Identity, g grpc.ServerStream) (*stream, error) {
 	}
 	st := newStream(s, f, id, g)
 	st.level, st.agent.expected = levelOf(g), hasAgent(g)
+	st.node, st.zone = placeOf(g, nodeHeader), placeOf(g, zoneHeader)
 	key := proxyKey{name, id.Proxy}
 	if earlier := s.proxies[key]; earlier != nil {
 		earlier.dismissAgent()
@@ -300,7 +301,8 @@ func (s *Server) leave(st *stream) {
 	s.forget(st.fleet.name)
 	if newest {
 		s.report(Report{Fleet: key.fleet, Proxy: key.proxy, Replica: s.cfg.Replica, Acked: st.acked,
-			Rejected: st.rejections(), SinceUnix: time.Now().Unix(), Level: st.level, Pod: st.pod})
+			Rejected: st.rejections(), SinceUnix: time.Now().Unix(), Level: st.level, Pod: st.pod,
+			Node: st.node, Zone: st.zone})
 	}
 }
 

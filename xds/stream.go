@@ -29,6 +29,8 @@ type stream struct {
 	id    Identity
 	level int    // see Report.Level
 	pod   string // see Report.Pod
+	node  string // see Report.Node
+	zone  string // see Report.Zone
 	grpc  grpc.ServerStream
 	log   *slog.Logger
 

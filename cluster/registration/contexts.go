@@ -26,6 +26,17 @@ type identified struct {
 	err    error
 }
 
+// ContextNames returns the contexts of a kubeconfig, and none if it cannot be read.
+func ContextNames(kubeconfig string) []string {
+	rules := clientcmd.NewDefaultClientConfigLoadingRules()
+	rules.ExplicitPath = kubeconfig
+	file, err := rules.Load()
+	if err != nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(file.Contexts))
+}
+
 // identifyTimeout bounds how long a context is tried: kubeconfigs tend to keep clusters that are gone.
 const identifyTimeout = 15 * time.Second
 

@@ -52,6 +52,11 @@ type View struct {
 	Held        []HeldDeletions `json:"heldDeletions"`
 	Edge        *EdgeReplica    `json:"edgeReplica,omitempty"` // nil = a replica of the group has answered
 	Format      *Format         `json:"format,omitempty"`      // nil = the replica's release has no format levels
+
+	// Selector is that of the query, if the replica has applied it. Unlabelled counts the objects that it left out
+	// because their labels are unknown.
+	Selector   string `json:"selector,omitempty"`
+	Unlabelled int    `json:"unlabelled,omitempty"`
 }
 
 // Knowledge says which replica composed a response, when, and what is missing from it. Only the leader has the reports

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+
+	"k8s.io/apimachinery/pkg/labels"
 )
 
 // Objects is a group of objects that a view lists.
@@ -30,13 +32,15 @@ type Query struct {
 	Specs    bool // add the hashes of specs, for comparison with manifests
 	// Fresh asks the member clusters whether they have newer versions of the objects than the replica. It needs Name.
 	Fresh bool `json:",omitempty"`
+	// Selector is a label selector of Kubernetes for Gateways, ListenerSets, routes and policies.
+	Selector string `json:",omitempty"`
 }
 
 // Encode returns the query as URL parameters.
 func (q Query) Encode() string {
 	v := url.Values{}
 	for name, value := range map[string]string{"only": string(q.Only), "cluster": q.Cluster, "namespace": q.Namespace,
-		"name": q.Name} {
+		"name": q.Name, "selector": q.Selector} {
 		if value != "" {
 			v.Set(name, value)
 		}
@@ -56,7 +60,10 @@ func ParseQuery(parameters string) (Query, error) {
 		return Query{}, fmt.Errorf("the parameters cannot be read: %w", err)
 	}
 	q := Query{Only: Objects(v.Get("only")), Cluster: v.Get("cluster"), Namespace: v.Get("namespace"),
-		Name: v.Get("name")}
+		Name: v.Get("name"), Selector: v.Get("selector")}
+	if _, err := labels.Parse(q.Selector); err != nil {
+		return Query{}, fmt.Errorf("selector=%s: %w", q.Selector, err)
+	}
 	if known := []Objects{NoObjects, Gateways, ListenerSets, Routes, Policies}; q.Only != AllObjects &&
 		!slices.Contains(known, q.Only) {
 		return Query{}, fmt.Errorf("only=%s: want one of %q", q.Only, known)

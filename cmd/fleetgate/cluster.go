@@ -34,8 +34,12 @@ func newClusterCommand(a *replicaClient) *cobra.Command {
 
 func memberClusters() listing[api.MemberCluster] {
 	return listing[api.MemberCluster]{kind: "ClusterList", what: "member clusters", only: api.NoObjects,
-		of:    func(v api.View) []api.MemberCluster { return v.Clusters },
-		table: func(items []api.MemberCluster, now time.Time, _ scope) *table.Table { return clusterTable(items, now) }}
+		name:    func(c api.MemberCluster) string { return c.Name },
+		example: "  fleetgate cluster list -o wide",
+		of:      func(v api.View) []api.MemberCluster { return v.Clusters },
+		table: func(items []api.MemberCluster, now time.Time, _ scope) *table.Table {
+			return clusterTable(items, now)
+		}}
 }
 
 // clusterTable shows the state of each cluster in one word, and since when it has been in that state.
@@ -141,7 +145,9 @@ func clusterIn(v api.View, name string) (api.MemberCluster, error) {
 // newClusterShow returns `fleetgate cluster show`.
 func newClusterShow(a *replicaClient) *cobra.Command {
 	var format string
-	cmd := &cobra.Command{Use: "show NAME", Short: "Show a member cluster", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{Use: "show NAME", Short: "Show a member cluster",
+		Example: "  fleetgate cluster show prod-eu",
+		Args:    cobra.ExactArgs(1)}
 	addFormat(cmd, &format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		v, c, err := a.askCluster(cmd.Context(), args[0])
@@ -206,6 +212,7 @@ func (a *replicaClient) changeCluster(ctx context.Context, action string, reques
 // of the message that reports success, with the name of the cluster as its argument.
 func newClusterAction(a *replicaClient, action, short, done string) *cobra.Command {
 	return &cobra.Command{Use: action + " NAME", Short: short, Args: cobra.ExactArgs(1),
+		Example: "  fleetgate cluster " + action + " prod-eu",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := a.changeCluster(cmd.Context(), action, api.ClusterRequest{Cluster: args[0]}); err != nil {
 				return err

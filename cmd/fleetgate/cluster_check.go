@@ -20,7 +20,8 @@ func newClusterCheck(a *replicaClient) *cobra.Command {
 			"the replicas. The leader runs the checks with the credentials that it always uses. For each failed\n" +
 			"check, the output says how to fix it.\n\n" +
 			"Exit code 2 means that a check failed.",
-		Args: cobra.ExactArgs(1)}
+		Example: "  fleetgate cluster check prod-eu",
+		Args:    cobra.ExactArgs(1)}
 	addFormat(cmd, &format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		answer, err := a.changeCluster(cmd.Context(), "check", api.ClusterRequest{Cluster: args[0]})

@@ -26,8 +26,10 @@ func newDeletionsCommand(a *replicaClient) *cobra.Command {
 
 func heldDeletions() listing[api.HeldDeletions] {
 	return listing[api.HeldDeletions]{kind: "HeldDeletionsList", what: "held deletions", only: api.NoObjects,
-		of:    func(v api.View) []api.HeldDeletions { return v.Held },
-		table: func(items []api.HeldDeletions, now time.Time, _ scope) *table.Table { return heldTable(items, now) }}
+		name:    func(h api.HeldDeletions) string { return h.Cluster + "/" + h.ID },
+		example: "  fleetgate deletions list -o wide",
+		of:      func(v api.View) []api.HeldDeletions { return v.Held },
+		table:   func(items []api.HeldDeletions, now time.Time, _ scope) *table.Table { return heldTable(items, now) }}
 }
 
 func heldTable(items []api.HeldDeletions, now time.Time) *table.Table {

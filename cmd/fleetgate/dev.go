@@ -15,6 +15,8 @@ func newDevCommand(t terminal) *cobra.Command {
 		Long: "Run a whole installation for a directory of manifests: a group of replicas, a fleet of Envoys for\n" +
 			"every Gateway, and small backends that simulate the pods of Deployments. Edited manifests take\n" +
 			"effect at once. Ctrl-C stops everything, and the next run continues from the saved state.",
+		Example: "  fleetgate dev\n" +
+			"  fleetgate dev --dir manifests --replicas 1",
 		Args: cobra.NoArgs,
 	}
 	fs := cmd.Flags()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -39,6 +40,25 @@ func TestCommandLinesOfTheManualParse(t *testing.T) {
 	}
 }
 
+func TestEveryHelpHasAnExampleThatParses(t *testing.T) {
+	for _, cmd := range withSubcommands(rootForDocs()) {
+		calls, err := readme.Page{Blocks: []readme.Block{{Text: cmd.Example}}}.Invocations("fleetgate")
+		own := false
+		for _, call := range calls {
+			root := rootForDocs()
+			err = errors.Join(err, call.Parse(root))
+			called, _, _ := root.Find(call.Args)
+			own = own || strings.HasPrefix(called.CommandPath()+" ", cmd.CommandPath()+" ")
+			if called.PreRunE != nil { // it checks -o
+				err = errors.Join(err, called.PreRunE(called, nil))
+			}
+		}
+		if err != nil || !own {
+			t.Errorf("%s needs an example that calls it, and parses (%v):\n%s", cmd.CommandPath(), err, cmd.Example)
+		}
+	}
+}
+
 // withSubcommands returns a command and all that its help lists, depth first.
 func withSubcommands(cmd *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{cmd}
@@ -65,7 +85,7 @@ func sectionOf(cmd *cobra.Command) string {
 	if len(cmd.Aliases) > 0 {
 		parts = append(parts, "Also called `"+strings.Join(cmd.Aliases, "`, `")+"`.")
 	}
-	if cmd.Example != "" {
+	if cmd.Example != "" && (!cmd.HasSubCommands() || !cmd.HasParent()) { // those of groups follow below
 		parts = append(parts, "```"+strings.ReplaceAll("\n"+cmd.Example, "\n  ", "\n")+"\n```")
 	}
 	if rows := flagRows(cmd.LocalFlags()); len(rows) > 0 {

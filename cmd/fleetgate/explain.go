@@ -83,8 +83,7 @@ func (a *replicaClient) explainRequest(ctx context.Context, q api.ExplainQuery, 
 	}
 	s := scope{clusters: f.cluster == "" && len(v.Clusters) > 1 || f.format == "wide"}
 	err = printList(a.out, f.format, found, explanationTable(found.Items, s), "No Gateway has a listener on that port.")
-	if policies := appliedTable(found.Items, s); err == nil && policies.Len() > 0 && f.format != "json" &&
-		f.format != "yaml" {
+	if policies := appliedTable(found.Items, s); err == nil && policies.Len() > 0 && !isData(f.format) {
 		_, _ = fmt.Fprintln(a.out)
 		return policies.Write(a.out, false)
 	}

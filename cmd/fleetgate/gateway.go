@@ -25,8 +25,12 @@ func newGatewayCommand(a *replicaClient) *cobra.Command {
 // gateways returns the listing of Gateways.
 func gateways() listing[api.Gateway] {
 	return listing[api.Gateway]{kind: "GatewayList", what: "Gateways", only: api.Gateways, namespaced: true,
-		of: func(v api.View) []api.Gateway { return v.Gateways },
-		at: func(g api.Gateway) (string, string) { return g.Cluster, g.Namespace }, table: gatewayTable}
+		name: func(g api.Gateway) string { return kindAndName("Gateway", g.Name) },
+		example: "  fleetgate gateway list -o wide\n" +
+			"  fleetgate gateway list --cluster prod-eu -o name",
+		labelled: "labels",
+		of:       func(v api.View) []api.Gateway { return v.Gateways },
+		at:       func(g api.Gateway) (string, string) { return g.Cluster, g.Namespace }, table: gatewayTable}
 }
 
 // gatewayTable has the columns of `kubectl get gateway`.
@@ -60,7 +64,8 @@ func orUnknown(s string) string {
 func newGatewayShow(a *replicaClient) *cobra.Command {
 	var f listFlags
 	cmd := &cobra.Command{Use: "show NAME", Short: "Show one Gateway with its conditions and listeners",
-		Args: cobra.ExactArgs(1)}
+		Example: "  fleetgate gateway show web -n shop",
+		Args:    cobra.ExactArgs(1)}
 	f.add(cmd, "json, yaml")
 	f.addFilters(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -68,14 +73,15 @@ func newGatewayShow(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		name := strings.TrimPrefix(args[0], "gateway/")
 		var names []string
 		for _, g := range list.Items {
 			names = append(names, g.Name)
 		}
-		if err := knownName("Gateway", args[0], names); err != nil {
+		if err := knownName("Gateway", name, names); err != nil {
 			return err
 		}
-		list.Items = slices.DeleteFunc(list.Items, func(g api.Gateway) bool { return g.Name != args[0] })
+		list.Items = slices.DeleteFunc(list.Items, func(g api.Gateway) bool { return g.Name != name })
 		if f.format != "" {
 			return errors.Join(printList(a.out, f.format, list, &table.Table{}, ""), ledBy(v))
 		}

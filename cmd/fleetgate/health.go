@@ -8,23 +8,43 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/cmd/table"
 )
 
+// healthList is the output of `fleetgate health -o json`.
+type healthList struct {
+	APIVersion string          `json:"apiVersion"`
+	Kind       string          `json:"kind"` // HealthList
+	Items      []replicaHealth `json:"items"`
+}
+
+type replicaHealth struct {
+	Admin string `json:"admin"`
+	Live  bool   `json:"live"`
+	Ready bool   `json:"ready"`
+	Why   string `json:"why,omitempty"`
+}
+
 // newHealthCommand returns `fleetgate health`, which requests the probe endpoints of every replica.
 func newHealthCommand(a *replicaClient) *cobra.Command {
-	return &cobra.Command{
+	var format string
+	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Show whether each replica is live and ready",
 		Long: "Request /livez and /readyz of every replica.\n\n" +
 			"Exit codes: 0 all replicas are ready, 1 some are not, 3 none answers.",
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.health(cmd.Context()) },
+		Example: "  fleetgate health\n  fleetgate health --server 127.0.0.1:9901 -o json",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.health(cmd.Context(), format) },
 	}
+	addFormat(cmd, &format, "json, yaml")
+	return cmd
 }
 
-func (a *replicaClient) health(ctx context.Context) error {
+func (a *replicaClient) health(ctx context.Context, format string) error {
+	found := healthList{APIVersion: api.Version, Kind: "HealthList"}
 	t := &table.Table{Head: []string{"ADMIN", "LIVE", "READY", "WHY"}}
 	reached, ready := 0, 0
 	var errs []error
@@ -42,9 +62,10 @@ func (a *replicaClient) health(ctx context.Context) error {
 		if why := errors.Join(liveErr, readyErr); why != nil {
 			remark = why.Error()
 		}
+		found.Items = append(found.Items, replicaHealth{server, liveErr == nil, readyErr == nil, remark})
 		t.Add([]string{server, fmt.Sprint(liveErr == nil), fmt.Sprint(readyErr == nil), orNone(remark)})
 	}
-	if err := t.Write(a.out, false); err != nil {
+	if err := printList(a.out, format, found, t, ""); err != nil {
 		return err
 	}
 	switch {

@@ -25,18 +25,14 @@ func newKeysCommand(a *replicaClient) *cobra.Command {
 }
 
 func newKeysList(a *replicaClient) *cobra.Command {
-	var f listFlags
-	cmd := &cobra.Command{Use: "list", Short: "List the keys, and what a rotation waits for", Args: cobra.NoArgs,
-		Long: "List the keys of the group with their fingerprints, and what a rotation waits for. On Kubernetes, your\n" +
-			"user needs the ClusterRole fleetgate-operate."}
-	f.add(cmd, "json, yaml, wide")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		found, _, err := readList[api.Key](cmd.Context(), a, &f, "KeyList", "/v1/keys")
-		if err != nil {
-			return err
-		}
-		return printList(a.out, f.format, found, keysTable(found.Items, time.Now(), f.format == "wide"), "")
-	}
+	cmd := listing[api.Key]{kind: "KeyList", what: "keys", only: api.NoObjects, page: "/v1/keys",
+		name:    func(k api.Key) string { return k.Name },
+		example: "  fleetgate keys list -o wide",
+		table:   func(keys []api.Key, now time.Time, s scope) *table.Table { return keysTable(keys, now, s.wide) },
+	}.command(a)
+	cmd.Short = "List the keys, and what a rotation waits for"
+	cmd.Long = "List the keys of the group with their fingerprints, and what a rotation waits for. On Kubernetes,\n" +
+		"your user needs the ClusterRole fleetgate-operate."
 	return cmd
 }
 

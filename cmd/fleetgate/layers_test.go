@@ -20,7 +20,8 @@ var internal = map[string][]string{
 		"cluster/kubeclient", "cluster/member", "cluster/pki", "cluster/registration", "cluster/scope",
 		"cluster/store", "cluster/suggest", "cmd/api", "cmd/client", "cmd/dev", "cmd/internal/backup",
 		"cmd/internal/escape", "cmd/internal/gitops", "cmd/proxy", "cmd/replica", "cmd/rollout", "cmd/table",
-		"cmd/translation", "translate/explain", "translate/kinds", "translate/record", "xds"},
+		"cmd/translation", "translate/explain", "translate/kinds", "translate/record", "xds",
+		"cmd/internal/jsonpath"},
 	"cmd/internal/backup": {"cluster/atomicfile", "cluster/store"},
 	"cmd/internal/escape": {},
 	"cmd/internal/agent": {"translate/address", "translate/credential", "translate/envoy", "translate/jwks",
@@ -119,6 +120,7 @@ var internal = map[string][]string{
 
 	"cluster/fleet/v1alpha1/internal/crd": {"cluster/fleet/v1alpha1"},
 	"translate/credential":                {},
+	"cmd/internal/jsonpath":               {},
 }
 
 // confined lists dependencies that only their owners may import, and why.
@@ -129,7 +131,8 @@ var confined = []struct {
 }{
 	{"github.com/hashicorp/raft", []string{"cluster/group"}, "only one package has to know its pitfalls"},
 	{"k8s.io/client-go", []string{"cluster/kubeclient", "cluster/installation", "cluster/member/kube",
-		"cluster/member/provision", "cluster/registration"}, "the rest knows objects, not API servers"},
+		"cluster/member/provision", "cluster/registration", "cmd/internal/jsonpath"},
+		"the rest knows objects, not API servers"},
 	{"k8s.io/apiextensions-apiserver", []string{"cluster/member/manifest"}, "API servers validate all other objects"},
 	{"go.etcd.io/bbolt", []string{"cluster/store"}, "others see a store, not a file"},
 	{"filippo.io/age", []string{"cmd/internal/backup"}, "others see a backup, not its encryption"},

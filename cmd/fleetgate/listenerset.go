@@ -22,6 +22,9 @@ func newListenerSetCommand(a *replicaClient) *cobra.Command {
 func listenerSets() listing[api.ListenerSet] {
 	return listing[api.ListenerSet]{kind: "ListenerSetList", what: "ListenerSets", only: api.ListenerSets,
 		namespaced: true,
+		name:       func(l api.ListenerSet) string { return kindAndName("ListenerSet", l.Name) },
+		example:    "  fleetgate listenerset list -l tenant=acme",
+		labelled:   "labels",
 		of:         func(v api.View) []api.ListenerSet { return v.ListenerSets },
 		at:         func(l api.ListenerSet) (string, string) { return l.Cluster, l.Namespace }, table: listenerSetTable}
 }

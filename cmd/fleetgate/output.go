@@ -14,27 +14,44 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/suggest"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
+	"github.com/fleetgate/fleetgate/cmd/internal/jsonpath"
 	"github.com/fleetgate/fleetgate/cmd/table"
 )
 
 // listFlags are the flags of every list command.
 type listFlags struct {
-	format, namespace, cluster string
+	format, namespace, cluster, selector string
+	watch                                bool
 }
 
 func (f *listFlags) add(cmd *cobra.Command, formats string) { addFormat(cmd, &f.format, formats) }
 
-// addFormat adds the flag -o. It rejects an unknown format before the command sends any request.
+// jsonPathFormat is what precedes a template in -o.
+const jsonPathFormat = "jsonpath="
+
+// addFormat adds the flag -o, with the given formats and JSONPath. It rejects an unknown format before the command
+// sends any request.
 func addFormat(cmd *cobra.Command, format *string, formats string) {
 	offered := strings.Split(formats, ", ")
+	formats += ", " + jsonPathFormat + "TEMPLATE"
 	cmd.Flags().StringVarP(format, "output", "o", "", "format: "+formats)
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(offered, cobra.ShellCompDirectiveNoFileComp))
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		if *format != "" && !slices.Contains(offered, *format) {
+		if template, ok := strings.CutPrefix(*format, jsonPathFormat); ok && template != "" {
+			if err := jsonpath.Check(template); err != nil {
+				return usageError{withHint(fmt.Errorf("-o %s: %w", *format, err),
+					"a template is such as {.items[*].name}")}
+			}
+		} else if *format != "" && !slices.Contains(offered, *format) {
 			return usageError{fmt.Errorf("-o %s: want %s, or nothing for a table", *format, formats)}
 		}
 		return nil
 	}
+}
+
+// isData reports whether a format prints the data of a command, and not its table.
+func isData(format string) bool {
+	return format == "json" || format == "yaml" || strings.HasPrefix(format, jsonPathFormat)
 }
 
 func (f *listFlags) addFilters(cmd *cobra.Command) {
@@ -47,8 +64,11 @@ func (f *listFlags) wants(cluster, namespace string) bool {
 	return (f.cluster == "" || f.cluster == cluster) && (f.namespace == "" || f.namespace == namespace)
 }
 
-// printList writes data as JSON or YAML, or else the table.
+// printList writes data as JSON or YAML, or the parts of it that a template selects, or else the table.
 func printList(w io.Writer, format string, data any, t *table.Table, none string) error {
+	if template, ok := strings.CutPrefix(format, jsonPathFormat); ok {
+		return jsonpath.Print(w, template, data)
+	}
 	switch format {
 	case "json":
 		enc := json.NewEncoder(escape.Exact(w))

@@ -22,8 +22,11 @@ func newPolicyCommand(a *replicaClient) *cobra.Command {
 
 func policies() listing[api.Policy] {
 	return listing[api.Policy]{kind: "PolicyList", what: "policies", only: api.Policies, namespaced: true,
-		of: func(v api.View) []api.Policy { return v.Policies },
-		at: func(p api.Policy) (string, string) { return p.Cluster, p.Namespace }, table: policyTable}
+		name:     func(p api.Policy) string { return kindAndName(p.Kind, p.Name) },
+		example:  "  fleetgate policy list -n shop -o wide",
+		labelled: "labels",
+		of:       func(v api.View) []api.Policy { return v.Policies },
+		at:       func(p api.Policy) (string, string) { return p.Cluster, p.Namespace }, table: policyTable}
 }
 
 // policyTable has one line for each policy and ancestor. A policy of the Gateway API on Services without any route has
@@ -31,7 +34,7 @@ func policies() listing[api.Policy] {
 func policyTable(items []api.Policy, now time.Time, s scope) *table.Table {
 	t := &table.Table{Head: s.head("KIND", "NAME", "ANCESTOR", "ACCEPTED", "RESOLVEDREFS", "AGE"),
 		WideHead: []string{"REASON"}}
-	own := slices.ContainsFunc(items, func(p api.Policy) bool { return record.HasTargets(p.Kind) })
+	own := s.watching || slices.ContainsFunc(items, func(p api.Policy) bool { return record.HasTargets(p.Kind) })
 	if own {
 		t.Head = slices.Insert(t.Head, len(t.Head)-1, "PROGRAMMED")
 	}

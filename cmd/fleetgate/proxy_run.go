@@ -22,7 +22,10 @@ func newProxyRun(t terminal) *cobra.Command {
 			"it, keeps Envoy running, and answers /ready and /live. The first SIGTERM drains Envoy, and a second\n" +
 			"one stops it at once.\n\n" +
 			"The Deployments of fleets run this command. For Envoys that run elsewhere, see fleetgate gateway\n" +
-			"bootstrap."}
+			"bootstrap.",
+		Example: "  fleetgate proxy run --cluster home --namespace shop --gateway web \\\n" +
+			"    --xds fleetgate.example.com:18000 --certificates fleetgate.example.com:18001",
+	}
 	f := cmd.Flags()
 	f.StringVar(&o.Cluster, "cluster", "", "member cluster")
 	f.StringVar(&o.Namespace, "namespace", "", "namespace of the Gateway")

@@ -57,8 +57,10 @@ func newReplicaRemoveCommand() *cobra.Command {
 
 func replicas() listing[api.Replica] {
 	return listing[api.Replica]{kind: "ReplicaList", what: "replicas", only: api.NoObjects,
-		of:    func(v api.View) []api.Replica { return v.Replicas },
-		table: func(items []api.Replica, _ time.Time, _ scope) *table.Table { return replicaTable(items) }}
+		name:    func(r api.Replica) string { return r.ID },
+		example: "  fleetgate replica list -w",
+		of:      func(v api.View) []api.Replica { return v.Replicas },
+		table:   func(items []api.Replica, _ time.Time, _ scope) *table.Table { return replicaTable(items) }}
 }
 
 func replicaTable(items []api.Replica) *table.Table {

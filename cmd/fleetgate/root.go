@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,9 @@ func newRootCommand(t terminal) *cobra.Command {
 		Long: "One control plane for every Envoy gateway in every Kubernetes cluster.\n\n" +
 			"Exit codes: 0 success, 1 failure, 2 problems were found, 3 no replica could be reached, 4 there is\n" +
 			"no leader, 64 wrong usage.",
+		Example: "  fleetgate dev\n" +
+			"  fleetgate --context home status\n" +
+			"  fleetgate --context home explain https://shop.example.com/cart",
 		SilenceUsage: true, SilenceErrors: true,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -60,7 +64,25 @@ func newRootCommand(t terminal) *cobra.Command {
 		newUpgradeCommand(a), newKeysCommand(a), newBackupCommand(a), newRestoreCommand(a), newStoreCommand(t),
 		newRecoverCommand(t), newTranslateCommand(t), newVersionCommand(a),
 	)
+	addGroupExamples(root)
+	addCompletions(root, a)
 	return root
+}
+
+// addGroupExamples gives each command that only groups others the first example of each of those.
+func addGroupExamples(root *cobra.Command) {
+	for _, group := range root.Commands() {
+		if group.Example != "" {
+			continue
+		}
+		var lines []string
+		for _, sub := range group.Commands() {
+			if first, _, _ := strings.Cut(sub.Example, "\n"); !strings.HasSuffix(first, `\`) {
+				lines = append(lines, first)
+			}
+		}
+		group.Example = strings.Join(lines, "\n")
+	}
 }
 
 // checkDurations rejects negative durations, for which no command has a use.

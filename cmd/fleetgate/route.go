@@ -21,8 +21,13 @@ func newRouteCommand(a *replicaClient) *cobra.Command {
 
 func routes() listing[api.Route] {
 	return listing[api.Route]{kind: "RouteList", what: "routes", only: api.Routes, namespaced: true,
-		of: func(v api.View) []api.Route { return v.Routes },
-		at: func(r api.Route) (string, string) { return r.Cluster, r.Namespace }, table: routeTable}
+		name: func(r api.Route) string { return kindAndName(r.Kind, r.Name) },
+		example: "  fleetgate route list -n shop -l team=checkout\n" +
+			"  fleetgate route list -w\n" +
+			"  fleetgate route list -o jsonpath='{.items[*].hostnames[*]}'",
+		labelled: "labels",
+		of:       func(v api.View) []api.Route { return v.Routes },
+		at:       func(r api.Route) (string, string) { return r.Cluster, r.Namespace }, table: routeTable}
 }
 
 // routeTable has one line for each route and parent, since users ask whether a route is attached to a particular

@@ -24,6 +24,8 @@ func newServeCommand() *cobra.Command {
 		Long: "Run one replica. Every flag can also be set by an environment variable (FLEETGATE_DATA_DIR for\n" +
 			"--data-dir), or in the YAML file that --config names (data-dir: ...). Flags override variables, and\n" +
 			"variables override the file.",
+		Example: "  fleetgate serve --config serve.yaml\n" +
+			"  fleetgate serve --config serve.yaml --check-config",
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().StringVar(&file, "config", os.Getenv("FLEETGATE_CONFIG"), "YAML file with settings")

@@ -29,10 +29,12 @@ func newShardCommand(a *replicaClient) *cobra.Command {
 
 func shards() listing[api.Shard] {
 	return listing[api.Shard]{kind: "ShardList", what: "shards", only: api.NoObjects, namespaced: true,
-		of:    api.View.ListShards,
-		at:    func(s api.Shard) (string, string) { return s.Cluster, "" },
-		holds: func(s api.Shard, namespace string) bool { return slices.Contains(s.Namespaces, namespace) },
-		table: func(items []api.Shard, _ time.Time, s scope) *table.Table { return shardTable(items, s.clusters) }}
+		name:    func(s api.Shard) string { return fmt.Sprint(s.ID) },
+		example: "  fleetgate shard list -n shop",
+		of:      api.View.ListShards,
+		at:      func(s api.Shard) (string, string) { return s.Cluster, "" },
+		holds:   func(s api.Shard, namespace string) bool { return slices.Contains(s.Namespaces, namespace) },
+		table:   func(items []api.Shard, _ time.Time, s scope) *table.Table { return shardTable(items, s.clusters) }}
 }
 
 func shardTable(items []api.Shard, clusters bool) *table.Table {

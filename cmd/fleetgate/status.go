@@ -19,7 +19,10 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show whether everything works, and what to fix", Args: cobra.NoArgs,
 		Long: "Show how many replicas, Gateways, routes and proxies are healthy, and a list of all problems.\n\n" +
 			"Exit codes: 0 everything is healthy, 2 problems were found, 3 no replica answers, 4 there is no\n" +
-			"leader."}
+			"leader.",
+		Example: "  fleetgate status\n" +
+			"  fleetgate --context home status --timeout 5m",
+	}
 	f.add(cmd, "json, yaml")
 	addTimeout(cmd.Flags(), &wait, 0, "wait", "how long to wait until everything is healthy")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -32,7 +32,8 @@ func newVersionCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "version", Short: "Print the version of this program and of the replicas",
 		Long: "Print the version and the commit of this program. Also print those of the replicas, if one answers\n" +
 			"within two seconds, or within --timeout. The exit code is 0 even if none does.",
-		Args: cobra.NoArgs}
+		Example: "  fleetgate version --client",
+		Args:    cobra.NoArgs}
 	addFormat(cmd, &format, "json, yaml")
 	cmd.Flags().BoolVar(&clientOnly, "client", false, "do not ask the replicas")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

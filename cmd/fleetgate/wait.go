@@ -71,6 +71,25 @@ type waitFlags struct {
 	condition string
 	files     []string
 	timeout   time.Duration
+	format    string
+}
+
+// waitResult is the output of `fleetgate wait -o json`.
+type waitResult struct {
+	APIVersion string      `json:"apiVersion"`
+	Kind       string      `json:"kind"` // WaitResult
+	For        string      `json:"for"`  // live, delete or rollback
+	Reached    bool        `json:"reached"`
+	Items      []waitedFor `json:"items"`
+}
+
+type waitedFor struct {
+	Cluster   string `json:"cluster,omitempty"` // "" = all that have it
+	Namespace string `json:"namespace,omitempty"`
+	Kind      string `json:"kind"`
+	Name      string `json:"name"`
+	Reached   bool   `json:"reached"`
+	Message   string `json:"message"`
 }
 
 // newWaitCommand returns `fleetgate wait`, which waits for a rollout.
@@ -99,20 +118,37 @@ func newWaitCommand(a *replicaClient) *cobra.Command {
 	fs.StringVar(&f.condition, "for", "live", "what to wait for: live, delete, or rollback")
 	fs.Int64Var(&f.common.Generation, "generation", 0, "minimum metadata.generation that must be live")
 	addTimeout(fs, &f.timeout, time.Minute, "within", "how long to wait for all objects together")
+	addFormat(cmd, &f.format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		targets, err := f.targets(args, a)
 		if err != nil {
 			return err
 		}
-		end := a.now().Add(f.timeout)
-		for _, t := range targets {
-			if err := a.waitFor(cmd.Context(), t, f, max(end.Sub(a.now()), 0)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return a.waitForAll(cmd.Context(), targets, f)
 	}
 	return cmd
+}
+
+// waitForAll waits for one object after another, up to the first that fails, and prints the results.
+func (a *replicaClient) waitForAll(ctx context.Context, targets []rollout.Target, f waitFlags) (err error) {
+	result, end := waitResult{APIVersion: api.Version, Kind: "WaitResult", For: f.condition}, a.now().Add(f.timeout)
+	for _, t := range targets {
+		item := waitedFor{Cluster: t.Cluster, Namespace: t.Namespace, Kind: t.Kind, Name: t.Name,
+			Message: "not checked, because an earlier object failed"}
+		if err == nil {
+			if item.Message, err = a.waitFor(ctx, t, f, max(end.Sub(a.now()), 0)); err != nil {
+				item.Message = err.Error()
+			}
+		}
+		if item.Reached = err == nil; item.Reached && f.format == "" {
+			_, err = fmt.Fprintln(a.out, item.Message)
+		}
+		result.Items = append(result.Items, item)
+	}
+	if result.Reached = err == nil; f.format == "" || errors.As(err, new(usageError)) {
+		return err
+	}
+	return errors.Join(err, printList(a.out, f.format, result, nil, ""))
 }
 
 // targets returns the objects that the command line names.
@@ -182,8 +218,9 @@ func (a *replicaClient) viewOfTarget(ctx context.Context, t rollout.Target) (api
 	return a.view(ctx, q)
 }
 
-// waitFor waits for one object, and prints the result. left is what remains of the timeout, which is for all objects.
-func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFlags, left time.Duration) error {
+// waitFor waits for one object, and describes the result. left is what remains of the timeout, which is for all.
+func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFlags,
+	left time.Duration) (string, error) {
 	leaderless, misapplied, last := false, false, "no replica has answered yet"
 	verb := map[string]string{"live": "live", "delete": "deleted", "rollback": "rolled back"}[f.condition]
 	known := time.Now().Add(min(left/2, 3*time.Second)) // a namespace that was just created takes a moment to be read
@@ -209,16 +246,15 @@ func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFla
 	})
 	switch {
 	case errors.Is(err, errNotYet) && leaderless:
-		return fmt.Errorf("%s after %s: %s: %w", t, f.timeout, last, errNoLeader)
+		return "", fmt.Errorf("%s after %s: %s: %w", t, f.timeout, last, errNoLeader)
 	case errors.Is(err, errNotYet) && misapplied:
-		return fmt.Errorf("%w: %s is not in effect: %s", errFindings, t, last)
+		return "", fmt.Errorf("%w: %s is not in effect: %s", errFindings, t, last)
 	case errors.Is(err, errNotYet) && t.Deleted:
-		return fmt.Errorf("%s still exists after %s: %s; see fleetgate status", t, f.timeout, last)
+		return "", fmt.Errorf("%s still exists after %s: %s; see fleetgate status", t, f.timeout, last)
 	case errors.Is(err, errNotYet):
-		return fmt.Errorf("%s is not %s after %s: %s; see fleetgate status", t, verb, f.timeout, last)
+		return "", fmt.Errorf("%s is not %s after %s: %s; see fleetgate status", t, verb, f.timeout, last)
 	case err != nil:
-		return err
+		return "", err
 	}
-	_, err = fmt.Fprintf(a.out, "%s is %s: %s\n", t, verb, last)
-	return err
+	return fmt.Sprintf("%s is %s: %s", t, verb, last), nil
 }

@@ -42,6 +42,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	}
 	v.Knowledge = r.knowledge(v.Replicas, reported, now)
 	r.statusesOf(&v).addObjects(&v, q)
+	v.Select(q.Selector, r.labels)
 	if q.Name != "" { // after the objects: a fleet that lacks the deletion of one is then among these
 		v.Unconverged, v.Unheard = r.unconverged(q.Cluster)
 	}
@@ -312,6 +313,22 @@ func (r *replica) newest(cluster, kind, namespace, name string, specs bool) api.
 	}
 	out.SpecHash = api.SpecHash(whole)
 	return out
+}
+
+// labels returns the labels of an object in its member cluster. Records do not contain them.
+func (r *replica) labels(cluster, kind, namespace, name string) (_ map[string]string, known bool) {
+	if !r.joined() {
+		return nil, false
+	}
+	packed := r.manager.Object(cluster, kind, namespace, name)
+	if packed == nil {
+		return nil, false
+	}
+	o, err := packed.Object()
+	if err != nil {
+		return nil, false
+	}
+	return o.GetLabels(), true
 }
 
 // where returns the location of an object (file:line) in a directory, "" in other clusters.

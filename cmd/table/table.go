@@ -28,23 +28,30 @@ func (t *Table) Add(cells []string, wide ...string) {
 // Len returns the number of rows.
 func (t *Table) Len() int { return len(t.rows) }
 
+// Cells returns the head and the rows as Write shows them.
+func (t *Table) Cells(wide bool) (head []string, rows [][]string) {
+	line := func(cells, more []string) (flat []string) {
+		if wide {
+			cells = slices.Concat(cells, more)
+		}
+		for _, c := range cells {
+			flat = append(flat, escape.Line(c)) // here too, so that the width is that of what is shown
+		}
+		return flat
+	}
+	for i, row := range t.rows {
+		rows = append(rows, line(row, t.wideRows[i]))
+	}
+	return line(t.Head, t.WideHead), rows
+}
+
 // Write prints the table like kubectl: without borders, with three spaces between columns.
 func (t *Table) Write(w io.Writer, wide bool) error {
 	var b bytes.Buffer
 	tw := tabwriter.NewWriter(&b, 0, 8, 3, ' ', 0)
-	line := func(cells, more []string) {
-		if wide {
-			cells = slices.Concat(cells, more)
-		}
-		flat := make([]string, len(cells))
-		for i, c := range cells {
-			flat[i] = escape.Line(c) // here too, so that the width is that of what is shown
-		}
-		_, _ = fmt.Fprintln(tw, strings.Join(flat, "\t"))
-	}
-	line(t.Head, t.WideHead)
-	for i, row := range t.rows {
-		line(row, t.wideRows[i])
+	head, rows := t.Cells(wide)
+	for _, cells := range slices.Insert(rows, 0, head) {
+		_, _ = fmt.Fprintln(tw, strings.Join(cells, "\t"))
 	}
 	if err := tw.Flush(); err != nil {
 		return err
