@@ -56,7 +56,7 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 		return nil, err
 	}
 	issuer := &enroll.Server{Authority: r.proxyAuthority, Review: r.review, Gateway: r.gatewayOfAccount,
-		Gone: r.departed.has, Now: time.Now, Log: r.log}
+		Gone: r.departed.Has, Now: time.Now, Log: r.log}
 	pages := http.NewServeMux()
 	pages.Handle("/", issuer)
 	if r.cfg.EdgeOf == "" {

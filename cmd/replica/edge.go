@@ -19,7 +19,6 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
-	"github.com/fleetgate/fleetgate/xds"
 )
 
 // An edge replica (--edge-of) is a replica that belongs to no group. It serves the proxies of one member cluster, with
@@ -70,7 +69,7 @@ func (r *replica) openCopy() (records []*store.Record, err error) {
 	r.follower = &edge.Follower{Store: r.db, Cluster: cluster, Address: r.cfg.EdgeOf, Token: r.cfg.GroupToken,
 		TLS:     func() (*tls.Config, error) { return enroll.Trust(r.cfg.GroupCA, pki.ServerName) },
 		Seal:    func(c store.Change) (store.Change, error) { return recode(c, r.key.Seal) },
-		Reports: func(all bool) []xds.Report { return r.acks.take("", all).Reports }, Reported: r.acks.wake,
+		Reports: r.acks.TakeOwn, Reported: r.acks.OwnChanged(),
 		Traffic: func(authority []byte) error { return r.pipe.TakeAuthority(authority) },
 		Keys:    r.takeKeyNotice, KeyReport: r.keyReport, Offer: r.edgeOffer, Log: r.log,
 		Stamp: filepath.Join(r.cfg.DataDir, "copied")}

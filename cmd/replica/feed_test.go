@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -37,7 +38,7 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 			}
 			return enroll.Pod{Namespace: token, ServiceAccount: "fleetgate-edge", UID: "u"}, nil
 		}}
-	r := &replica{log: pods.Log, acks: newAcks("", pods.Log)}
+	r := &replica{log: pods.Log, acks: converge.NewAcks(pods.Log, converge.Hooks{})}
 	const accepted = http.StatusHTTPVersionNotSupported // the recorder below has no connection to feed
 	for _, c := range []struct {
 		name, cluster, token string

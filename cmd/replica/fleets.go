@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -228,4 +229,20 @@ func (r *replica) storeFleetState(ctx context.Context, cluster, namespace, name 
 	}
 	r.touchFleet(cluster, namespace, name)
 	return nil
+}
+
+// checkPods periodically disconnects the proxies of deleted pods, until ctx is done.
+func (r *replica) checkPods(ctx context.Context) error {
+	checker := converge.PodChecker{Departed: &r.departed, Server: r.xds, Log: r.log,
+		InPods: func(fleet string) bool {
+			entry, _ := r.db.Fleet(fleet)
+			return entry.Provisioned || r.cfg.EdgeOf != ""
+		},
+		Lister: func(cluster string) func(context.Context) (map[string]bool, error) {
+			if c := r.members.get(cluster); c != nil && c.infrastructure != nil {
+				return c.infrastructure.Pods
+			}
+			return nil
+		}}
+	return checker.Run(ctx)
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/shard"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // FuzzAdmin sends arbitrary bytes to all admin endpoints that change something, before this replica is in the group.
@@ -48,8 +46,6 @@ func FuzzCalls(f *testing.F) {
 			` "seq": 1, "payload": "/w=="}]`,
 		`{"Session": "a@1", "Drained": {"1": 2}, "Running": {"1": 1}, "Report": {"Clusters": [{"Name": "dev"}], ` +
 			`"Held": [{}], "Problems": [{}]}}`,
-		`{"session": "a@1", "full": true, "reports": [{"Fleet": "dev/default/gw", "Proxy": "p", "Connected": true, ` +
-			`"Rejected": [{"Parts": {"x": "y"}}]}]}`,
 		`null`,
 	} {
 		f.Add([]byte(body))
@@ -58,15 +54,11 @@ func FuzzCalls(f *testing.F) {
 	c.Put(replicatest.GatewayWith("8080") + replicatest.OneBackend)
 	p := newPipeline(f, c, nil)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r := &replica{pipe: p, leader: &shard.Leader{Store: c.DB, Now: time.Now},
-			acks: newAcks("a", slog.New(slog.DiscardHandler))}
+		r := &replica{pipe: p, leader: &shard.Leader{Store: c.DB, Now: time.Now}}
 		r.leader.Begin()
-		r.acks.lead(1)
-		for _, answer := range []group.Handler{r.handleHeartbeat, r.handleReports, p.HandleEndpoints} {
+		for _, answer := range []group.Handler{r.handleHeartbeat, p.HandleEndpoints} {
 			_, _ = answer(t.Context(), "b-1", body)
 		}
-		r.acks.refresh(func(string) bool { return true }, func(string) []string { return nil })
-		r.acks.converged("dev/default/gw", 1, record.Key{}, nil)
 		reports(r.leader.Last(), time.Now())
 	})
 }

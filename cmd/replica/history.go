@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/changes"
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -117,7 +118,7 @@ func usedFor(db *store.Store, host string) (used map[store.Key]bool, err error) 
 	}
 	used = map[store.Key]bool{}
 	err = db.Scan(func(r *store.Record) error {
-		payload := payloadOf(routeVersionsOf(r).served())
+		payload := payloadOf(converge.Served(r))
 		if !mayServe(r.Key.Kind, payload, host) {
 			return nil
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -333,7 +334,7 @@ func (r *replica) checkCluster(ctx context.Context, q api.ClusterRequest) (answe
 	}
 	answer.Checks = checkPoints(q.Cluster, registration.Check(ctx, access.Config(r.cfg.Pod), entry.UID, entry.Scope))
 	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
-	proxies := r.acks.all()
+	proxies := r.acks.All()
 	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry.Name, proxies)...)
 	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, proxies), r.checkEdges(entry))
 	return answer, nil
@@ -347,7 +348,7 @@ func (r *replica) checkConfigured(ctx context.Context, cluster, uid string) (ans
 	}
 	to := kubeclient.Prepare(kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context), r.cfg.Pod)
 	answer.Checks = checkPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
-	answer.Checks = append(answer.Checks, r.checkConnections(ctx, cluster, r.acks.all())...)
+	answer.Checks = append(answer.Checks, r.checkConnections(ctx, cluster, r.acks.All())...)
 	return answer, nil
 }
 
@@ -386,7 +387,7 @@ func checkEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
 	left := map[string]bool{}
 	for _, p := range proxies {
 		cluster, namespace, gateway := record.SplitName(p.Fleet)
-		if cluster == entry.Name && p.Connected && isUID(p.Proxy) && !entry.Scope.RunsFleets(namespace) {
+		if cluster == entry.Name && p.Connected && converge.IsUID(p.Proxy) && !entry.Scope.RunsFleets(namespace) {
 			left[namespace+"/"+gateway] = true
 		}
 	}

@@ -2,8 +2,8 @@
 // stops it.
 //
 // Changes of member clusters arrive in member.go and are compiled by package shard. Package serving passes
-// committed records to the proxies. acks.go collects their ACKs, which package status writes back to the member
-// clusters on the leader. admin.go serves users and probes.
+// committed records to the proxies. Package converge collects their ACKs, which package status writes back to the
+// member clusters on the leader. admin.go serves users and probes.
 package replica
 
 import (
@@ -13,12 +13,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -35,6 +33,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
@@ -65,15 +64,17 @@ type replica struct {
 	broadcaster *serving.Broadcaster
 	leader      *shard.Leader
 	status      *status.Writer
-	acks        *acks
-	peers       *pki.Source // certificates for connections between replicas
-	proxies     *pki.Source // certificates for serving proxies
+	acks        *converge.Acks
+	progress    *converge.Progress
+	versions    *converge.Versions // nil until this replica has joined
+	peers       *pki.Source        // certificates for connections between replicas
+	proxies     *pki.Source        // certificates for serving proxies
 	members     *members
 	declared    declared                // used only while this replica leads
 	registering sync.Mutex              // held while registered member clusters are opened, changed and closed
 	installed   *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
 	metrics     *metrics
-	departed    departed // proxies whose pods were deleted
+	departed    converge.Departed // proxies whose pods were deleted
 	reporter    reporter
 	follower    *edge.Follower // keeps an edge replica's store up to date; nil in all other replicas
 	feed        *edge.Feed     // sends edge replicas their copy; nil = this replica issues no certificates
@@ -300,8 +301,8 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		return nil, err
 	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log,
-		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.acks.local, Gate: !r.cfg.TestGateOff,
-			WaitCaughtUp: r.catchUp, Refuse: r.departed.refuse, MaxProxies: r.cfg.Limits.Proxies,
+		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.acks.Local, Gate: !r.cfg.TestGateOff,
+			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, MaxProxies: r.cfg.Limits.Proxies,
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
@@ -311,6 +312,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		return nil, err
 	}
 	r.pipe, r.xds = pipe, pipe.Server()
+	r.progress = &converge.Progress{Store: r.db, Pipeline: pipe, Acks: r.acks}
 	lis, err := listen("xDS port", "--xds-listen", r.cfg.XDSListen)
 	if err != nil {
 		return nil, err
@@ -404,13 +406,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	run("checking for deleted pods", r.checkPods)
 	run("sending heartbeats", func(ctx context.Context) error { r.sendHeartbeats(ctx); return nil })
 	run("reporting proxies", func(ctx context.Context) error {
-		leader := func() (string, uint64, <-chan struct{}) {
-			changed := g.LeaderChanges()
-			return r.leaderID(), g.Term(), changed
-		}
-		r.acks.self, r.acks.received = g.ID(), r.news.Fire
-		r.acks.send(ctx, r.session, leader,
-			func(ctx context.Context, b []byte) error { _, err := g.CallLeader(ctx, "reports", b); return err })
+		r.acks.Send(ctx, r.session, g)
 		return nil
 	})
 	run("following the registrations of member clusters", r.followRegistrations)
@@ -438,6 +434,8 @@ func (r *replica) build() {
 			Committed: r.committedPayload, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
 			Limits: r.cfg.Limits.ofNamespaces()},
 	})
+	r.versions = &converge.Versions{Store: r.db, Pipeline: r.pipe, Acks: r.acks, Group: r.group, Shards: r.manager,
+		Log: r.log}
 	r.leader = &shard.Leader{Store: r.db, Proposer: r.group, Weights: r.manager.Weights, Logger: r.log, Now: time.Now,
 		Guarded: r.manager.Guarded,
 		Expect:  func() int { return len(r.group.Members()) }, Session: r.session, Timeout: r.group.Timeout,
@@ -457,9 +455,8 @@ func (r *replica) makeStatus() {
 		r.routeViews.touch([]record.Key{k})
 		r.noteObserved()
 	}
-	r.acks = newAcks(r.cfg.Pod, r.log)
-	r.acks.changed, r.acks.reported = r.status.Acked, r.status.Reported
-	r.acks.recheckAll = func() { r.reviewStatus(r.pipe.Objects()) }
+	r.acks = converge.NewAcks(r.log, converge.Hooks{Changed: r.status.Acked, Reported: r.status.Reported,
+		RecheckAll: func() { r.reviewStatus(r.pipe.Objects()) }, Received: r.news.Fire})
 }
 
 // committedPayload returns the committed payload of a record. It stays in use if the record's object makes the compiler
@@ -476,13 +473,13 @@ func (r *replica) committedPayload(k record.Key) []byte {
 func (r *replica) lead(ctx context.Context) {
 	r.log.Info("leading the group")
 	r.leader.Begin() // determines the live sessions before writeStatus asks whether all have reported
-	r.acks.lead(r.group.Term())
+	r.acks.Lead(r.group.Term())
 	r.routeViews.forget()
 	r.leading.Store(true)
 	var wg sync.WaitGroup
 	wg.Go(func() { r.leader.Run(ctx) })
-	wg.Go(func() { r.watchProxies(ctx) })
-	wg.Go(func() { r.maintainPins(ctx) })
+	wg.Go(func() { r.progress.Watch(ctx, r.leader) })
+	wg.Go(func() { r.versions.Maintain(ctx) })
 	wg.Go(func() { r.reviewStatus(r.pipe.Objects()); r.writeStatus(ctx) })
 	wg.Go(func() { r.withFleetBundle(ctx, r.provision) })
 	wg.Go(func() { r.rotateKeys(ctx) })
@@ -502,80 +499,9 @@ func (r *replica) lead(ctx context.Context) {
 
 // writeStatus waits until every live replica has reported its proxies, and then writes statuses.
 func (r *replica) writeStatus(ctx context.Context) {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.Now().Add(2 * shard.Silence)
-	for {
-		live := r.leader.Live()
-		names := make([]string, 0, len(live))
-		for s := range live {
-			names = append(names, s)
-		}
-		if len(names) > 0 && r.acks.complete(names) || time.Now().After(deadline) {
-			break
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	if r.progress.AwaitReports(ctx, r.leader) {
+		r.status.Run(ctx)
 	}
-	r.status.Run(ctx)
-}
-
-// watchProxies checks every second which proxies are connected.
-func (r *replica) watchProxies(ctx context.Context) {
-	loop.Every(ctx, time.Second, func() {
-		live := r.leader.Live()
-		r.acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, func(fleet string) []string {
-			state, _ := r.db.Fleet(fleet)
-			return state.Proxies
-		})
-	})
-}
-
-// maintainPins pins records that proxies reject, and removes pins of content that has changed. If proxies also reject a
-// reduced form of a record, that form is pinned next.
-func (r *replica) maintainPins(ctx context.Context) {
-	var prepared map[store.Key]time.Time // see endRollbacks
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-r.acks.rejected:
-		case <-time.After(group.Tick(time.Second)): // for pins that could not be proposed, or are stale
-		}
-		r.removeStalePins(ctx)
-		prepared = r.endRollbacks(ctx, prepared)
-		for _, pin := range r.acks.rejections() {
-			if !r.rejectedRollback(ctx, pin) && r.pinnable(pin) {
-				r.log.Warn("proxies rejected a record: its previous version stays in use", "record", pin.Key, "form",
-					pin.Hash, "reason", pin.Reason)
-				r.propose(ctx, store.Command{Pin: &pin})
-			}
-		}
-	}
-}
-
-// removeStalePins removes pins of content that is no longer the newest.
-func (r *replica) removeStalePins(ctx context.Context) {
-	for _, p := range r.db.Pins() {
-		if rec, err := r.db.Get(p.Key); err == nil && (rec == nil || !strings.HasPrefix(p.Hash, rec.Cur.Hash)) {
-			r.propose(ctx, store.Command{Unpin: &p})
-		}
-	}
-}
-
-// pinnable reports whether a pin concerns the newest content of its record, and is not covered by an existing pin.
-func (r *replica) pinnable(pin store.Pin) bool {
-	rec, err := r.db.Get(pin.Key)
-	if err != nil || rec == nil || !strings.HasPrefix(pin.Hash, rec.Cur.Hash) {
-		return false
-	}
-	return !slices.ContainsFunc(r.db.Pins(), func(p store.Pin) bool {
-		return p.Key == pin.Key && p.Fleet == pin.Fleet && strings.HasPrefix(p.Hash, rec.Cur.Hash) &&
-			assemble.Rank(p.Hash) >= assemble.Rank(pin.Hash)
-	})
 }
 
 func (r *replica) propose(ctx context.Context, cmd store.Command) {
@@ -587,7 +513,7 @@ func (r *replica) propose(ctx context.Context, cmd store.Command) {
 // handle registers the handlers for calls of other replicas.
 func (r *replica) handle() {
 	r.group.Handle("beat", r.handleHeartbeat)
-	r.group.Handle("reports", r.handleReports)
+	r.group.Handle(converge.ReportsCall, r.acks.HandleReports)
 	r.group.Handle(serving.EndpointsCall, r.pipe.HandleEndpoints)
 	r.group.Handle(OwnerCall, r.handleOwnerCall)
 	r.group.Handle(serving.AlignCall, r.pipe.HandleAlign)
@@ -614,16 +540,6 @@ func (r *replica) handleHeartbeat(_ context.Context, _ string, body []byte) ([]b
 		return nil, fmt.Errorf("decoding a heartbeat: %w", err)
 	}
 	r.leader.Beat(b)
-	r.news.Fire()
-	return nil, nil
-}
-
-func (r *replica) handleReports(_ context.Context, _ string, body []byte) ([]byte, error) {
-	var b reportBatch
-	if err := json.Unmarshal(body, &b); err != nil {
-		return nil, fmt.Errorf("decoding proxy reports: %w", err)
-	}
-	r.acks.receive(b)
 	r.news.Fire()
 	return nil, nil
 }
@@ -751,29 +667,11 @@ func (r *replica) catchUp(ctx context.Context, _ string) error {
 
 // Converged returns how many proxies of a fleet have ACKed everything up to an index.
 func (r *replica) Converged(fleet string, index uint64, part record.Key) status.Convergence {
-	state, _ := r.db.Fleet(fleet)
-	return r.acks.converged(fleet, r.pipe.Due(fleet, index), part, countedProxies(state))
+	return r.progress.Converged(fleet, index, part)
 }
 
-// countedProxies returns the proxies of a fleet whose ACKs its status depends on, or nil for all that were seen within
-// presenceTimeout.
-func countedProxies(state store.Fleet) []string {
-	if state.Provisioned && state.Proxies == nil {
-		return []string{}
-	}
-	return state.Proxies
-}
-
-// AckedIndex returns the index that all proxies of a fleet have ACKed. If they have ACKed the fleet's last change, that
-// is math.MaxUint64, since there is nothing left to ACK.
-func (r *replica) AckedIndex(fleet string) (uint64, bool) {
-	state, _ := r.db.Fleet(fleet)
-	index, rejects := r.acks.reached(fleet, countedProxies(state))
-	if index >= r.pipe.Due(fleet, math.MaxUint64) && index > 0 {
-		index = math.MaxUint64
-	}
-	return index, rejects
-}
+// AckedIndex returns the index that all proxies of a fleet have ACKed, and whether one rejects something.
+func (r *replica) AckedIndex(fleet string) (uint64, bool) { return r.progress.AckedIndex(fleet) }
 
 // Gateway returns the assembled state of a Gateway.
 func (r *replica) Gateway(k record.Key) (assemble.GatewayStatus, bool) {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"math"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -65,21 +64,4 @@ func (r *replica) isDeleted(k record.Key, s assemble.RouteStatus) bool {
 	}
 	rec, err := r.db.Get(k)
 	return err != nil || rec == nil || rec.Absent
-}
-
-// unconverged returns the fleets of a member cluster ("" = all) whose last change a proxy has not acknowledged.
-// unheard means that it is too early to tell for all of them.
-func (r *replica) unconverged(cluster string) (fleets []string, unheard bool) {
-	heard := false
-	for _, k := range r.pipe.Gateways() {
-		if cluster != "" && k.Cluster != cluster {
-			continue
-		}
-		fleet := record.FleetName(k.Cluster, k.Namespace, k.Name)
-		c := r.Converged(fleet, math.MaxUint64, k)
-		if heard, unheard = heard || !c.Early, true; c.Acked < c.Counted {
-			fleets = append(fleets, fleet)
-		}
-	}
-	return fleets, unheard && !heard
 }

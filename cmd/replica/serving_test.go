@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 // newPipeline returns a running pipeline over the committed store. touch may be nil.
@@ -107,5 +108,25 @@ func write(t *testing.T, file, content string) {
 	}
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestReplacedProxiesAreNotMissed: for a minute after each rollout, `fleetgate status` named the Envoys that it had
+// replaced, and failed.
+func TestReplacedProxiesAreNotMissed(t *testing.T) {
+	fleets := map[string]store.Fleet{
+		"c/ns/ours":   {Provisioned: true, Proxies: []string{"new", "lost"}},
+		"c/ns/theirs": {},
+	}
+	got := withoutReplaced([]xds.Report{
+		{Fleet: "c/ns/ours", Proxy: "old"}, {Fleet: "c/ns/ours", Proxy: "lost"},
+		{Fleet: "c/ns/ours", Proxy: "starting", Connected: true}, {Fleet: "c/ns/theirs", Proxy: "old"},
+	}, func(name string) (store.Fleet, bool) { f, ok := fleets[name]; return f, ok })
+	var names []string
+	for _, p := range got {
+		names = append(names, p.Fleet+" "+p.Proxy)
+	}
+	if want := "c/ns/ours lost, c/ns/ours starting, c/ns/theirs old"; strings.Join(names, ", ") != want {
+		t.Errorf("the proxies are %s, want %s", names, want)
 	}
 }

@@ -47,7 +47,7 @@ func (c *memberCluster) runningPods() []fleet.RunningPod {
 // watchUnconnected looks for Envoys that have not started or connected, until ctx is done. It runs on the leader.
 func (r *replica) watchUnconnected(ctx context.Context) {
 	loop.Every(ctx, connectTimeout/3, func() {
-		proxies := r.acks.all()
+		proxies := r.acks.All()
 		for _, c := range r.members.list() {
 			c.unconnected.Store(new(withoutProxy(c.runningPods(), proxies, time.Now())))
 			if p := c.provisioner.Load(); p != nil {
@@ -71,7 +71,7 @@ func (r *replica) unconnectedProblems() (out []shard.Problem) {
 		if found == nil || len(*found) == 0 {
 			continue
 		}
-		if pods := withoutProxy(*found, r.acks.all(), time.Now()); len(pods) > 0 { // some may have connected since
+		if pods := withoutProxy(*found, r.acks.All(), time.Now()); len(pods) > 0 { // some may have connected since
 			out = append(out, shard.Problem{Cluster: c.Name, File: "cluster " + c.Name,
 				Message: describeUnconnected(pods) + ": see fleetgate cluster check " + c.Name})
 		}

@@ -44,7 +44,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	r.statusesOf(&v).addObjects(&v, q)
 	v.Select(q.Selector, r.labels)
 	if q.Name != "" { // after the objects: a fleet that lacks the deletion of one is then among these
-		v.Unconverged, v.Unheard = r.unconverged(q.Cluster)
+		v.Unconverged, v.Unheard = r.progress.Unconverged(q.Cluster)
 	}
 	if q.Fresh {
 		r.findUnread(&v)
@@ -177,7 +177,7 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	v := api.View{APIVersion: api.Version, Kind: "View", ClusterID: r.db.ClusterID(), Index: index, StateHash: hash,
 		Replicas: []api.Replica{}, Gateways: []api.Gateway{}, ListenerSets: []api.ListenerSet{}, Routes: []api.Route{},
 		Policies: []api.Policy{}, Shards: []api.Shard{}}
-	v.Proxies = slices.DeleteFunc(withoutReplaced(r.acks.all(), r.db.Fleet), func(p xds.Report) bool {
+	v.Proxies = slices.DeleteFunc(withoutReplaced(r.acks.All(), r.db.Fleet), func(p xds.Report) bool {
 		return !p.Connected && r.pipe.Due(p.Fleet, math.MaxUint64) == 0 // its Gateway is gone too
 	})
 	if r.joined() {

@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"fmt"
@@ -6,16 +6,17 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // TestEarlierVersion follows one route through edits, rollbacks and a deletion. Each version has its own hostname.
 func TestEarlierVersion(t *testing.T) {
-	db, do := newStore(t)
+	committed := replicatest.NewCommitted(t)
+	db, do := committed.DB, committed.Apply
 	do(store.Command{Level: &store.LevelCommand{Level: format.Resolving}})
-	do(store.Command{Table: &store.TableCommand{Shards: []store.Shard{{ID: 1, Cluster: "east", Owner: "a", Epoch: 1}}}})
-	key := record.Key{Cluster: "east", Namespace: "shop", Kind: record.KindRoute, Name: "HTTPRoute/a"}
+	key := record.Key{Cluster: replicatest.Cluster, Namespace: "shop", Kind: record.KindRoute, Name: "HTTPRoute/a"}
 	version := func(uid string, generation int64, host string, problems ...record.Problem) *store.Content {
 		payload, err := record.Marshal(record.Route{Object: record.Object{UID: uid, Generation: generation},
 			Hostnames: []string{host}, Problems: problems})
@@ -25,8 +26,7 @@ func TestEarlierVersion(t *testing.T) {
 		return &store.Content{Payload: payload}
 	}
 	put := func(c *store.Content) uint64 {
-		do(store.Command{Put: &store.PutCommand{Proposer: "a", Shard: 1, Epoch: 1, Seq: db.Applied(),
-			Ops: []store.Op{{Key: key, Content: c}}}})
+		committed.Propose(store.Op{Key: key, Content: c})
 		return db.Applied()
 	}
 	rollBack := func(b *store.Rollback) uint64 {

@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"context"
@@ -18,30 +18,30 @@ import (
 
 // prepare returns the rollback to an earlier content of a route, with its references resolved now and its backends
 // compiled. Unless force is set, it refuses one that has a problem which the served version does not have.
-func (r *replica) prepare(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
+func (v *Versions) prepare(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
 	force bool) (back store.Rollback, err error) {
-	access := r.manager.Protection(key, earlier)
-	if err := r.noWeaker(key, earlier, now.newest, access); err != nil {
+	access := v.Shards.Protection(key, earlier)
+	if err := v.noWeaker(key, earlier, now.newest, access); err != nil {
 		return back, err
 	}
-	content, known := r.manager.Resolve(key, earlier)
+	content, known := v.Shards.Resolve(key, earlier)
 	if !known {
 		if err := grantedStill(key.Namespace, &content, now.served()); err != nil {
-			return back, unknownName{err}
+			return back, Refusal{err}
 		}
 	}
 	back = store.Rollback{Content: content, Replaces: objectVersion(now.newest)}
 	c := store.RollbackCommand{Key: key, Rollback: &back, Prepare: true}
 	if now.newest == nil {
-		if c.Absent, err = r.standIn(key); err != nil {
+		if c.Absent, err = v.standIn(key); err != nil {
 			return back, err
 		}
 	}
-	if err = r.compileBackends(ctx, c, known); err == nil && !force {
-		err = r.noWorse(key, &content, now.served())
+	if err = v.compileBackends(ctx, c, known); err == nil && !force {
+		err = v.noWorse(key, &content, now.served())
 	}
 	if err != nil {
-		r.forgetPrepared(context.WithoutCancel(ctx), key)
+		v.forgetPrepared(context.WithoutCancel(ctx), key)
 	}
 	if access != "" && record.AccessIn(content.Payload) != access { // only the owner of the shard reads its Secrets
 		back.Content = translate.Closed(key, content)
@@ -50,8 +50,8 @@ func (r *replica) prepare(ctx context.Context, key record.Key, now routeVersions
 }
 
 // standIn returns the payload that stands in for a deleted route.
-func (r *replica) standIn(key record.Key) ([]byte, error) {
-	if r.db.Level() < format.Resolving {
+func (v *Versions) standIn(key record.Key) ([]byte, error) {
+	if v.Store.Level() < format.Resolving {
 		return nil, refused("a deleted route can be rolled back only after fleetgate upgrade finish: create it again")
 	}
 	kind, namespace, name := translate.ObjectOf(key)
@@ -60,21 +60,21 @@ func (r *replica) standIn(key record.Key) ([]byte, error) {
 
 // compileBackends waits until the records are compiled that a prepared rollback refers to. Those of Services that no
 // route used in the meantime are missing at first. read means that the cluster is being read, so they will come.
-func (r *replica) compileBackends(ctx context.Context, c store.RollbackCommand, read bool) error {
+func (v *Versions) compileBackends(ctx context.Context, c store.RollbackCommand, read bool) error {
 	longest := 3 * time.Second
 	if read {
 		longest = rollbackTimeout / 2
 	}
 	for began := time.Now(); ; {
-		res, err := r.group.Propose(ctx, store.Command{Rollback: &c})
+		res, err := v.Group.Propose(ctx, store.Command{Rollback: &c})
 		if err == nil {
-			err = r.pipe.Await(ctx, res.Index)
+			err = v.Pipeline.Await(ctx, res.Index)
 		}
 		switch {
 		case err != nil || res.Code == "":
 			return err
 		case res.Code != store.CodeMissing:
-			return unknownName{errChanged}
+			return Refusal{errChanged}
 		case time.Since(began) > longest:
 			return refused("that version needs the %s, which has not been compiled: its cluster cannot be read, or its "+
 				"Service has no EndpointSlice. What is served has not changed", res.Message)
@@ -88,9 +88,9 @@ func (r *replica) compileBackends(ctx context.Context, c store.RollbackCommand, 
 }
 
 // noWorse returns an error if an earlier content of a route has problems that the served one does not have.
-func (r *replica) noWorse(key record.Key, earlier, served *store.Content) error {
-	has := r.problemsOf(key, served)
-	more := slices.DeleteFunc(r.problemsOf(key, earlier), func(p string) bool { return slices.Contains(has, p) })
+func (v *Versions) noWorse(key record.Key, earlier, served *store.Content) error {
+	has := v.problemsOf(key, served)
+	more := slices.DeleteFunc(v.problemsOf(key, earlier), func(p string) bool { return slices.Contains(has, p) })
 	if len(more) == 0 {
 		return nil
 	}
@@ -99,13 +99,13 @@ func (r *replica) noWorse(key record.Key, earlier, served *store.Content) error 
 }
 
 // problemsOf returns why requests would fail if a content of a route were served now.
-func (r *replica) problemsOf(key record.Key, c *store.Content) []string {
+func (v *Versions) problemsOf(key record.Key, c *store.Content) []string {
 	if c == nil {
 		return nil
 	}
-	out := r.pipe.Preview(key, *c)
+	out := v.Pipeline.Preview(key, *c)
 	for _, ref := range c.Refs {
-		if kind, name := ref.BackendObject(); ref.Kind == record.KindEndpoints && r.hasNoEndpoints(ref) {
+		if kind, name := ref.BackendObject(); ref.Kind == record.KindEndpoints && v.hasNoEndpoints(ref) {
 			out = append(out, fmt.Sprintf("%s %s/%s has no ready endpoints", kind, ref.Namespace, name))
 		}
 	}
@@ -113,10 +113,11 @@ func (r *replica) problemsOf(key record.Key, c *store.Content) []string {
 }
 
 // hasNoEndpoints reports whether a record lists endpoints, and the list is empty.
-func (r *replica) hasNoEndpoints(k record.Key) bool {
+func (v *Versions) hasNoEndpoints(k record.Key) bool {
 	var e record.Endpoints
 	var all endpointv3.ClusterLoadAssignment
-	if record.Unmarshal(r.committedPayload(k), &e) != nil || len(e.Bytes) == 0 || proto.Unmarshal(e.Bytes, &all) != nil {
+	if record.Unmarshal(v.committedPayload(k), &e) != nil || len(e.Bytes) == 0 ||
+		proto.Unmarshal(e.Bytes, &all) != nil {
 		return false
 	}
 	return !slices.ContainsFunc(all.GetEndpoints(), func(l *endpointv3.LocalityLbEndpoints) bool {

@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"maps"
@@ -86,9 +86,9 @@ func (o *ownReports) take(full bool) []xds.Report {
 }
 
 // receiveOwn records a batch of this replica while it leads, which saves encoding and decoding it.
-func (a *acks) receiveOwn(b reportBatch) {
+func (a *Acks) receiveOwn(b reportBatch) {
 	if len(b.Reports) > 0 || b.Full {
 		a.receive(b)
-		a.received()
+		a.hooks.Received()
 	}
 }

@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"slices"
@@ -15,12 +15,12 @@ func TestWhoseDeletedPodIsNotServed(t *testing.T) {
 	}
 	lives, gone, byHand := proxy("11111111-1111-4111-8111-111111111111"), proxy("22222222-2222-4222-8222-222222222222"),
 		proxy("edge-1")
-	var d departed
+	var d Departed
 	now := time.Now()
 	if n := d.note([]xds.Identity{lives, gone, byHand}, map[string]bool{lives.Proxy: true}, now); n != 1 {
 		t.Errorf("%d are gone, want one", n)
 	}
-	if d.refuse(lives) != nil || d.refuse(byHand) != nil || d.refuse(gone) == nil || !d.has(gone) {
+	if d.Refuse(lives) != nil || d.Refuse(byHand) != nil || d.Refuse(gone) == nil || !d.Has(gone) {
 		t.Errorf("not served are %v", d.since)
 	}
 	d.note(nil, nil, now.Add(enroll.MaxRenewal+time.Second))
@@ -34,17 +34,17 @@ func TestWhoseDeletedPodIsNotServed(t *testing.T) {
 func TestOneWrongPodListDisconnectsNoProxy(t *testing.T) {
 	a := xds.Identity{Cluster: "c", Namespace: "n", Gateway: "g", Proxy: "11111111-1111-4111-8111-111111111111"}
 	b := xds.Identity{Cluster: "c", Namespace: "n", Gateway: "g", Proxy: "22222222-2222-4222-8222-222222222222"}
-	var d departed
+	var d Departed
 	now := time.Now()
 	if n := d.note([]xds.Identity{a, b}, nil, now); n > 0 {
 		t.Errorf("an empty list disconnected %d proxies", n)
 	}
 	d.note([]xds.Identity{a, b}, map[string]bool{a.Proxy: true}, now)
-	if d.refuse(b) == nil || !slices.Equal(d.clusters(), []string{"c"}) {
+	if d.Refuse(b) == nil || !slices.Equal(d.clusters(), []string{"c"}) {
 		t.Errorf("not served are %v", d.since)
 	}
 	d.note([]xds.Identity{a}, map[string]bool{a.Proxy: true, b.Proxy: true}, now)
-	if err := d.refuse(b); err != nil {
+	if err := d.Refuse(b); err != nil {
 		t.Errorf("refused although its pod exists again: %v", err)
 	}
 }

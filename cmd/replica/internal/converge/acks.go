@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"cmp"
@@ -29,6 +29,9 @@ import (
 // presenceTimeout is how long a proxy of a fleet that is not provisioned counts after it was last seen.
 const presenceTimeout = time.Minute
 
+// ReportsCall is the name of the call between replicas that carries a reportBatch.
+const ReportsCall = "reports"
+
 // reportBatch is what a replica sends to the leader: a full report once in each term, and then only changes. If a full
 // report needs several batches, only the last of them is Full.
 type reportBatch struct {
@@ -58,19 +61,22 @@ func (b reportBatch) split() []reportBatch {
 	return []reportBatch{b}
 }
 
-// acks holds the reports of proxies: on the leader those of all proxies, and on every replica those of its own streams.
-type acks struct {
-	replica string
-	log     *slog.Logger
-	now     func() time.Time
-	changed func() // tells the leader's status writer that anything may have changed about any proxy
-	// tells it that proxies of one fleet have reported, and whether what they reject has changed
-	reported func(fleet string, rejections bool)
-	// makes the status writer recompute all statuses, because proxies that it waited for after a start have not
-	// reconnected
-	recheckAll func()
-	self       string // this replica's id in the group
-	received   func() // is called after a batch of this replica was recorded without a call
+// Hooks tell the leader's status writer about proxies. They are called without a lock, and must not block.
+type Hooks struct {
+	Changed func() // anything may have changed about any proxy
+	// proxies of one fleet have reported, and whether what they reject has changed
+	Reported func(fleet string, rejections bool)
+	// all statuses must be recomputed, because proxies that were awaited after a start have not reconnected
+	RecheckAll func()
+	Received   func() // a batch was recorded
+}
+
+// Acks holds the reports of proxies: on the leader those of all proxies, and on every replica those of its own streams.
+type Acks struct {
+	log   *slog.Logger
+	now   func() time.Time
+	hooks Hooks
+	self  string // this replica's id in the group
 
 	mu          sync.Mutex
 	lastRefresh time.Time                         // when refresh last ran
@@ -152,26 +158,42 @@ func (p proxyReport) preferLive(live func(session string) bool) proxyReport {
 	return p
 }
 
-func newAcks(replica string, log *slog.Logger) *acks {
-	return &acks{replica: replica, log: log, now: time.Now, changed: func() {},
-		reported: func(string, bool) {},
-		proxies:  map[string]map[string]proxyReport{}, full: map[string]uint64{},
-		reporting: map[string]map[string]bool{},
-		rejecting: map[string]bool{}, last: map[string]laggard{}, rejected: make(chan struct{}, 1),
-		wake:       make(chan struct{}, 1),
-		started:    time.Now(),
-		recheckAll: func() {}}
+// NewAcks returns Acks without reports. All hooks must be set.
+func NewAcks(log *slog.Logger, hooks Hooks) *Acks {
+	return &Acks{log: log, now: time.Now, hooks: hooks, started: time.Now(),
+		proxies: map[string]map[string]proxyReport{}, rejecting: map[string]bool{}, last: map[string]laggard{},
+		full: map[string]uint64{}, reporting: map[string]map[string]bool{},
+		wake: make(chan struct{}, 1), rejected: make(chan struct{}, 1)}
 }
 
-// local records the report of one of this replica's own streams. It does not block.
-func (a *acks) local(r xds.Report) { a.own.put(r, a.wake) }
+// Local records the report of one of this replica's own streams. It does not block.
+func (a *Acks) Local(r xds.Report) { a.own.put(r, a.wake) }
+
+// TakeOwn returns the reports of this replica's own streams: all, or those that have changed since the last call. An
+// edge replica uses it in place of Send.
+func (a *Acks) TakeOwn(all bool) []xds.Report { return a.own.take(all) }
+
+// OwnChanged returns a channel that holds a token when TakeOwn has changed reports.
+func (a *Acks) OwnChanged() <-chan struct{} { return a.wake }
+
+// Send passes the reports of this replica's session to the leader of its group, until ctx is done.
+func (a *Acks) Send(ctx context.Context, session string, g *group.Group) {
+	a.self = g.ID()
+	leader := func() (string, uint64, <-chan struct{}) {
+		changed := g.LeaderChanges()
+		id, _ := g.Leader()
+		return id, g.Term(), changed
+	}
+	a.send(ctx, session, leader,
+		func(ctx context.Context, b []byte) error { _, err := g.CallLeader(ctx, ReportsCall, b); return err })
+}
 
 // send passes this replica's reports to the leader until ctx is done. It sends all of them in each term, since a leader
 // that restarts may be elected again before any follower notices that it was down.
 //
 // The channel that leader returns is closed when leadership moves to another replica, but not when the same leader
 // begins a new term. Therefore send also checks the term every second.
-func (a *acks) send(ctx context.Context, session string,
+func (a *Acks) send(ctx context.Context, session string,
 	leader func() (id string, term uint64, changed <-chan struct{}),
 	call func(ctx context.Context, body []byte) error) {
 	sentTo, sentInTerm := "", uint64(0)
@@ -219,12 +241,23 @@ func deliver(ctx context.Context, b reportBatch, call func(ctx context.Context, 
 	return nil
 }
 
-func (a *acks) take(session string, full bool) reportBatch {
+func (a *Acks) take(session string, full bool) reportBatch {
 	return reportBatch{Session: session, Full: full, Reports: a.own.take(full)}
 }
 
+// HandleReports answers ReportsCall.
+func (a *Acks) HandleReports(_ context.Context, _ string, body []byte) ([]byte, error) {
+	var b reportBatch
+	if err := json.Unmarshal(body, &b); err != nil {
+		return nil, fmt.Errorf("decoding proxy reports: %w", err)
+	}
+	a.receive(b)
+	a.hooks.Received()
+	return nil, nil
+}
+
 // receive records a batch on the leader.
-func (a *acks) receive(b reportBatch) {
+func (a *Acks) receive(b reportBatch) {
 	fleets := map[string]bool{} // true = its rejections have changed
 	a.mu.Lock()
 	for _, r := range b.Reports {
@@ -254,15 +287,15 @@ func (a *acks) receive(b reportBatch) {
 	}
 	a.mu.Unlock()
 	for fleet, rejections := range fleets {
-		a.reported(fleet, rejections)
+		a.hooks.Reported(fleet, rejections)
 	}
 	if b.Full {
-		a.changed()
+		a.hooks.Changed()
 	}
 }
 
 // noteReported records the proxies that a session names while it sends a full report. The caller holds mu.
-func (a *acks) noteReported(b reportBatch) {
+func (a *Acks) noteReported(b reportBatch) {
 	named := a.reporting[b.Session]
 	if named == nil {
 		named = map[string]bool{}
@@ -276,7 +309,7 @@ func (a *acks) noteReported(b reportBatch) {
 // dropUnreported marks proxies of a replica as disconnected if its full report does not name them. The end of their
 // streams was reported to another leader, or was never reported, because the replica restarted or its call was lost.
 // The caller holds mu.
-func (a *acks) dropUnreported(sender string, named map[string]bool) {
+func (a *Acks) dropUnreported(sender string, named map[string]bool) {
 	for name, fleet := range a.proxies {
 		for proxy, r := range fleet {
 			over := func(session string) bool {
@@ -294,7 +327,7 @@ func (a *acks) dropUnreported(sender string, named map[string]bool) {
 // refresh updates the last-seen time of proxies that are connected to live sessions. A replica that dies cannot report
 // the end of its streams, so its proxies stop counting after presenceTimeout, and refresh then wakes the status writer.
 // It also deletes absent proxies that no fleet lists, since a new pod always has a new name.
-func (a *acks) refresh(live func(session string) bool, listed func(fleet string) []string) {
+func (a *Acks) refresh(live func(session string) bool, listed func(fleet string) []string) {
 	a.mu.Lock()
 	now, left := a.now(), false
 	for name, fleet := range a.proxies {
@@ -320,19 +353,19 @@ func (a *acks) refresh(live func(session string) bool, listed func(fleet string)
 	a.early = a.early && !missed
 	a.mu.Unlock()
 	if missed {
-		a.recheckAll()
+		a.hooks.RecheckAll()
 	}
 	if left {
-		a.changed()
+		a.hooks.Changed()
 	}
 }
 
 // isPresent reports whether a proxy was seen within presenceTimeout. The caller holds mu.
-func (a *acks) isPresent(r proxyReport) bool { return a.now().Sub(r.at) < presenceTimeout }
+func (a *Acks) isPresent(r proxyReport) bool { return a.now().Sub(r.at) < presenceTimeout }
 
-// lead begins a term of this replica as leader. It writes no statuses until every live replica has sent a full report
-// in this term. Some of these reports arrive before the leader knows that it leads, so lead keeps them.
-func (a *acks) lead(term uint64) {
+// Lead begins a term of this replica as leader. It writes no statuses until every live replica has sent a full report
+// in this term. Some of these reports arrive before the leader knows that it leads, so Lead keeps them.
+func (a *Acks) Lead(term uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.term = term
@@ -341,14 +374,14 @@ func (a *acks) lead(term uint64) {
 }
 
 // complete reports whether all these sessions have sent a full report in this term.
-func (a *acks) complete(sessions []string) bool {
+func (a *Acks) complete(sessions []string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return !slices.ContainsFunc(sessions, func(s string) bool { return a.full[s] < a.term })
 }
 
-// all returns the reports of all proxies that were seen within presenceTimeout, sorted by fleet and name.
-func (a *acks) all() []xds.Report {
+// All returns the reports of all proxies that were seen within presenceTimeout, sorted by fleet and name.
+func (a *Acks) All() []xds.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []xds.Report
@@ -367,7 +400,7 @@ func (a *acks) all() []xds.Report {
 
 // converged returns how many proxies of a fleet have ACKed an index. It includes only rejections for which the record
 // part is blamed.
-func (a *acks) converged(fleet string, index uint64, part record.Key, counting []string) status.Convergence {
+func (a *Acks) converged(fleet string, index uint64, part record.Key, counting []string) status.Convergence {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out status.Convergence
@@ -391,7 +424,7 @@ func (a *acks) converged(fleet string, index uint64, part record.Key, counting [
 
 // counted returns the proxies that count: those that the fleet lists or, if it lists none, those seen within
 // presenceTimeout. The report of a proxy that was never heard of is zero. The caller holds mu.
-func (a *acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[string, proxyReport] {
+func (a *Acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[string, proxyReport] {
 	return func(yield func(string, proxyReport) bool) {
 		for _, name := range listed {
 			if !yield(name, known[name]) {
@@ -413,7 +446,7 @@ func (a *acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[
 // reached returns the highest index that every counted proxy of a fleet has ACKed, and whether one of them rejects
 // something. A thousand proxies ACK a change in hundreds of batches, so reached scans all of them only if the slowest
 // one may have changed.
-func (a *acks) reached(fleet string, listed []string) (index uint64, rejects bool) {
+func (a *Acks) reached(fleet string, listed []string) (index uint64, rejects bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	known := a.proxies[fleet]
@@ -437,7 +470,7 @@ func (a *acks) reached(fleet string, listed []string) (index uint64, rejects boo
 
 // rejections returns the pins that follow from the rejections of all proxies. A record is pinned if two proxies of a
 // fleet, or its only one, blame it for a rejection.
-func (a *acks) rejections() []store.Pin {
+func (a *Acks) rejections() []store.Pin {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []store.Pin
@@ -476,7 +509,7 @@ func (a *acks) rejections() []store.Pin {
 }
 
 // blamed returns the pins that follow from one proxy's rejections, one for each record and hash.
-func (a *acks) blamed(fleet string, rejections []xds.Rejection) map[string]store.Pin {
+func (a *Acks) blamed(fleet string, rejections []xds.Rejection) map[string]store.Pin {
 	out := map[string]store.Pin{}
 	for _, rej := range rejections {
 		for part, hash := range rej.Parts {

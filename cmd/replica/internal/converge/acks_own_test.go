@@ -1,9 +1,8 @@
-package replica
+package converge
 
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,12 +18,12 @@ func TestReportsAreGathered(t *testing.T) {
 		proxies, batches, calls int
 	}{{"other", 10, 10, 10}, {"other", 1000, 3, 3}, {"self", 1000, 3, 0}} {
 		synctest.Test(t, func(t *testing.T) {
-			a := newAcks("self", slog.New(slog.DiscardHandler))
+			a := newAcks()
 			batches, calls := 0, 0
-			a.self, a.received = "self", func() { batches++ }
+			a.self, a.hooks.Received = "self", func() { batches++ }
 			ack := func(index uint64) {
 				for i := range c.proxies {
-					a.local(xds.Report{Fleet: "f", Proxy: fmt.Sprint(i), Connected: true, Acked: index})
+					a.Local(xds.Report{Fleet: "f", Proxy: fmt.Sprint(i), Connected: true, Acked: index})
 					time.Sleep(50 * time.Millisecond / time.Duration(c.proxies))
 				}
 				time.Sleep(maxGather)

@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/status"
-	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/loadtest/fixtures"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -28,41 +28,41 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 	everybody, nobody := func(string) bool { return true }, func(string) []string { return nil }
 	cases := []struct {
 		name  string
-		leave func(leader *acks)
+		leave func(leader *Acks)
 		live  func(session string) bool
 	}{
-		{"a proxy whose end was reported is awaited forever", func(leader *acks) {
+		{"a proxy whose end was reported is awaited forever", func(leader *Acks) {
 			leader.receive(reportBatch{Session: "b@1", Reports: []xds.Report{on("b", "leaves", false)}})
 		}, everybody},
-		{"a proxy that left under another leader is awaited forever", func(leader *acks) {
-			leader.lead(2)
+		{"a proxy that left under another leader is awaited forever", func(leader *Acks) {
+			leader.Lead(2)
 			leader.receive(reportBatch{Session: "a@1", Full: true, Reports: []xds.Report{on("a", "stays", true)}})
 			leader.receive(reportBatch{Session: "b@1", Full: true})
 		}, everybody},
-		{"a proxy whose end was not reported is awaited forever", func(leader *acks) {
-			b := newAcks("b", slog.New(slog.DiscardHandler))
-			b.local(on("b", "leaves", true))
+		{"a proxy whose end was not reported is awaited forever", func(leader *Acks) {
+			b := newAcks()
+			b.Local(on("b", "leaves", true))
 			b.take("b@1", true)
-			b.local(on("b", "leaves", false))
+			b.Local(on("b", "leaves", false))
 			b.take("b@1", false) // lost in transit: a full report follows
 			leader.receive(b.take("b@1", true))
 		}, everybody},
-		{"a proxy of a restarted replica is awaited forever", func(leader *acks) {
+		{"a proxy of a restarted replica is awaited forever", func(leader *Acks) {
 			leader.receive(reportBatch{Session: "b@2", Full: true})
 		}, func(session string) bool { return session != "b@1" }},
-		{"a proxy that died with its replica is awaited forever", func(*acks) {},
+		{"a proxy that died with its replica is awaited forever", func(*Acks) {},
 			func(session string) bool { return session == "a@1" }},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			now, looks := time.Unix(1000, 0), 0
-			leader := newAcks("a", slog.New(slog.DiscardHandler))
+			leader := newAcks()
 			leader.now = func() time.Time { return now }
 			leader.receive(reportBatch{Session: "a@1", Full: true, Reports: []xds.Report{on("a", "stays", true)}})
 			leader.receive(reportBatch{Session: "b@1", Full: true, Reports: []xds.Report{on("b", "leaves", true)}})
 			leader.refresh(everybody, nobody)
 			c.leave(leader)
-			leader.changed, leader.reported = func() { looks++ }, func(string, bool) { looks++ }
+			leader.hooks.Changed, leader.hooks.Reported = func() { looks++ }, func(string, bool) { looks++ }
 			leader.receive(reportBatch{Session: "a@1",
 				Reports: []xds.Report{{Fleet: fleet, Proxy: "stays", Connected: true, Acked: 2}}})
 			for second := range 120 {
@@ -77,7 +77,7 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 				t.Errorf("the status writer was woken %d times: want once for the ACK and once for the end of the wait",
 					looks)
 			}
-			if names := proxyNamesOf(leader.all()); !slices.Equal(names, []string{"stays"}) {
+			if names := proxyNamesOf(leader.All()); !slices.Equal(names, []string{"stays"}) {
 				t.Errorf("proxies %v are reported, want only the one that stays", names)
 			}
 		})
@@ -86,7 +86,7 @@ func TestProxiesThatLeaveAreNotWaitedFor(t *testing.T) {
 
 // TestUnreportedProxyIsSilent: a proxy without any report is silent, not behind.
 func TestUnreportedProxyIsSilent(t *testing.T) {
-	leader := newAcks("a", slog.New(slog.DiscardHandler))
+	leader := newAcks()
 	for proxy, acked := range map[string]uint64{"current": 7, "behind": 6} {
 		leader.receive(reportBatch{Session: "a@1",
 			Reports: []xds.Report{{Fleet: "c/ns/gw", Proxy: proxy, Connected: true, Acked: acked}}})
@@ -105,24 +105,24 @@ func TestBrokenStreamDoesNotHideALiveOne(t *testing.T) {
 		return reportBatch{Session: session, Reports: []xds.Report{{Fleet: fleet, Proxy: "p", Connected: connected,
 			Acked: acked}}}
 	}
-	for name, end := range map[string]func(leader *acks){
-		"the end of a dead stream": func(leader *acks) { leader.receive(of("b@1", false, 10)) },
-		"what a replica does not speak of more": func(leader *acks) {
+	for name, end := range map[string]func(leader *Acks){
+		"the end of a dead stream": func(leader *Acks) { leader.receive(of("b@1", false, 10)) },
+		"what a replica does not speak of more": func(leader *Acks) {
 			leader.receive(reportBatch{Session: "b@1",
 				Full: true})
 		},
-		"a replica that died with its streams": func(leader *acks) {
+		"a replica that died with its streams": func(leader *Acks) {
 			leader.refresh(func(s string) bool { return s != "b@1" }, func(string) []string { return nil })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			leader := newAcks("a", slog.New(slog.DiscardHandler))
+			leader := newAcks()
 			leader.receive(of("b@1", true, 10))
 			leader.receive(of("c@1", true, 11))
 			leader.receive(of("b@1", true, 10)) // it was sent a response, and does not answer
 			end(leader)
 			if got := leader.converged(fleet, 11, record.Key{}, nil); !got.Live() {
-				t.Errorf("hides the proxy's other stream: %+v of %+v", got, leader.all())
+				t.Errorf("hides the proxy's other stream: %+v of %+v", got, leader.All())
 			}
 		})
 	}
@@ -132,7 +132,7 @@ func TestBrokenStreamDoesNotHideALiveOne(t *testing.T) {
 // may merely be disconnected from this group.
 func TestDeletedPodsAreForgotten(t *testing.T) {
 	now := time.Unix(1000, 0)
-	leader := newAcks("a", slog.New(slog.DiscardHandler))
+	leader := newAcks()
 	leader.now = func() time.Time { return now }
 	listed := []string{"counts"}
 	for range 2 {
@@ -155,26 +155,6 @@ func TestDeletedPodsAreForgotten(t *testing.T) {
 	}
 }
 
-// TestReplacedProxiesAreNotMissed: for a minute after each rollout, `fleetgate status` named the Envoys that it had
-// replaced, and failed.
-func TestReplacedProxiesAreNotMissed(t *testing.T) {
-	fleets := map[string]store.Fleet{
-		"c/ns/ours":   {Provisioned: true, Proxies: []string{"new", "lost"}},
-		"c/ns/theirs": {},
-	}
-	got := withoutReplaced([]xds.Report{
-		{Fleet: "c/ns/ours", Proxy: "old"}, {Fleet: "c/ns/ours", Proxy: "lost"},
-		{Fleet: "c/ns/ours", Proxy: "starting", Connected: true}, {Fleet: "c/ns/theirs", Proxy: "old"},
-	}, func(name string) (store.Fleet, bool) { f, ok := fleets[name]; return f, ok })
-	var names []string
-	for _, p := range got {
-		names = append(names, p.Fleet+" "+p.Proxy)
-	}
-	if want := "c/ns/ours lost, c/ns/ours starting, c/ns/theirs old"; strings.Join(names, ", ") != want {
-		t.Errorf("the proxies are %s, want %s", names, want)
-	}
-}
-
 // TestEveryTermGetsFullReports: status writes wait until all replicas have sent a new leader their full reports.
 func TestEveryTermGetsFullReports(t *testing.T) {
 	for _, c := range []struct {
@@ -186,10 +166,10 @@ func TestEveryTermGetsFullReports(t *testing.T) {
 		{"what was told in another term counts", 6, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			leader := newAcks("a", slog.New(slog.DiscardHandler))
-			leader.lead(5)
+			leader := newAcks()
+			leader.Lead(5)
 			leader.receive(reportBatch{Session: "b@1", Term: c.before, Full: true})
-			leader.lead(7)
+			leader.Lead(7)
 			if got := leader.complete([]string{"b@1"}); got != c.want {
 				t.Errorf("complete: %v", got)
 			}
@@ -205,8 +185,8 @@ func TestEveryTermGetsFullReports(t *testing.T) {
 // before another replica notices the restart.
 func TestRestartedLeaderGetsFullReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newAcks("b", slog.New(slog.DiscardHandler))
-		b.local(xds.Report{Fleet: "c/ns/gw", Proxy: "p", Connected: true, Acked: 1})
+		b := newAcks()
+		b.Local(xds.Report{Fleet: "c/ns/gw", Proxy: "p", Connected: true, Acked: 1})
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
@@ -242,10 +222,10 @@ func proxyNamesOf(all []xds.Report) (out []string) {
 // that was too large, and repeated it forever.
 func TestReportsOfManyProxiesAreDivided(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
-	own, leader := newAcks("r", log), newAcks("leader", log)
+	own, leader := newAcks(), newAcks()
 	long := strings.Repeat("x", 1000)
 	for i := range 30_000 {
-		own.local(xds.Report{Fleet: "f", Proxy: fmt.Sprint(i), Connected: true,
+		own.Local(xds.Report{Fleet: "f", Proxy: fmt.Sprint(i), Connected: true,
 			Rejected: []xds.Rejection{{Message: long}}})
 	}
 	leader.receive(reportBatch{Session: "r@1", Full: true,
@@ -277,9 +257,9 @@ func TestReportsOfManyProxiesAreDivided(t *testing.T) {
 // TestProxiesAreAwaitedAfterAllReplicasHaveStarted: until the Envoys of a fleet that is not provisioned have
 // reconnected, their number is unknown. Their Gateway stays programmed meanwhile, unless none reconnects.
 func TestProxiesAreAwaitedAfterAllReplicasHaveStarted(t *testing.T) {
-	leader, looks := newAcks("a", slog.New(slog.DiscardHandler)), 0
+	leader, looks := newAcks(), 0
 	now := leader.started
-	leader.now, leader.recheckAll = func() time.Time { return now }, func() { looks++ }
+	leader.now, leader.hooks.RecheckAll = func() time.Time { return now }, func() { looks++ }
 	look := func() status.Convergence {
 		leader.refresh(func(string) bool { return true }, func(string) []string { return nil })
 		return leader.converged("c/ns/gw", 7, record.Key{}, nil)
@@ -302,7 +282,7 @@ func TestProxiesAreAwaitedAfterAllReplicasHaveStarted(t *testing.T) {
 // TestReached: the index that all proxies of a fleet have ACKed is correct after each report, although it is not
 // recomputed each time.
 func TestReached(t *testing.T) {
-	a := newAcks("r", slog.New(slog.DiscardHandler))
+	a := newAcks()
 	report := func(proxy string, acked uint64, rejected ...xds.Rejection) {
 		a.receive(reportBatch{Session: "s@1", Reports: []xds.Report{{Fleet: "f", Proxy: proxy, Connected: true,
 			Acked: acked, Rejected: rejected}}})
@@ -330,4 +310,30 @@ func TestReached(t *testing.T) {
 			t.Errorf("step %d: got %d, %v; want %d, %v", i, got, rejects, step.want, step.rejects)
 		}
 	}
+}
+
+// newAcks returns Acks whose hooks do nothing.
+func newAcks() *Acks {
+	return NewAcks(slog.New(slog.DiscardHandler),
+		Hooks{Changed: func() {}, Reported: func(string, bool) {}, RecheckAll: func() {}, Received: func() {}})
+}
+
+func TestReportsOfReleases(t *testing.T) {
+	fixtures.Message(t, "reports", new(reportBatch), fixtures.JSON)
+}
+
+// FuzzReports passes arbitrary bytes to the leader. A message from a replica of another version, or with damaged
+// memory, must affect nothing but itself.
+func FuzzReports(f *testing.F) {
+	f.Add([]byte(`{"session": "a@1", "full": true, "reports": [{"Fleet": "dev/default/gw", "Proxy": "p", ` +
+		`"Connected": true, "Rejected": [{"Parts": {"x": "y"}}]}]}`))
+	f.Add([]byte(`null`))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		leader := newAcks()
+		leader.Lead(1)
+		_, _ = leader.HandleReports(t.Context(), "b-1", body)
+		leader.refresh(func(string) bool { return true }, func(string) []string { return nil })
+		leader.converged("dev/default/gw", 1, record.Key{}, nil)
+		leader.rejections()
+	})
 }

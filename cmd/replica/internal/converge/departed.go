@@ -1,8 +1,9 @@
-package replica
+package converge
 
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -17,22 +18,24 @@ import (
 // podCheckInterval is the interval at which the pods of connected proxies are checked.
 const podCheckInterval = 3 * time.Minute
 
-// departed holds the proxies whose pods were deleted while they were connected. Their certificates remain valid for
+// Departed holds the proxies whose pods were deleted while they were connected. Their certificates remain valid for
 // days, but such a proxy is neither served nor issued another certificate.
-type departed struct {
+type Departed struct {
 	mu    sync.Mutex
 	since map[xds.Identity]time.Time
 }
 
-func (d *departed) has(who xds.Identity) bool {
+// Has reports whether the pod of a proxy was deleted.
+func (d *Departed) Has(who xds.Identity) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, gone := d.since[who]
 	return gone
 }
 
-func (d *departed) refuse(who xds.Identity) error {
-	if d.has(who) {
+// Refuse implements xds.Config.Refuse.
+func (d *Departed) Refuse(who xds.Identity) error {
+	if d.Has(who) {
 		return errors.New("the pod of this proxy was deleted, so its certificate is no longer accepted")
 	}
 	return nil
@@ -41,7 +44,7 @@ func (d *departed) refuse(who xds.Identity) error {
 // note records the connected proxies of a cluster whose pods do not exist, and returns how many are new. The pods must
 // have been listed after the proxies were seen connected. One wrong list must not cut off a fleet: a pod that reappears
 // is served again, and a list without any of the proxies is ignored.
-func (d *departed) note(connected []xds.Identity, there map[string]bool, now time.Time) int {
+func (d *Departed) note(connected []xds.Identity, there map[string]bool, now time.Time) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.since == nil {
@@ -57,7 +60,7 @@ func (d *departed) note(connected []xds.Identity, there map[string]bool, now tim
 	}
 	before := len(d.since)
 	for _, who := range connected {
-		if _, known := d.since[who]; !known && isUID(who.Proxy) && !there[who.Proxy] {
+		if _, known := d.since[who]; !known && IsUID(who.Proxy) && !there[who.Proxy] {
 			d.since[who] = now
 		}
 	}
@@ -65,7 +68,7 @@ func (d *departed) note(connected []xds.Identity, there map[string]bool, now tim
 }
 
 // clusters returns the clusters of departed proxies.
-func (d *departed) clusters() []string {
+func (d *Departed) clusters() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	of := map[string]bool{}
@@ -75,46 +78,57 @@ func (d *departed) clusters() []string {
 	return slices.Collect(maps.Keys(of))
 }
 
-// isUID reports whether a proxy's name is the UID of a pod. Proxies that are started by hand have other names.
-func isUID(proxy string) bool { return len(proxy) == 36 && strings.Count(proxy, "-") == 4 }
+// IsUID reports whether a proxy's name is the UID of a pod. Proxies that are started by hand have other names.
+func IsUID(proxy string) bool { return len(proxy) == 36 && strings.Count(proxy, "-") == 4 }
 
-// checkPods periodically disconnects the proxies of deleted pods, until ctx is done.
-func (r *replica) checkPods(ctx context.Context) error {
-	loop.Every(ctx, podCheckInterval, func() { r.disconnectDeletedPods(ctx) })
+// PodChecker finds the connected proxies whose pods were deleted.
+type PodChecker struct {
+	Departed *Departed
+	Server   *xds.Server
+	// InPods reports whether the proxies of a fleet run in pods that Fleetgate has created.
+	InPods func(fleet string) bool
+	// Lister returns the function that lists the UIDs of those pods in a cluster, or nil if there is none.
+	Lister func(cluster string) func(context.Context) (map[string]bool, error)
+	Log    *slog.Logger
+}
+
+// Run periodically disconnects the proxies of deleted pods, until ctx is done.
+func (c *PodChecker) Run(ctx context.Context) error {
+	loop.Every(ctx, podCheckInterval, func() { c.disconnectDeletedPods(ctx) })
 	return nil
 }
 
 // disconnectDeletedPods ends the streams of proxies whose pods were deleted. If a cluster's API server does not answer,
 // its proxies keep their streams.
-func (r *replica) disconnectDeletedPods(ctx context.Context) {
+func (c *PodChecker) disconnectDeletedPods(ctx context.Context) {
 	connected := map[string][]xds.Identity{}
-	for _, who := range r.xds.Identities() {
-		if entry, _ := r.db.Fleet(who.Fleet()); entry.Provisioned || r.cfg.EdgeOf != "" {
+	for _, who := range c.Server.Identities() {
+		if c.InPods(who.Fleet()) {
 			connected[who.Cluster] = append(connected[who.Cluster], who)
 		}
 	}
-	for _, cluster := range r.departed.clusters() { // their pods may exist after all
+	for _, cluster := range c.Departed.clusters() { // their pods may exist after all
 		if _, asked := connected[cluster]; !asked {
 			connected[cluster] = nil
 		}
 	}
 	var running sync.WaitGroup
 	for cluster, proxies := range connected {
-		c := r.members.get(cluster)
-		if c == nil || c.infrastructure == nil {
+		pods := c.Lister(cluster)
+		if pods == nil {
 			continue
 		}
 		running.Go(func() {
-			there, err := c.infrastructure.Pods(ctx)
+			there, err := pods(ctx)
 			if err != nil {
-				r.log.Debug("cannot determine which pods were deleted", "cluster", cluster, "err", err)
+				c.Log.Debug("cannot determine which pods were deleted", "cluster", cluster, "err", err)
 				return
 			}
-			if n := r.departed.note(proxies, there, time.Now()); n > 0 {
-				r.log.Info("disconnected proxies whose pods were deleted", "cluster", cluster, "proxies", n)
+			if n := c.Departed.note(proxies, there, time.Now()); n > 0 {
+				c.Log.Info("disconnected proxies whose pods were deleted", "cluster", cluster, "proxies", n)
 			}
 		})
 	}
 	running.Wait()
-	r.xds.Recheck()
+	c.Server.Recheck()
 }

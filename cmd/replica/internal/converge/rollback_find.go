@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"bytes"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/changes"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -37,6 +38,9 @@ func (v routeVersions) served() *store.Content {
 	}
 	return v.newest
 }
+
+// Served returns the content of a record that proxies are to run, nil = none. rec may be nil.
+func Served(rec *store.Record) *store.Content { return routeVersionsOf(rec).served() }
 
 // before returns the state before an entry of the history.
 func (v routeVersions) before(p store.Past) routeVersions {
@@ -130,8 +134,18 @@ func isEdit(before, after *store.Content) bool {
 	if spec := specOf(before); len(spec) > 0 && bytes.Equal(spec, specOf(after)) {
 		return false
 	}
-	return objectVersion(before) != objectVersion(after) &&
-		len(differences(record.KindRoute, payloadOf(before), payloadOf(after))) > 0
+	if objectVersion(before) == objectVersion(after) {
+		return false
+	}
+	differences, err := changes.Between(record.KindRoute, payloadOf(before), payloadOf(after))
+	return err != nil || len(differences) > 0
+}
+
+func payloadOf(c *store.Content) []byte {
+	if c == nil {
+		return nil
+	}
+	return c.Payload
 }
 
 // specOf returns the spec that a route was compiled from, nil = it was not kept.

@@ -1,4 +1,4 @@
-package replica
+package converge
 
 import (
 	"slices"
@@ -14,10 +14,10 @@ import (
 
 // noWeaker returns an error if an earlier content of a route could admit requests that are refused now, or that were
 // refused before the route was deleted. access identifies the AccessPolicies that the content would have today.
-func (r *replica) noWeaker(key record.Key, earlier store.Content, newest *store.Content, access string) error {
+func (v *Versions) noWeaker(key record.Key, earlier store.Content, newest *store.Content, access string) error {
 	const remedy = ". What is served has not changed; apply the version that you want"
 	switch {
-	case access != "" && (access == record.ReasonNotEnforced || r.db.Level() < format.Policies):
+	case access != "" && (access == record.ReasonNotEnforced || v.Store.Level() < format.Policies):
 		return refused("that version cannot be served with the route's AccessPolicy" + remedy)
 	case newest == nil && access == "" && record.AccessIn(earlier.Payload) != "":
 		return refused("that version had an AccessPolicy, which is gone: create the policy again first")
@@ -30,7 +30,7 @@ func (r *replica) noWeaker(key record.Key, earlier store.Content, newest *store.
 	if record.Unmarshal(earlier.Payload, &was) != nil || record.Unmarshal(newest.Payload, &is) != nil {
 		return nil // nothing of it is served
 	}
-	guarded, bySection := r.guardsAbove(key.Cluster, is.Parents)
+	guarded, bySection := v.guardsAbove(key.Cluster, is.Parents)
 	moves := was.Scope != is.Scope || !within(was.Parents, is.Parents)
 	widens := len(is.Hostnames) > 0 && (len(was.Hostnames) == 0 || !within(was.Hostnames, is.Hostnames))
 	if guarded && moves || bySection && widens {
@@ -44,7 +44,7 @@ func within[T comparable](some, all []T) bool {
 }
 
 // guardsAbove reports whether the parents of a route have AccessPolicies, and whether these differ between listeners.
-func (r *replica) guardsAbove(cluster string, parents []record.Parent) (guarded, bySection bool) {
+func (v *Versions) guardsAbove(cluster string, parents []record.Parent) (guarded, bySection bool) {
 	for parents = slices.Clone(parents); len(parents) > 0; parents = parents[1:] {
 		k := record.Key{Cluster: cluster, Namespace: parents[0].Namespace, Kind: record.KindGateway,
 			Name: parents[0].Name}
@@ -55,7 +55,7 @@ func (r *replica) guardsAbove(cluster string, parents []record.Parent) (guarded,
 			Parent   record.Parent // of a ListenerSet
 			Policies []record.Attached
 		}
-		_ = record.Unmarshal(r.committedPayload(k), &owner) // a parent that does not exist has none
+		_ = record.Unmarshal(v.committedPayload(k), &owner) // a parent that does not exist has none
 		if owner.Parent.Kind == "Gateway" {
 			parents = append(parents, owner.Parent)
 		}

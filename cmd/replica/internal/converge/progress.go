@@ -1,0 +1,98 @@
+// Package converge follows how the proxies of each fleet converge on what is committed. It collects their ACKs on the
+// leader, and decides which earlier version of a record they run if they reject the newest, or an operator does.
+package converge
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Progress compares what the proxies of fleets have ACKed with what is served. Only the leader knows all proxies.
+type Progress struct {
+	Store    *store.Store
+	Pipeline *serving.Pipeline
+	Acks     *Acks
+}
+
+// Converged returns how many proxies of a fleet have ACKed everything up to an index.
+func (p *Progress) Converged(fleet string, index uint64, part record.Key) status.Convergence {
+	state, _ := p.Store.Fleet(fleet)
+	return p.Acks.converged(fleet, p.Pipeline.Due(fleet, index), part, countedProxies(state))
+}
+
+// countedProxies returns the proxies of a fleet whose ACKs its status depends on, or nil for all that were seen within
+// presenceTimeout.
+func countedProxies(state store.Fleet) []string {
+	if state.Provisioned && state.Proxies == nil {
+		return []string{}
+	}
+	return state.Proxies
+}
+
+// AckedIndex returns the index that all proxies of a fleet have ACKed. If they have ACKed the fleet's last change, that
+// is math.MaxUint64, since there is nothing left to ACK.
+func (p *Progress) AckedIndex(fleet string) (uint64, bool) {
+	state, _ := p.Store.Fleet(fleet)
+	index, rejects := p.Acks.reached(fleet, countedProxies(state))
+	if index >= p.Pipeline.Due(fleet, math.MaxUint64) && index > 0 {
+		index = math.MaxUint64
+	}
+	return index, rejects
+}
+
+// Unconverged returns the fleets of a member cluster ("" = all) whose last change a proxy has not acknowledged.
+// unheard means that it is too early to tell for all of them.
+func (p *Progress) Unconverged(cluster string) (fleets []string, unheard bool) {
+	heard := false
+	for _, k := range p.Pipeline.Gateways() {
+		if cluster != "" && k.Cluster != cluster {
+			continue
+		}
+		fleet := record.FleetName(k.Cluster, k.Namespace, k.Name)
+		c := p.Converged(fleet, math.MaxUint64, k)
+		if heard, unheard = heard || !c.Early, true; c.Acked < c.Counted {
+			fleets = append(fleets, fleet)
+		}
+	}
+	return fleets, unheard && !heard
+}
+
+// Watch checks every second which proxies are connected to the live sessions. It runs on the leader.
+func (p *Progress) Watch(ctx context.Context, leader *shard.Leader) {
+	loop.Every(ctx, time.Second, func() {
+		live := leader.Live()
+		p.Acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, func(fleet string) []string {
+			state, _ := p.Store.Fleet(fleet)
+			return state.Proxies
+		})
+	})
+}
+
+// AwaitReports waits until every live replica has reported its proxies, but not for one that has fallen silent. It
+// returns false if ctx ends first.
+func (p *Progress) AwaitReports(ctx context.Context, leader *shard.Leader) bool {
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	deadline := time.Now().Add(2 * shard.Silence)
+	for {
+		names := slices.Collect(maps.Keys(leader.Live()))
+		if len(names) > 0 && p.Acks.complete(names) || time.Now().After(deadline) {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-tick.C:
+		}
+	}
+}

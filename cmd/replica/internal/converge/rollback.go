@@ -1,0 +1,169 @@
+package converge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// rollbackTimeout limits the work on a request, once a leader has answered.
+const rollbackTimeout = 20 * time.Second
+
+// RollBack carries out a request, once this replica serves everything up to the leader's commit index: it may lag
+// behind what the operator has seen.
+func (v *Versions) RollBack(ctx context.Context, q api.RollbackRequest, committed uint64) (answer api.RollbackAnswer,
+	err error) {
+	ctx, cancel := context.WithTimeout(ctx, rollbackTimeout)
+	defer cancel()
+	key := record.Key{Cluster: q.Cluster, Namespace: q.Namespace, Kind: record.KindRoute, Name: q.Kind + "/" + q.Name}
+	if err = v.Pipeline.Await(ctx, committed); err == nil {
+		answer, err = v.rollBack(ctx, key, q)
+	}
+	if err == nil && v.Pipeline.Await(ctx, answer.Index) == nil {
+		rec, _ := v.Store.Get(key) // the change is made, whether or not this can be read
+		answer.Problems = v.problemsOf(key, Served(rec))
+	}
+	return answer, err
+}
+
+// Refusal is an error that the author of a request can correct.
+type Refusal struct{ error }
+
+// HTTPStatus returns the status with which the admin API answers.
+func (Refusal) HTTPStatus() int { return http.StatusConflict }
+
+func refused(format string, args ...any) error { return Refusal{fmt.Errorf(format, args...)} }
+
+// rollBack changes which version of a route is served.
+func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackRequest) (none api.RollbackAnswer,
+	err error) {
+	rec, err := v.Store.Get(key)
+	if err != nil {
+		return none, err
+	}
+	now := routeVersionsOf(rec)
+	switch rolledBack := now.rolledBack(); {
+	case q.Undo && !rolledBack:
+		return none, refused("it is not rolled back")
+	case q.Undo:
+		return v.undo(ctx, rec, q.By)
+	case q.To > v.Store.Applied():
+		return none, refused("there is no index %d yet: see fleetgate history", q.To)
+	case q.To == 0 && rolledBack:
+		return v.amend(ctx, rec, q)
+	}
+	earlier, which, err := earlierVersion(v.Store, key, now, q.To)
+	if err != nil {
+		return none, Refusal{err}
+	}
+	if objectVersion(earlier) == objectVersion(now.newest) {
+		if now.rolledBack() {
+			return v.undo(ctx, rec, q.By)
+		}
+		return api.RollbackAnswer{Serves: fmt.Sprintf("the route itself has not changed since index %d", q.To)}, nil
+	}
+	if now.newest == nil {
+		which += " in place of the deleted route"
+	}
+	back, err := v.prepare(ctx, key, now, *earlier, q.Force)
+	if err != nil {
+		return none, err
+	}
+	return v.begin(ctx, key, back, termsOf(now, q, which), q.By)
+}
+
+// undo ends a rollback at the request of an operator.
+func (v *Versions) undo(ctx context.Context, rec *store.Record, by string) (api.RollbackAnswer, error) {
+	res, err := v.endRollback(ctx, rec, by, "the rollback was undone")
+	if err == nil && res.Code != "" {
+		err = refused("its rollback has changed in the meantime: see fleetgate history")
+	}
+	if rec.Absent {
+		return api.RollbackAnswer{Serves: "it is deleted again", Index: res.Index}, err
+	}
+	return api.RollbackAnswer{Serves: "the newest version is served", Index: res.Index}, err
+}
+
+// amend answers a request to roll back a route that is rolled back. It can change the reason and the end.
+func (v *Versions) amend(ctx context.Context, rec *store.Record, q api.RollbackRequest) (out api.RollbackAnswer,
+	err error) {
+	t := termsOf(routeVersionsOf(rec), q, "")
+	out = api.RollbackAnswer{Serves: t.serves(), RolledBack: true}
+	if q.Seconds > 0 || q.Reason != "" {
+		out, err = v.begin(ctx, rec.Key, store.Rollback{Content: rec.Rollback.Content, Replaces: rec.Rollback.Replaces},
+			t,
+			q.By)
+	}
+	out.Serves = "already rolled back (--to goes further): " + out.Serves
+	return out, err
+}
+
+// begin puts a prepared rollback in force.
+func (v *Versions) begin(ctx context.Context, key record.Key, back store.Rollback, t terms,
+	by string) (none api.RollbackAnswer, err error) {
+	back.Until, back.Reason = t.until, t.String()
+	res, err := v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: key, Rollback: &back,
+		Time: time.Now().Unix(), By: by, Why: back.Reason}})
+	if err == nil {
+		err = v.Store.WaitApplied(ctx, res.Index)
+	}
+	if err != nil {
+		return none, err
+	}
+	if rec, err := v.Store.Get(key); err != nil || res.Code != "" || !routeVersionsOf(rec).rolledBack() {
+		return none, Refusal{errChanged}
+	}
+	return api.RollbackAnswer{Serves: t.serves(), Index: res.Index, RolledBack: true}, nil
+}
+
+var errChanged = errors.New("the route has changed in the meantime: see fleetgate history, and try again")
+
+// terms describe a rollback. store.Rollback.Reason is their String.
+type terms struct {
+	which  string // the version
+	until  int64  // Unix seconds; 0 = until the route changes
+	reason string
+}
+
+const rolledBackPrefix = "rolled back: "
+
+// termsOf returns the terms of a request. What it does not state stays as it is in the rollback in force.
+func termsOf(now routeVersions, q api.RollbackRequest, which string) (t terms) {
+	if now.rolledBack() {
+		var rest string
+		t.which, rest, _ = strings.Cut(strings.TrimPrefix(now.rollback.Reason, rolledBackPrefix), " until ")
+		_, rest, _ = strings.Cut(rest, " (")
+		t.until, t.reason = now.rollback.Until, strings.TrimSuffix(rest, ")")
+	}
+	if which != "" {
+		t.which, t.until = which, 0
+	}
+	if q.Seconds > 0 {
+		t.until = time.Now().Unix() + q.Seconds
+	}
+	if q.Reason != "" {
+		t.reason = q.Reason
+	}
+	return t
+}
+
+func (t terms) serves() string {
+	if t.until == 0 {
+		return t.which + " until the route changes"
+	}
+	return t.which + " until " + time.Unix(t.until, 0).UTC().Format(time.DateTime) + " UTC, or the route changes"
+}
+
+func (t terms) String() string {
+	if t.reason == "" {
+		return rolledBackPrefix + t.serves()
+	}
+	return rolledBackPrefix + t.serves() + " (" + t.reason + ")"
+}

@@ -1,0 +1,87 @@
+package converge
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Versions decides which version of a record proxies are to run, if not the newest: the last good one of a record that
+// they reject (a pin), or an earlier one that an operator has asked for (a rollback). Only members of the group have
+// it.
+type Versions struct {
+	Store    *store.Store
+	Pipeline *serving.Pipeline
+	Acks     *Acks
+	Group    shard.Proposer
+	Shards   *shard.Manager // resolves the references of earlier versions
+	Log      *slog.Logger
+}
+
+// Maintain pins records that proxies reject, and removes pins of content that has changed. If proxies also reject a
+// reduced form of a record, that form is pinned next. It also ends rollbacks, and runs on the leader.
+func (v *Versions) Maintain(ctx context.Context) {
+	var prepared map[store.Key]time.Time // see endRollbacks
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-v.Acks.rejected:
+		case <-time.After(group.Tick(time.Second)): // for pins that could not be proposed, or are stale
+		}
+		v.removeStalePins(ctx)
+		prepared = v.endRollbacks(ctx, prepared)
+		for _, pin := range v.Acks.rejections() {
+			if !v.rejectedRollback(ctx, pin) && v.pinnable(pin) {
+				v.Log.Warn("proxies rejected a record: its previous version stays in use", "record", pin.Key, "form",
+					pin.Hash, "reason", pin.Reason)
+				v.propose(ctx, store.Command{Pin: &pin})
+			}
+		}
+	}
+}
+
+// removeStalePins removes pins of content that is no longer the newest.
+func (v *Versions) removeStalePins(ctx context.Context) {
+	for _, p := range v.Store.Pins() {
+		if rec, err := v.Store.Get(p.Key); err == nil && (rec == nil || !strings.HasPrefix(p.Hash, rec.Cur.Hash)) {
+			v.propose(ctx, store.Command{Unpin: &p})
+		}
+	}
+}
+
+// pinnable reports whether a pin concerns the newest content of its record, and is not covered by an existing pin.
+func (v *Versions) pinnable(pin store.Pin) bool {
+	rec, err := v.Store.Get(pin.Key)
+	if err != nil || rec == nil || !strings.HasPrefix(pin.Hash, rec.Cur.Hash) {
+		return false
+	}
+	return !slices.ContainsFunc(v.Store.Pins(), func(p store.Pin) bool {
+		return p.Key == pin.Key && p.Fleet == pin.Fleet && strings.HasPrefix(p.Hash, rec.Cur.Hash) &&
+			assemble.Rank(p.Hash) >= assemble.Rank(pin.Hash)
+	})
+}
+
+func (v *Versions) propose(ctx context.Context, cmd store.Command) {
+	if _, err := v.Group.Propose(ctx, cmd); err != nil && ctx.Err() == nil {
+		v.Log.Warn("a proposal was not accepted, retrying", "err", err)
+	}
+}
+
+// committedPayload returns the payload of a record, nil = there is none.
+func (v *Versions) committedPayload(k record.Key) []byte {
+	rec, err := v.Store.Get(k)
+	if err != nil || rec == nil {
+		return nil
+	}
+	return rec.Cur.Payload
+}
