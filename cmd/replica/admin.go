@@ -111,8 +111,8 @@ func (m clusterMetrics) Collect(out chan<- prometheus.Metric) {
 			held[h.Cluster] += h.Count
 		}
 	}
-	for _, c := range m.members.list() {
-		out <- prometheus.MustNewConstMetric(problemsDesc, prometheus.GaugeValue, float64(len(c.problems())), c.Name)
+	for _, c := range m.registry.List() {
+		out <- prometheus.MustNewConstMetric(problemsDesc, prometheus.GaugeValue, float64(len(c.Problems())), c.Name)
 		out <- prometheus.MustNewConstMetric(heldDesc, prometheus.GaugeValue, float64(held[c.Name]), c.Name)
 	}
 }
@@ -260,7 +260,7 @@ func (r *replica) setFleet(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	cluster, namespace, name := record.SplitName(f.Name)
-	if c := r.members.get(cluster); c == nil || len(c.Dirs) == 0 {
+	if c := r.registry.Get(cluster); c == nil || len(c.Dirs) == 0 {
 		http.Error(w,
 			fmt.Sprintf("%q is not a Gateway in a directory of manifests: the proxies of other Gateways are "+
 				"determined from their pods", f.Name), http.StatusForbidden)

@@ -10,9 +10,7 @@ import (
 // TestSetFleetIsOnlyForDirectories: setFleet does not know its caller, and in a cluster every pod can reach the admin
 // port.
 func TestSetFleetIsOnlyForDirectories(t *testing.T) {
-	r := &replica{members: newMembers(&memberCluster{ClusterConfig: ClusterConfig{Name: "dev",
-		Dirs: []string{"manifests"}}}, &memberCluster{ClusterConfig: ClusterConfig{Name: "prod", Kubeconfig: "file"}}),
-		ready: make(chan struct{})}
+	r := &replica{registry: newRegistry(t), ready: make(chan struct{})}
 	for _, c := range []struct {
 		name, kind, body string
 		want             int

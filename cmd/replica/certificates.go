@@ -86,16 +86,16 @@ func certificateServer(h http.Handler) *http.Server {
 
 // review asks the API server of a member cluster which pod a token belongs to, and finds the Gateway of that pod.
 func (r *replica) review(ctx context.Context, cluster, token string) (enroll.Pod, error) {
-	c := r.members.get(cluster)
+	c := r.registry.Get(cluster)
 	if c == nil { // it may be registered again soon, if the group was bootstrapped again
 		return enroll.Pod{}, fmt.Errorf("this replica has no member cluster %q", cluster)
 	}
-	if c.infrastructure == nil {
+	if c.Infrastructure == nil {
 		return enroll.Pod{}, fmt.Errorf("%w: Fleetgate runs no fleets in member cluster %q", enroll.ErrDenied, cluster)
 	}
-	pod, err := c.infrastructure.Review(ctx, token)
+	pod, err := c.Infrastructure.Review(ctx, token)
 	if err == nil {
-		pod.Gateway, err = c.infrastructure.GatewayOf(ctx, pod)
+		pod.Gateway, err = c.Infrastructure.GatewayOf(ctx, pod)
 	}
 	if err != nil && !errors.Is(err, enroll.ErrDenied) {
 		err = fmt.Errorf("member cluster %s: %w", cluster, err)

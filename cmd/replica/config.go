@@ -23,6 +23,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/loopback"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate"
 )
 
@@ -85,22 +86,7 @@ type Config struct {
 }
 
 // ClusterConfig is the configuration of a member cluster: an API server, or directories of manifests.
-type ClusterConfig struct {
-	Name       string      `json:"name"`
-	Kubeconfig string      `json:"kubeconfig,omitempty"`
-	Context    string      `json:"context,omitempty"`   // in the kubeconfig, "" = its current one
-	InCluster  bool        `json:"inCluster,omitempty"` // the cluster in which this replica runs
-	Dirs       []string    `json:"dirs"`
-	StatusDir  string      `json:"statusDir"`
-	Addresses  []string    `json:"addresses,omitempty"` // addresses of Gateways whose fleets are not provisioned
-	Scope      scope.Scope `json:"scope,omitzero"`
-
-	// Where Envoys provisioned in this cluster reach the group, "" = --fleet-xds and --fleet-certificates.
-	XDS          string `json:"xds,omitempty"`
-	Certificates string `json:"certificates,omitempty"`
-
-	authority []byte // PEM certificate of the CA of the cluster's edge replicas, nil = it has none
-}
+type ClusterConfig = registry.ClusterConfig
 
 // setting is one configuration option. It can be set by flag (--name), environment (FLEETGATE_NAME) and file (name:),
 // in that order of precedence.
@@ -115,18 +101,7 @@ func text(at func(*Config) *string) func(*Config, []string) error {
 }
 
 func hostPort(at func(*Config) *string) func(*Config, []string) error {
-	return func(c *Config, v []string) error { *at(c) = v[0]; return checkHostPort(v[0]) }
-}
-
-func checkHostPort(s string) error {
-	_, port, err := net.SplitHostPort(s)
-	if err != nil {
-		return fmt.Errorf("%q is not host:port", s)
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return fmt.Errorf("%q: the port must be a number from 1 to 65535", s)
-	}
-	return nil
+	return func(c *Config, v []string) error { *at(c) = v[0]; return registry.CheckHostPort(v[0]) }
 }
 
 // settings returns all options, in the order in which help lists them.
@@ -248,7 +223,7 @@ func setPeers(c *Config, v []string) error {
 	c.Peers = v
 	var errs []error
 	for _, p := range v {
-		errs = append(errs, checkHostPort(p))
+		errs = append(errs, registry.CheckHostPort(p))
 	}
 	return errors.Join(errs...)
 }
@@ -313,16 +288,6 @@ func setAccessPrograms(c *Config, values []string) error {
 	return errors.Join(errs...)
 }
 
-// cluster returns the configuration of a member cluster that has an API server, or nil.
-func (c *Config) cluster(name string) *ClusterConfig {
-	for i := range c.Clusters {
-		if m := &c.Clusters[i]; m.Name == name && len(m.Dirs) == 0 {
-			return m
-		}
-	}
-	return nil
-}
-
 // setClusters parses values such as name=a,dir=b,dir=c, one for each cluster.
 func setClusters(c *Config, values []string) error {
 	c.Clusters = nil
@@ -350,10 +315,10 @@ func setClusters(c *Config, values []string) error {
 				m.Addresses = append(m.Addresses, value)
 			case "xds":
 				m.XDS = value
-				errs = append(errs, checkHostPort(value))
+				errs = append(errs, registry.CheckHostPort(value))
 			case "certificates":
 				m.Certificates = value
-				errs = append(errs, checkHostPort(value))
+				errs = append(errs, registry.CheckHostPort(value))
 			case "namespace":
 				namespaces = append(namespaces, value)
 			case "fleets-in":
@@ -552,25 +517,17 @@ func (c *Config) derive() {
 		c.FleetXDS = c.XDSAdvertise
 	}
 	if c.FleetCertificates == "" {
-		c.FleetCertificates = c.certificatesBeside(c.FleetXDS)
+		c.FleetCertificates = c.reach().CertificatesBeside(c.FleetXDS)
 	}
 	for i := range c.Clusters {
 		m := &c.Clusters[i]
-		m.XDS, m.Certificates = c.reachedAt(m.XDS, m.Certificates)
+		m.XDS, m.Certificates = c.reach().At(m.XDS, m.Certificates)
 	}
 	c.deriveKeyPaths()
 	if len(c.Peers) == 0 && c.Advertise != "" {
 		c.Peers = []string{c.Advertise}
 	}
 	_ = c.readAddress() // stored by a running replica; a replica that starts calls locate later
-}
-
-// certificatesBeside returns the default address of the certificate port: the host of xDS, with the port of
-// --certificates-listen.
-func (c *Config) certificatesBeside(xds string) string {
-	host, _, _ := net.SplitHostPort(xds)
-	_, port, _ := net.SplitHostPort(c.CertificatesListen)
-	return net.JoinHostPort(host, port)
 }
 
 // problems returns an error for each setting that is missing or conflicts with others.
@@ -596,7 +553,7 @@ func (c *Config) problems() []error {
 			"authentication, and it shows the names and addresses of all clusters: listen on 127.0.0.1", c.AdminListen))
 	}
 	for _, from := range c.ClustersFrom {
-		if c.cluster(from.cluster) == nil && c.VoterIn == "" { // a voter reads it from the store
+		if c.registry().Cluster(from.cluster) == nil && c.VoterIn == "" { // a voter reads it from the store
 			errs = append(errs, fmt.Errorf("--clusters-from %s=%s/%s: there is no --cluster %s with an API server",
 				from.kind, from.cluster, from.namespace, from.cluster))
 		}
@@ -616,13 +573,13 @@ func clusterProblems(clusters []ClusterConfig) []error {
 			errs = append(errs, fmt.Errorf("--cluster %s: the name is used twice: choose another", m.Name))
 		}
 		seen[m.Name] = true
-		errs = append(errs, m.reachProblems()...)
+		errs = append(errs, reachProblems(m)...)
 	}
 	return errs
 }
 
 // reachProblems returns an error unless exactly one source of the cluster's objects is configured.
-func (m ClusterConfig) reachProblems() []error {
+func reachProblems(m ClusterConfig) []error {
 	ways := 0
 	for _, given := range []bool{m.Kubeconfig != "", m.InCluster, len(m.Dirs) > 0} {
 		if given {

@@ -18,8 +18,8 @@ import (
 // clusters.
 func (r *replica) held() []shard.Held {
 	out := r.manager.Held()
-	for _, c := range r.members.list() {
-		if src, ok := c.source.(member.DeletionHolder); ok {
+	for _, c := range r.registry.List() {
+		if src, ok := c.Source.(member.DeletionHolder); ok {
 			for _, h := range src.Held() {
 				out = append(out, shard.NewHeld(c.Name, h.Reason, h.Objects))
 			}

@@ -97,18 +97,18 @@ func (r *replica) withoutUnsealable(cluster string, records []*store.Record) ([]
 
 // followGroup starts the tasks that an edge replica runs instead of joining a group.
 func (r *replica) followGroup(run func(string, func(context.Context) error)) error {
-	c := r.members.list()[0]
-	source, ok := c.source.(*kube.Source)
+	c := r.registry.List()[0]
+	source, ok := c.Source.(*kube.Source)
 	if !ok {
 		return fmt.Errorf("member cluster %s has no API server", c.Name)
 	}
 	source.Only(serving.EndpointKinds...)
 	endpoints := serving.NewOwnEndpoints(c.Name, r.pipe)
-	c.valve.deliver = endpoints.Observe
+	c.DeliverTo(endpoints.Observe)
 	run("following the group", r.follower.Run)
 	run("aligning the indexes of fleets", r.pipe.AlignEdge)
 	run("watching the endpoints of the cluster", func(ctx context.Context) error {
-		r.keepFollowing(ctx, c)
+		r.registry.KeepFollowing(ctx, c)
 		return nil
 	})
 	run("comparing endpoints with those of the group", endpoints.Run)

@@ -25,8 +25,8 @@ func (r *replica) asEdge(v *api.View) {
 	if err := r.follower.Trouble(); err != nil && !v.Edge.Connected {
 		v.Edge.Trouble = err.Error()
 	}
-	for _, c := range r.members.list() {
-		for _, p := range c.problems() {
+	for _, c := range r.registry.List() {
+		for _, p := range c.Problems() {
 			v.Edge.Problems = append(v.Edge.Problems, p.String())
 		}
 	}

@@ -2,10 +2,7 @@ package replica
 
 import (
 	"context"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -19,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -63,8 +61,8 @@ func checkEdge(p enroll.Pod) error {
 // edgeManifests returns the manifests of a registered cluster's edge replicas, or moves its proxies back to the group.
 func (r *replica) edgeManifests(ctx context.Context, q api.EdgeRequest) (answer api.ClusterAnswer, err error) {
 	if q.Remove {
-		return answer, r.changeCluster(ctx, q.Cluster, func(c *store.Cluster) {
-			if usesEdgeReplicas(*c) {
+		return answer, r.registry.Change(ctx, q.Cluster, func(c *store.Cluster) {
+			if registry.UsesEdgeReplicas(*c) {
 				c.Edge = nil
 			}
 		})
@@ -78,27 +76,24 @@ func (r *replica) edgeManifests(ctx context.Context, q api.EdgeRequest) (answer 
 	if err != nil {
 		return answer, fmt.Errorf("reading the CA certificate of this replica: %w", err)
 	}
-	_, certificates := r.cfg.reachedAt(entry.XDS, entry.Certificates)
+	_, certificates := r.cfg.reach().At(entry.XDS, entry.Certificates)
 	if entry.Voter { // it has all configuration, even while other clusters are unreachable
 		certificates = r.cfg.FleetCertificates
 	}
-	w, err := mergeWorkload(entry.EdgeWorkload, q.Workload)
+	w, err := registry.MergeWorkload(entry.EdgeWorkload, q.Workload)
 	if err != nil {
 		return answer, err
 	}
 	manifests, err := registration.Edge{Cluster: q.Cluster, Audience: fleet.Audience(q.Cluster), Image: r.cfg.FleetImage,
 		Group: certificates, Authority: authority, HasViewRole: entry.Voter || entry.Home}.Manifests()
 	if err == nil {
-		manifests, err = workloadOf(w).Adapt(manifests)
+		manifests, err = registry.WorkloadOf(w).Adapt(manifests)
 	}
 	if err == nil {
-		err = r.keepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.EdgeWorkload })
+		err = r.registry.KeepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.EdgeWorkload })
 	}
 	return api.ClusterAnswer{Manifests: manifests, Workload: &w}, err
 }
-
-// usesEdgeReplicas reports whether the Envoys of a cluster use edge replicas, as opposed to a voter or the group.
-func usesEdgeReplicas(c store.Cluster) bool { return c.Edge != nil && len(c.Edge.Authority) > 0 }
 
 // edgeCall is the name of the call by which the leader learns of edge replicas.
 const edgeCall = "edge"
@@ -130,30 +125,12 @@ func (r *replica) handleEdge(ctx context.Context, _ string, body []byte) ([]byte
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("decoding the offer of an edge replica: %w", err)
 	}
-	if err := checkOffer(q.Edge); err != nil {
+	if err := registry.CheckOffer(q.Edge); err != nil {
 		return nil, err
 	}
 	if entry, _ := r.db.Cluster(q.Cluster); reflect.DeepEqual(entry.Edge, &q.Edge) {
 		return nil, nil
 	}
 	r.log.Info("the Envoys of a member cluster move to its edge replicas", "cluster", q.Cluster, "xds", q.Edge.XDS)
-	return nil, r.changeCluster(ctx, q.Cluster, func(c *store.Cluster) { c.Edge = &q.Edge })
-}
-
-// maxAuthority limits the size of a CA certificate in bytes.
-const maxAuthority = 16 << 10
-
-// checkOffer returns an error for an offer that no proxy could use.
-func checkOffer(e store.Edge) error {
-	if err := errors.Join(checkHostPort(e.XDS), checkHostPort(e.Certificates)); err != nil {
-		return fmt.Errorf("edge replicas cannot be reached: %w: correct their --fleet-xds", err)
-	}
-	block, _ := pem.Decode(e.Authority)
-	if block == nil || len(e.Authority) > maxAuthority {
-		return errors.New("the CA certificate of edge replicas (--proxy-ca) is not in PEM format")
-	}
-	if _, err := x509.ParseCertificate(block.Bytes); err != nil {
-		return fmt.Errorf("the CA certificate of edge replicas (--proxy-ca): %w", err)
-	}
-	return nil
+	return nil, r.registry.Change(ctx, q.Cluster, func(c *store.Cluster) { c.Edge = &q.Edge })
 }

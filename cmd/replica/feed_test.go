@@ -7,13 +7,11 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
-	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
@@ -95,32 +93,6 @@ func TestSecretsAreSealedForTheEdge(t *testing.T) {
 		}
 		if (&replica{key: keys[0]}).checkSealed(rec) == nil || bytes.Contains(c.Payload, []byte("private")) {
 			t.Error("the stored secret opens without the edge replica's key")
-		}
-	}
-}
-
-// TestOffersThatAreRefused checks that the group rejects an offer with which Envoys could not reach any edge replica.
-func TestOffersThatAreRefused(t *testing.T) {
-	a, err := pki.NewAuthority(t.TempDir(), "proxies")
-	if err != nil {
-		t.Fatal(err)
-	}
-	authority, err := os.ReadFile(a.CertFile())
-	if err != nil {
-		t.Fatal(err)
-	}
-	good := store.Edge{XDS: "edge:18000", Certificates: "edge:18001", Authority: authority}
-	if err := checkOffer(good); err != nil {
-		t.Errorf("a good offer: %v", err)
-	}
-	for name, spoil := range map[string]func(*store.Edge){
-		"no port":          func(e *store.Edge) { e.XDS = "edge" },
-		"no certificate":   func(e *store.Edge) { e.Authority = []byte("-----BEGIN CERTIFICATE-----\n") },
-		"a long authority": func(e *store.Edge) { e.Authority = bytes.Repeat(authority, 100) },
-	} {
-		bad := good
-		if spoil(&bad); checkOffer(bad) == nil {
-			t.Errorf("%s is accepted", name)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/loadtest/fixtures"
 	"github.com/fleetgate/fleetgate/translate"
@@ -165,7 +166,7 @@ func hashesOf(t *testing.T, db *store.Store) map[store.Key]string {
 
 func (v releasedVolume) hasRegistrationAndHistory() {
 	member, _ := v.db.Cluster("c2")
-	access, err := v.key.Open(member.Access, accessContext("c2"))
+	access, err := v.key.Open(member.Access, registry.AccessContext("c2"))
 	if err != nil || !bytes.Contains(access, []byte(member.Server)) || member.Edge == nil {
 		v.Errorf("the registration of c2 is %+v: %v", member, err)
 	}

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -25,24 +25,19 @@ func (r *replica) provision(ctx context.Context, authority []byte) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { rollout.run(ctx) })
-	r.members.each(ctx, func(ctx context.Context, c *memberCluster) {
-		if c.infrastructure == nil {
+	r.registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
+		if c.Infrastructure == nil {
 			r.forgetFleets(ctx, c.Name)
 			return
 		}
 		p := r.provisionerOf(c, authority)
 		p.Rollout = rollout
-		c.provisioner.Store(p)
-		defer c.provisioner.Store(nil)
+		c.Provisioner.Store(p)
+		defer c.Provisioner.Store(nil)
 		if err := p.Run(ctx); err != nil && ctx.Err() == nil {
 			p.Log.Error("fleets are not provisioned", "err", err)
 		}
 	})
-}
-
-// runsFleets reports whether Fleetgate runs the Envoys of the Gateways in a namespace.
-func (c *memberCluster) runsFleets(namespace string) bool {
-	return c.infrastructure != nil && c.Scope.RunsFleets(namespace)
 }
 
 // forgetFleets removes the states of fleets in a cluster where Fleetgate no longer runs Envoys.
@@ -58,13 +53,13 @@ func (r *replica) forgetFleets(ctx context.Context, cluster string) {
 	}
 }
 
-func (r *replica) provisionerOf(c *memberCluster, authority []byte) *fleet.Provisioner {
+func (r *replica) provisionerOf(c *registry.Cluster, authority []byte) *fleet.Provisioner {
 	return fleet.NewProvisioner(fleet.Config{
-		Cluster: c.infrastructure, Log: r.log.With("cluster", c.Name),
+		Cluster: c.Infrastructure, Log: r.log.With("cluster", c.Name),
 		Install: fleet.Install{Image: r.cfg.FleetImage, XDS: c.XDS, Certificates: c.Certificates,
-			ServerName: pki.ServerName, Authority: c.trusted(authority), PullSecrets: r.cfg.ProxyPullSecrets},
+			ServerName: pki.ServerName, Authority: c.Trusted(authority), PullSecrets: r.cfg.ProxyPullSecrets},
 		Decide: func(namespace, gateway string) (fleet.Gateway, fleet.Decision) {
-			if !c.runsFleets(namespace) {
+			if !c.RunsFleets(namespace) {
 				return fleet.Gateway{}, fleet.Forget
 			}
 			return r.decide(c.Name, namespace, gateway)
@@ -77,15 +72,6 @@ func (r *replica) provisionerOf(c *memberCluster, authority []byte) *fleet.Provi
 	})
 }
 
-// trusted returns the CA certificates that the pods of fleets trust: the group's and, if the cluster has edge replicas,
-// theirs too. While a fleet moves from one to the other, its pods may connect to either.
-func (c *memberCluster) trusted(group []byte) []byte {
-	if c.authority == nil {
-		return group
-	}
-	return slices.Concat(bytes.TrimSpace(group), []byte("\n"), c.authority)
-}
-
 // touchFleets queues the fleets of changed Gateways for reconciliation, if this replica provisions.
 func (r *replica) touchFleets(keys []record.Key) {
 	if !r.leading.Load() {
@@ -95,8 +81,8 @@ func (r *replica) touchFleets(keys []record.Key) {
 		if k.Kind != record.KindGateway {
 			continue
 		}
-		if c := r.members.get(k.Cluster); c != nil && c.provisioner.Load() != nil {
-			c.provisioner.Load().Recheck(k.Namespace, k.Name)
+		if c := r.registry.Get(k.Cluster); c != nil && c.Provisioner.Load() != nil {
+			c.Provisioner.Load().Recheck(k.Namespace, k.Name)
 		}
 	}
 }
@@ -239,8 +225,8 @@ func (r *replica) checkPods(ctx context.Context) error {
 			return entry.Provisioned || r.cfg.EdgeOf != ""
 		},
 		Lister: func(cluster string) func(context.Context) (map[string]bool, error) {
-			if c := r.members.get(cluster); c != nil && c.infrastructure != nil {
-				return c.infrastructure.Pods
+			if c := r.registry.Get(cluster); c != nil && c.Infrastructure != nil {
+				return c.Infrastructure.Pods
 			}
 			return nil
 		}}

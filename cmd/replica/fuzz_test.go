@@ -21,8 +21,8 @@ func FuzzAdmin(f *testing.F) {
 	}
 	c := replicatest.NewCommitted(f)
 	r := &replica{db: c.DB, pipe: newPipeline(f, c, nil),
-		members: newMembers(&memberCluster{ClusterConfig: ClusterConfig{Name: "dev", Dirs: []string{"manifests"}}}),
-		ready:   make(chan struct{})}
+		registry: newRegistry(f),
+		ready:    make(chan struct{})}
 	pages := map[string]http.HandlerFunc{"/v1/fleets": r.setFleet, "/v1/deletions/release": r.postRelease,
 		"/v1/clusters/register": r.postCluster("register"), "/v1/shards/place": r.postPlace,
 		"/v1/replicas/drain": r.postDrain}

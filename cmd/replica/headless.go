@@ -5,6 +5,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/xbackend"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -12,20 +13,20 @@ import (
 // selectPods finds the pods that XBackends select, in all clusters that have an API server, while this replica leads.
 // For a directory there are no pods to find: its author writes the EndpointSlices.
 func (r *replica) selectPods(ctx context.Context) {
-	r.members.each(ctx, func(ctx context.Context, c *memberCluster) {
-		if c.infrastructure == nil {
+	r.registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
+		if c.Infrastructure == nil {
 			return
 		}
 		k := xbackend.NewController(xbackend.Config{
-			Cluster: c.infrastructure, Log: r.log.With("cluster", c.Name),
+			Cluster: c.Infrastructure, Log: r.log.With("cluster", c.Name),
 			Wanted: func(namespace, xbackend string) (*xbackend.Selection, bool) {
 				return r.selection(c.Name, namespace, xbackend)
 			},
 			All:  func() [][2]string { return r.selectionsOf(c.Name) },
 			Tell: func(s xbackend.Selection, problem string) { r.notifySelection(c.Name, s, problem) },
 		})
-		c.backends.Store(k)
-		defer c.backends.Store(nil)
+		c.Backends.Store(k)
+		defer c.Backends.Store(nil)
 		if err := k.Run(ctx); err != nil && ctx.Err() == nil {
 			k.Log.Error("the pods of XBackends are not selected", "err", err)
 		}
@@ -38,9 +39,9 @@ func (r *replica) touchSelections(keys []record.Key) {
 		return
 	}
 	for _, k := range keys {
-		if c := r.members.get(k.Cluster); c != nil && c.backends.Load() != nil {
+		if c := r.registry.Get(k.Cluster); c != nil && c.Backends.Load() != nil {
 			_, namespace, name := translate.ObjectOf(k)
-			c.backends.Load().Add(namespace, name)
+			c.Backends.Load().Add(namespace, name)
 		}
 	}
 }

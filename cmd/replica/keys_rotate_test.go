@@ -15,6 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate"
@@ -55,7 +56,7 @@ func TestResealing(t *testing.T) {
 	c.Propose(store.Op{Key: k, Content: compiled(ringOf(a), "earlier")})
 	c.Propose(store.Op{Key: k, Content: compiled(ringOf(b), "newest")})
 	c.Apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "far", UID: "u",
-		Access: orPanic(ringOf(a).Seal([]byte("{}"), accessContext("far")))}}})
+		Access: orPanic(ringOf(a).Seal([]byte("{}"), registry.AccessContext("far")))}}})
 	r := &replica{db: c.DB, key: ringOf(b, a)}
 	if err := r.checkRing(ringOf(b)); err == nil || !strings.Contains(err.Error(), ringOf(a).Fingerprint()) {
 		t.Errorf("the old key is dropped too early: %v", err)
@@ -67,7 +68,7 @@ func TestResealing(t *testing.T) {
 		t.Error(err)
 	}
 	r.key = ringOf(b)
-	if _, err := r.unsealAccess(c.DB.Clusters()[0]); err != nil {
+	if _, err := registry.UnsealAccess(r.key, c.DB.Clusters()[0]); err != nil {
 		t.Error(err)
 	}
 	if got := orPanic(c.DB.Get(k)); !slices.Equal(got.Cur.Payload, compiled(r.key, "newest").Payload) ||

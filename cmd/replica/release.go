@@ -103,8 +103,8 @@ func (r *replica) retire() {
 // clusters returns the sources of the member clusters that have an API server.
 func (r *replica) clusters() []*kube.Source {
 	var out []*kube.Source
-	for _, c := range r.members.list() {
-		if s, ok := c.source.(*kube.Source); ok {
+	for _, c := range r.registry.List() {
+		if s, ok := c.Source.(*kube.Source); ok {
 			out = append(out, s)
 		}
 	}

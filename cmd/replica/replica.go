@@ -1,7 +1,7 @@
 // Package replica implements `fleetgate serve`, one replica of the control plane. Run starts a replica, and participate
 // stops it.
 //
-// Changes of member clusters arrive in member.go and are compiled by package shard. Package serving passes
+// Changes of member clusters arrive in package registry and are compiled by package shard. Package serving passes
 // committed records to the proxies. Package converge collects their ACKs, which package status writes back to the
 // member clusters on the leader. admin.go serves users and probes.
 package replica
@@ -35,6 +35,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
@@ -66,12 +67,10 @@ type replica struct {
 	status      *status.Writer
 	acks        *converge.Acks
 	progress    *converge.Progress
-	versions    *converge.Versions // nil until this replica has joined
-	peers       *pki.Source        // certificates for connections between replicas
-	proxies     *pki.Source        // certificates for serving proxies
-	members     *members
-	declared    declared                // used only while this replica leads
-	registering sync.Mutex              // held while registered member clusters are opened, changed and closed
+	versions    *converge.Versions      // nil until this replica has joined
+	peers       *pki.Source             // certificates for connections between replicas
+	proxies     *pki.Source             // certificates for serving proxies
+	registry    *registry.Registry      // nil until the store is open
 	installed   *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
 	metrics     *metrics
 	departed    converge.Departed // proxies whose pods were deleted
@@ -92,7 +91,7 @@ type replica struct {
 
 // Run runs a replica until ctx is done, then hands over leadership, drains the streams and stops.
 func Run(ctx context.Context, cfg Config) error {
-	r := &replica{cfg: cfg, log: cfg.logger(os.Stderr), members: newMembers(), ready: make(chan struct{}),
+	r := &replica{cfg: cfg, log: cfg.logger(os.Stderr), ready: make(chan struct{}),
 		ended: make(chan error, 1), metrics: newMetrics()}
 	if err := r.cfg.closeFiles(); err != nil {
 		return err
@@ -127,10 +126,9 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer func() { _ = r.db.Close() }()
-	if err := r.openSources(); err != nil {
+	if err := r.openRegistry(); err != nil {
 		return err
 	}
-	r.openRegistered()
 	stopXDS, err := r.serveXDS(ctx, records)
 	if err != nil {
 		return err
@@ -399,6 +397,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	r.group = g
 	r.session = fmt.Sprintf("%s@%d", g.ID(), time.Now().UnixNano())
 	r.build()
+	r.registry.Join(g, r.manager, r.pipe)
 	r.handle()
 	run("following the shard table", func(ctx context.Context) error { r.manager.Run(ctx); return nil })
 	run("broadcasting endpoints", r.broadcaster.Run)
@@ -409,9 +408,9 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 		r.acks.Send(ctx, r.session, g)
 		return nil
 	})
-	run("following the registrations of member clusters", r.followRegistrations)
+	run("following the registrations of member clusters", r.registry.FollowRegistrations)
 	run("following member clusters", func(ctx context.Context) error {
-		r.members.each(ctx, r.keepFollowing)
+		r.registry.Each(ctx, r.registry.KeepFollowing)
 		return nil
 	})
 	if r.cfg.VoterIn != "" {
@@ -428,8 +427,8 @@ func (r *replica) build() {
 	r.broadcaster = serving.NewBroadcaster(r.pipe, r.group)
 	r.manager = shard.NewManager(shard.Config{SendEndpoints: r.broadcaster.Send, Corrupt: r.group.ReplaceState,
 		Session: r.session, Store: r.db, Proposer: r.group, Logger: r.log, Guard: shard.Guard{Share: 0.5, Min: 10},
-		Request: r.want, SlicesFollow: r.slicesFollow, Hears: r.isFollowing,
-		Addresses: r.configuredAddresses,
+		Request: r.registry.Request, SlicesFollow: r.registry.SlicesFollow, Hears: r.registry.IsFollowing,
+		Addresses: r.registry.ConfiguredAddresses,
 		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.key.Seal, Version: r.key.Version,
 			Committed: r.committedPayload, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
 			Limits: r.cfg.Limits.ofNamespaces()},
@@ -485,11 +484,7 @@ func (r *replica) lead(ctx context.Context) {
 	wg.Go(func() { r.rotateKeys(ctx) })
 	wg.Go(func() { r.selectPods(ctx) })
 	wg.Go(func() { r.maintainHold(ctx) })
-	wg.Go(func() { r.members.each(ctx, r.recordIdentity) })
-	wg.Go(func() { r.members.each(ctx, r.renewCredentials) })
-	wg.Go(func() { r.finishRemovals(ctx) })
-	wg.Go(func() { r.watchUnconnected(ctx) })
-	wg.Go(func() { r.followDeclarations(ctx) })
+	wg.Go(func() { r.registry.Lead(ctx) })
 	wg.Go(func() { loop.Every(ctx, time.Second, func() { r.removeNonMembers(ctx) }) })
 	wg.Wait()
 	r.leading.Store(false)
@@ -521,7 +516,6 @@ func (r *replica) handle() {
 	r.handleClusters()
 	r.handleKeys()
 	r.group.Handle(finishCall, r.handleFinish)
-	r.group.Handle(fileCall, r.handleFileCall)
 	r.group.Handle("release", func(_ context.Context, _ string, body []byte) ([]byte, error) {
 		var q api.ReleaseRequest
 		if err := json.Unmarshal(body, &q); err != nil {
@@ -701,11 +695,11 @@ func (r *replica) Addresses(gateway record.Key) status.FleetAddresses {
 		return status.FleetAddresses{Addresses: state.Addresses, ClusterIPs: state.ClusterIPs, Refused: state.Refused,
 			Provisioned: true, Problem: state.Problem}
 	}
-	c := r.members.get(gateway.Cluster)
+	c := r.registry.Get(gateway.Cluster)
 	if c == nil {
 		return status.FleetAddresses{}
 	}
-	return status.FleetAddresses{Addresses: c.Addresses, Unknown: c.runsFleets(gateway.Namespace)}
+	return status.FleetAddresses{Addresses: c.Addresses, Unknown: c.RunsFleets(gateway.Namespace)}
 }
 
 // Class returns the assembled state of a GatewayClass.
@@ -729,12 +723,7 @@ func (r *replica) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
 }
 
 // Source returns a cluster's source, or nil if this replica has no such member cluster.
-func (r *replica) Source(cluster string) member.Source {
-	if c := r.members.get(cluster); c != nil {
-		return c.source
-	}
-	return nil
-}
+func (r *replica) Source(cluster string) member.Source { return r.registry.Source(cluster) }
 
 func (r *replica) groupConfig() group.Config {
 	cfg := group.Config{

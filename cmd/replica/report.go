@@ -30,10 +30,10 @@ func (p *reporter) next(fresh shard.Report, now time.Time) *shard.Report {
 func (r *replica) report() *shard.Report {
 	out := shard.Report{Held: r.held(), Problems: append(r.manager.Problems(), unusableRecords(r.pipe.SetAside())...)}
 	out.FleetImage = r.cfg.FleetImage
-	out.Problems = append(out.Problems, r.unconnectedProblems()...)
-	for _, c := range r.members.list() {
+	out.Problems = append(out.Problems, r.registry.UnconnectedProblems()...)
+	for _, c := range r.registry.List() {
 		state := shard.ClusterReport{Name: c.Name, Synced: r.manager.Synced(c.Name),
-			Fixed: c.registration.Load() == nil, Home: c.InCluster, Disconnected: !r.isFollowing(c.Name)}
+			Fixed: !c.Registered(), Home: c.InCluster, Disconnected: !r.registry.IsFollowing(c.Name)}
 		if r.feed != nil {
 			state.Edges = r.feed.Followers(c.Name)
 		}
@@ -42,7 +42,7 @@ func (r *replica) report() *shard.Report {
 				"and in the configuration of this replica, which takes precedence: remove it from --cluster, or remove " +
 				"the cluster and register it again"})
 		}
-		for _, p := range c.problems() {
+		for _, p := range c.Problems() {
 			out.Problems = append(out.Problems, reportProblem(c.Name, p))
 			if state.Reason == "" {
 				state.Reason = p.Message

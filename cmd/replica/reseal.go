@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -88,7 +89,7 @@ func (s resealing) none() bool { return len(s.secrets)+len(s.clusters) == 0 }
 // sealed values, and only routes are rolled back.
 func (r *replica) sealedOtherwise(ring *seal.Key) (out resealing, err error) {
 	for _, c := range r.db.Clusters() {
-		if sealed, _, ok := reseal(ring, c.Access, accessContext(c.Name)); ok {
+		if sealed, _, ok := reseal(ring, c.Access, registry.AccessContext(c.Name)); ok {
 			c.Access = sealed
 			out.clusters = append(out.clusters, c)
 		}

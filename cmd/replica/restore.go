@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
 // Identity returns the objects that the namespace of a new installation must have before its replicas start, so that
@@ -95,7 +96,7 @@ func (r *replica) acceptBackup(ctx context.Context, archive io.Reader) (status i
 	}
 	defer func() { _ = b.Close() }()
 	for _, c := range b.Summary.Clusters {
-		if _, err := r.unsealAccess(c); err != nil && c.Registered() {
+		if _, err := registry.UnsealAccess(r.key, c); err != nil && c.Registered() {
 			return http.StatusConflict, fmt.Errorf("this replica was started with other keys than the backup's: "+
 				"delete its pod (%w)", err)
 		}

@@ -59,13 +59,14 @@ func (e *envoyRollout) plan() (unfinished bool) {
 	r, now := e.r, time.Now()
 	differ := replicasDiffer(r.db.Replicas(), reports(r.heartbeats(), now), r.cfg.FleetImage)
 	steps := fleet.PlanRollout(r.surveys(now), r.cfg.RolloutOrder, differ != "")
-	for _, c := range r.members.list() {
+	for _, c := range r.registry.List() {
 		step := steps[c.Name]
-		if p := c.provisioner.Load(); p != nil {
+		if p := c.Provisioner.Load(); p != nil {
 			p.Grant(step.Turn)
 		}
 		state := r.describeStep(c.Name, step, differ)
-		if old := c.rollout.Swap(state); state != nil && state.State != api.RolloutQueued && (old == nil || *old != *state) {
+		if old := c.Rollout.Swap(state); state != nil && state.State != api.RolloutQueued &&
+			(old == nil || *old != *state) {
 			r.log.Info("rollout of Envoys", "cluster", c.Name, "state", state.State, "detail", state.Message)
 		}
 		unfinished = unfinished || state != nil
@@ -76,17 +77,17 @@ func (e *envoyRollout) plan() (unfinished bool) {
 // surveys returns the state of the rollout in each cluster where Fleetgate runs Envoys.
 func (r *replica) surveys(now time.Time) (out []fleet.Survey) {
 	open := map[string]bool{}
-	for _, c := range r.members.list() {
-		if open[c.Name] = true; c.infrastructure == nil {
+	for _, c := range r.registry.List() {
+		if open[c.Name] = true; c.Infrastructure == nil {
 			continue
 		}
 		s := fleet.Survey{Unknown: true}
-		if p := c.provisioner.Load(); p != nil {
+		if p := c.Provisioner.Load(); p != nil {
 			s = p.Survey(now)
 		}
 		entry, _ := r.db.Cluster(c.Name)
 		s.Cluster, s.Paused = c.Name, entry.Paused
-		s.Unknown = s.Unknown || !r.isFollowing(c.Name) || !r.pipe.IsComplete(c.Name)
+		s.Unknown = s.Unknown || !r.registry.IsFollowing(c.Name) || !r.pipe.IsComplete(c.Name)
 		out = append(out, s)
 	}
 	for _, entry := range r.db.Clusters() { // those that are being opened, or opened again
@@ -153,8 +154,8 @@ func howToSkip(cluster string) string {
 // rollouts returns the unfinished rollouts that this replica leads, by cluster.
 func (r *replica) rollouts() map[string]*api.Rollout {
 	out := map[string]*api.Rollout{}
-	for _, c := range r.members.list() {
-		if state := c.rollout.Load(); state != nil && r.leading.Load() {
+	for _, c := range r.registry.List() {
+		if state := c.Rollout.Load(); state != nil && r.leading.Load() {
 			out[c.Name] = state
 		}
 	}

@@ -29,9 +29,9 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	if revision = r.revision(v, reported); known != "" && revision == known && !q.Fresh {
 		return nil, revision
 	}
-	v.AddReports(reported, r.clustersInStore())
+	v.AddReports(reported, r.pipe.ClustersInStore())
 	r.addRegistrations(v.Clusters)
-	v.Clusters = r.declared.addTo(v.Clusters)
+	v.Clusters = r.registry.AddRefused(v.Clusters)
 	if !q.OmitLive {
 		r.viewNamespaces(v.Clusters)
 	}
@@ -223,22 +223,6 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	return v
 }
 
-// clustersInStore returns the member clusters for which something is served or compiled, whether or not they are still
-// configured.
-func (r *replica) clustersInStore() []string {
-	_, shards := r.db.Table()
-	var out []string
-	for _, shard := range shards {
-		out = append(out, shard.Cluster)
-	}
-	for _, c := range r.db.Clusters() {
-		out = append(out, c.Name)
-	}
-	out = append(out, r.pipe.Clusters()...)
-	slices.Sort(out)
-	return slices.Compact(out)
-}
-
 // addRegistrations fills in how member clusters were registered.
 func (r *replica) addRegistrations(clusters []api.MemberCluster) {
 	for i := range clusters {
@@ -247,7 +231,7 @@ func (r *replica) addRegistrations(clusters []api.MemberCluster) {
 		if c.Paused = entry.Paused; !entry.Registered() {
 			continue
 		}
-		at := r.configOf(entry)
+		at := r.registry.ConfigOf(entry)
 		c.Configured, c.MissingOn = true, nil // a replica that lacks it is about to open it
 		c.Registration = &api.Registration{Server: entry.Server, UID: entry.UID, Origin: entry.Origin, XDS: at.XDS,
 			Certificates: at.Certificates, Scope: entry.Scope, Created: time.Unix(entry.Created, 0).UTC(),

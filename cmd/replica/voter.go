@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +23,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
 // The group survives the loss of a cluster if its replicas run in three clusters: each replica has a vote, and two of
@@ -91,7 +90,7 @@ func (c *Config) readAddress() error {
 func (c *Config) findAddress(ctx context.Context, home *installation.Namespace) (string, error) {
 	address, err := home.Address(ctx, c.Pod)
 	if err == nil && address != "" {
-		err = checkHostPort(address)
+		err = registry.CheckHostPort(address)
 	}
 	if err == nil && address == "" && c.VoterIn != "" {
 		err = errors.New("Service fleetgate-voter has no address yet: if this cluster has no load balancers, name one in " +
@@ -169,7 +168,8 @@ const keysPath = "/v1/voter-keys"
 func (c *Config) requestKeys(ctx context.Context) (keys map[string][]byte, err error) {
 	var errs []error
 	for _, peer := range c.Peers {
-		client := &enroll.Client{Address: c.certificatesBeside(peer), ServerName: pki.ServerName, Cluster: c.VoterIn,
+		client := &enroll.Client{Address: c.reach().CertificatesBeside(peer), ServerName: pki.ServerName,
+			Cluster:   c.VoterIn,
 			Authority: c.GroupCA, Token: c.GroupToken}
 		answer, err := client.Post(ctx, keysPath+"?cluster="+url.QueryEscape(c.VoterIn), nil, nil)
 		if err == nil {
@@ -245,51 +245,26 @@ func (r *replica) serveOwnCluster(ctx context.Context) error {
 
 func (r *replica) offerVoter(ctx context.Context) error {
 	entry, _ := r.db.Cluster(r.cfg.VoterIn)
-	if !entry.Voter || usesEdgeReplicas(entry) {
+	if !entry.Voter || registry.UsesEdgeReplicas(entry) {
 		return nil
 	}
 	here := store.Edge{XDS: r.cfg.FleetXDS, Certificates: r.cfg.FleetCertificates}
 	if reflect.DeepEqual(entry.Edge, &here) {
 		return nil
 	}
-	err := r.changeCluster(ctx, r.cfg.VoterIn, func(c *store.Cluster) { c.Edge = &here })
+	err := r.registry.Change(ctx, r.cfg.VoterIn, func(c *store.Cluster) { c.Edge = &here })
 	if err != nil && ctx.Err() == nil {
 		r.log.Debug("the Envoys of this cluster do not use its voter yet", "err", err)
 	}
 	return err
 }
 
-// homeOf returns the name of the first pod whose replica runs in a member cluster according to its configuration, or ""
-// if there is none.
-func (r *replica) homeOf(cluster string) string {
-	var pods []string
-	for id, report := range reports(r.heartbeats(), time.Now()) {
-		if slices.ContainsFunc(report.Clusters, func(c shard.ClusterReport) bool { return c.Name == cluster && c.Home }) {
-			pods = append(pods, id[:strings.LastIndexByte(id, '-')])
-		}
-	}
-	if len(pods) == 0 {
-		return ""
-	}
-	return slices.Min(pods)
-}
-
-// voterOf returns the ID of the voter that runs in a member cluster, or "" if there is none.
-func (r *replica) voterOf(cluster string) string {
-	for _, m := range r.group.Members() {
-		if strings.HasPrefix(m.ID, registration.VoterPod(cluster)+"-") {
-			return m.ID
-		}
-	}
-	return ""
-}
-
 // voterManifests returns the manifests of the voter of a member cluster. For the cluster in which Fleetgate was
 // installed, these only give an address to one of its replicas.
 func (r *replica) voterManifests(ctx context.Context, q api.VoterRequest) (answer api.ClusterAnswer, err error) {
 	if q.Remove {
-		return answer, r.changeCluster(ctx, q.Cluster, func(c *store.Cluster) {
-			if c.Voter = false; !usesEdgeReplicas(*c) {
+		return answer, r.registry.Change(ctx, q.Cluster, func(c *store.Cluster) {
+			if c.Voter = false; !registry.UsesEdgeReplicas(*c) {
 				c.Edge = nil
 			}
 		})
@@ -303,25 +278,25 @@ func (r *replica) voterManifests(ctx context.Context, q api.VoterRequest) (answe
 		return answer, fmt.Errorf("member cluster %s is read-only, so replicas cannot authenticate its voter: run "+
 			"fleetgate cluster add again without --read-only", q.Cluster)
 	}
-	w, err := mergeWorkload(entry.VoterWorkload, q.Workload)
+	w, err := registry.MergeWorkload(entry.VoterWorkload, q.Workload)
 	if err != nil {
 		return answer, err
 	}
 	if q.Address != "" {
 		w.Address = &q.Address
 	}
-	pod := r.homeOf(q.Cluster)
+	pod := r.registry.HomeOf(q.Cluster)
 	if answer, err = r.renderVoter(q.Cluster, pod, w); err != nil || answer.Manifests == "" {
 		return answer, err
 	}
 	answer.Workload = &w
-	if answer.Manifests, err = workloadOf(w).Adapt(answer.Manifests); err == nil {
-		err = r.keepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
+	if answer.Manifests, err = registry.WorkloadOf(w).Adapt(answer.Manifests); err == nil {
+		err = r.registry.KeepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
 	}
 	if err != nil || entry.Voter || pod != "" {
 		return answer, err
 	}
-	return answer, r.changeCluster(ctx, q.Cluster, func(c *store.Cluster) { c.Voter = true })
+	return answer, r.registry.Change(ctx, q.Cluster, func(c *store.Cluster) { c.Voter = true })
 }
 
 // renderVoter returns the manifests of a voter, or a note that says what they wait for. home is the pod of a replica
@@ -332,7 +307,7 @@ func (r *replica) renderVoter(cluster, home string, w api.Workload) (answer api.
 		address = *w.Address
 	}
 	if home != "" {
-		if workloadOf(w).ChangesPods() {
+		if registry.WorkloadOf(w).ChangesPods() {
 			return answer, fmt.Errorf("the pods in %s belong to its installation, so only their Service is printed: set "+
 				"everything but --address and --service-annotation in the chart's values or the kustomization", cluster)
 		}
@@ -361,7 +336,7 @@ func (r *replica) peersOutside(except string) (peers []string, why string) {
 		if strings.HasPrefix(m.ID, except+"-") {
 			continue
 		}
-		if insideCluster(m.Address) {
+		if registry.InsideCluster(m.Address) {
 			return nil, fmt.Sprintf("other clusters cannot reach replica %s at %s: of the replicas where Fleetgate was "+
 				"installed, keep one (kubectl -n %s scale statefulset/fleetgate --replicas=1), and apply what fleetgate "+
 				"cluster voter prints for that cluster, whose Service fleetgate-voter must get an address", m.ID, m.Address,
@@ -370,15 +345,6 @@ func (r *replica) peersOutside(except string) (peers []string, why string) {
 		peers = append(peers, m.Address)
 	}
 	return peers, ""
-}
-
-// insideCluster reports whether an address is the name of a Service, or of a pod behind one, that only its own cluster
-// resolves.
-func insideCluster(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	labels := strings.Split(host, ".")
-	i := slices.Index(labels, "svc")
-	return (i == 2 || i == 3) && !slices.Contains(labels, "clusterset")
 }
 
 // shared lists the optional settings that must be the same on all replicas of a group.

@@ -34,20 +34,6 @@ func TestReplicaMovesToItsNewAddress(t *testing.T) {
 	}
 }
 
-func TestInsideCluster(t *testing.T) {
-	for address, want := range map[string]bool{
-		"fleetgate-xds.fleetgate-system.svc:18000":                   true,
-		"fleetgate-0.fleetgate.fleetgate-system.svc:17000":           true,
-		"fleetgate-0.fleetgate.fleetgate-system.svc.cluster.local:1": true,
-		"fleetgate.fleetgate-system.svc.clusterset.local:17000":      false,
-		"203.0.113.1:17000": false, "svc.example.com:17000": false, "eu.svc.example.com:17000": false,
-	} {
-		if insideCluster(address) != want {
-			t.Errorf("%s: %v", address, !want)
-		}
-	}
-}
-
 // TestWhoGetsTheKeysOfTheGroup: with these keys, a pod could read every secret of every cluster.
 func TestWhoGetsTheKeysOfTheGroup(t *testing.T) {
 	home, secret := newHome(t)

@@ -221,7 +221,6 @@ func proxyNamesOf(all []xds.Report) (out []string) {
 // TestReportsOfManyProxiesAreDivided: a replica with 30,000 proxies, or with a few that reject much, sent a single call
 // that was too large, and repeated it forever.
 func TestReportsOfManyProxiesAreDivided(t *testing.T) {
-	log := slog.New(slog.DiscardHandler)
 	own, leader := newAcks(), newAcks()
 	long := strings.Repeat("x", 1000)
 	for i := range 30_000 {

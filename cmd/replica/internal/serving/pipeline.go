@@ -413,3 +413,19 @@ func (p *Pipeline) Preview(key record.Key, c store.Content) []string {
 	defer p.mu.RUnlock()
 	return p.state.Preview(key, c)
 }
+
+// ClustersInStore returns the member clusters for which something is served or compiled, whether or not they are still
+// configured.
+func (p *Pipeline) ClustersInStore() []string {
+	_, shards := p.db.Table()
+	var out []string
+	for _, shard := range shards {
+		out = append(out, shard.Cluster)
+	}
+	for _, c := range p.db.Clusters() {
+		out = append(out, c.Name)
+	}
+	out = append(out, p.Clusters()...)
+	slices.Sort(out)
+	return slices.Compact(out)
+}

@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"cmp"
@@ -33,9 +33,9 @@ func (w withdrawal) drops(cluster, namespace string) bool {
 	return cluster == w.cluster && (w.to == nil || namespace != "" && !w.to.Reads(namespace))
 }
 
-// losses returns what a removal or a new scope of a member cluster would take out of service. It changes nothing.
-func (r *replica) losses(_ context.Context, q api.LossesRequest) (answer api.ClusterAnswer, err error) {
-	entry, _ := r.db.Cluster(q.Cluster)
+// Losses returns what a removal or a new scope of a member cluster would take out of service. It changes nothing.
+func (r *Registry) Losses(_ context.Context, q api.LossesRequest) (answer api.ClusterAnswer, err error) {
+	entry, _ := r.Store.Cluster(q.Cluster)
 	w := withdrawal{cluster: q.Cluster, from: entry.Scope, to: q.Scope}
 	exporters := map[[2]string][]string{} // by namespace and name of a Service
 	for _, k := range r.pipe.Exports() {
@@ -61,7 +61,7 @@ func (r *replica) losses(_ context.Context, q api.LossesRequest) (answer api.Clu
 }
 
 // lossOf returns the effect of a withdrawal on one object, which is "" if there is none.
-func (r *replica) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]string) (api.Loss, error) {
+func (r *Registry) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]string) (api.Loss, error) {
 	served, lost := r.parentsOf(w, k)
 	switch {
 	case len(served)+len(lost) == 0:
@@ -69,7 +69,7 @@ func (r *replica) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]s
 	case w.drops(k.Cluster, k.Namespace) || len(served) == 0:
 		return api.Loss{Effect: api.NotServed}, nil
 	}
-	rec, err := r.db.Get(k)
+	rec, err := r.Store.Get(k)
 	if err != nil || rec == nil {
 		return api.Loss{}, err
 	}
@@ -100,7 +100,7 @@ func (r *replica) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]s
 
 // parentsOf returns the Gateways that serve an object now: those that remain after a withdrawal, and those that do not.
 // A Gateway serves itself.
-func (r *replica) parentsOf(w withdrawal, k record.Key) (remaining, lost map[string]bool) {
+func (r *Registry) parentsOf(w withdrawal, k record.Key) (remaining, lost map[string]bool) {
 	remaining, lost = map[string]bool{}, map[string]bool{}
 	add := func(cluster, namespace, name string) {
 		if what := "Gateway " + namespace + "/" + name; w.drops(cluster, namespace) {
@@ -131,7 +131,7 @@ func (r *replica) parentsOf(w withdrawal, k record.Key) (remaining, lost map[str
 
 // abandoned returns the objects whose statuses are no longer written after a withdrawal: those that are no longer
 // served, and those that still are. Gateways come first.
-func (r *replica) abandoned(w withdrawal) (dropped, served []event.Ref) {
+func (r *Registry) abandoned(w withdrawal) (dropped, served []event.Ref) {
 	if w.from.ReadOnly {
 		return nil, nil
 	}
@@ -156,7 +156,8 @@ func gatewaysFirst(all []event.Ref) []event.Ref {
 const finalStatusTimeout = 25 * time.Second
 
 // writeFinalStatuses gives objects their last status. The replica must have stopped writing their statuses otherwise.
-func (r *replica) writeFinalStatuses(ctx context.Context, to *kube.Source, objects []event.Ref, e status.Ending) error {
+func (r *Registry) writeFinalStatuses(ctx context.Context, to *kube.Source, objects []event.Ref,
+	e status.Ending) error {
 	ctx, cancel := context.WithTimeout(ctx, finalStatusTimeout)
 	defer cancel()
 	e.Controllers, e.Now = r.cfg.ControllerNames, metav1.NewTime(time.Now().UTC().Truncate(time.Second))
@@ -165,7 +166,7 @@ func (r *replica) writeFinalStatuses(ctx context.Context, to *kube.Source, objec
 
 // rescope commits a registration with another scope, and then writes what it may not write in the new one: the final
 // statuses and, in a cluster that has become read-only, the removal of our finalizers. It returns what it could not do.
-func (r *replica) rescope(ctx context.Context, from scope.Scope, next store.Cluster) (notes []string, err error) {
+func (r *Registry) rescope(ctx context.Context, from scope.Scope, next store.Cluster) (notes []string, err error) {
 	to := next.Scope
 	dropped, served := r.abandoned(withdrawal{cluster: next.Name, from: from, to: &to})
 	release := to.ReadOnly && !from.ReadOnly
@@ -181,7 +182,7 @@ func (r *replica) rescope(ctx context.Context, from scope.Scope, next store.Clus
 		note("statuses and finalizers in the cluster were not updated", err)
 		return notes, nil
 	}
-	source := c.source.(*kube.Source)
+	source := c.Source.(*kube.Source)
 	if release {
 		note(finalizersRemain, source.Release(ctx, r.cfg.ControllerNames))
 	}
@@ -199,10 +200,10 @@ const (
 )
 
 // noteIn returns a function that logs an error of a clean-up, and adds it to notes.
-func (r *replica) noteIn(notes *[]string, cluster string) func(what string, err error) {
+func (r *Registry) noteIn(notes *[]string, cluster string) func(what string, err error) {
 	return func(what string, err error) {
 		if err != nil {
-			r.log.Warn("cannot clean up a member cluster", "cluster", cluster, "what", what, "err", err)
+			r.Log.Warn("cannot clean up a member cluster", "cluster", cluster, "what", what, "err", err)
 			*notes = append(*notes, fmt.Sprintf("%s: %v", what, err))
 		}
 	}

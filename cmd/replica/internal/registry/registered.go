@@ -1,8 +1,7 @@
-package replica
+package registry
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,14 +11,15 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
+	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
-// followRegistrations opens, changes and closes member clusters as their registrations in the store change, until ctx
+// FollowRegistrations opens, changes and closes member clusters as their registrations in the store change, until ctx
 // is done.
-func (r *replica) followRegistrations(ctx context.Context) error {
-	events, cancel := r.db.Subscribe()
+func (r *Registry) FollowRegistrations(ctx context.Context) error {
+	events, cancel := r.Store.Subscribe()
 	defer cancel()
 	r.openRegistered()
 	for {
@@ -39,78 +39,77 @@ func (r *replica) followRegistrations(ctx context.Context) error {
 
 // openRegistered reconciles the registered member clusters of this replica with the store. A cluster that is being
 // removed is no longer read.
-func (r *replica) openRegistered() {
+func (r *Registry) openRegistered() {
 	r.registering.Lock()
 	defer r.registering.Unlock()
 	registered := map[string]store.Cluster{}
-	for _, entry := range r.db.Clusters() {
+	for _, entry := range r.Store.Clusters() {
 		if entry.Registered() && !entry.Removing {
 			registered[entry.Name] = entry
 		}
 	}
-	for _, c := range r.members.list() {
+	for _, c := range r.List() {
 		if _, stays := registered[c.Name]; !stays && c.registration.Load() != nil {
 			r.members.remove(c)
-			r.log.Info("a member cluster has left", "cluster", c.Name)
+			r.Log.Info("a member cluster has left", "cluster", c.Name)
 			if r.manager != nil {
 				r.manager.Forget(c.Name)
 			}
 		}
 	}
 	for _, entry := range registered {
-		c := r.members.get(entry.Name)
+		c := r.Get(entry.Name)
 		if c == nil {
 			r.openOne(entry)
 		} else if old := c.registration.Load(); old != nil && old.Modified != entry.Modified {
 			r.change(c, entry)
 		}
 	}
-	for _, c := range r.members.list() {
+	for _, c := range r.List() {
 		if c.registration.Load() == nil { // it is in this replica's configuration, which takes precedence
-			entry, _ := r.db.Cluster(c.Name)
+			entry, _ := r.Store.Cluster(c.Name)
 			c.valve.pause(entry.Paused)
 		}
 	}
 }
 
-func (r *replica) openOne(entry store.Cluster) {
-	c := r.newMember(r.configOf(entry))
+func (r *Registry) openOne(entry store.Cluster) {
+	c := r.newRegistered(entry)
 	c.registration.Store(&entry)
 	c.valve.pause(entry.Paused)
 	if err := r.connect(c, r.connectionOf(entry)); err != nil {
-		r.log.Error("cannot open a member cluster", "cluster", entry.Name, "err", err)
+		r.Log.Error("cannot open a member cluster", "cluster", entry.Name, "err", err)
 		return
 	}
 	r.members.add(c)
-	r.log.Info("a member cluster has joined", "cluster", entry.Name, "server", entry.Server)
+	r.Log.Info("a member cluster has joined", "cluster", entry.Name, "server", entry.Server)
 }
 
 // connectionOf returns the connection to a registered cluster. It always uses the current credentials.
-func (r *replica) connectionOf(entry store.Cluster) kubeclient.Cluster {
+func (r *Registry) connectionOf(entry store.Cluster) kubeclient.Cluster {
 	return kubeclient.Cluster{UID: types.UID(entry.UID),
 		Connect: kubeclient.Registered(func() (kubeclient.Access, error) {
-			now, _ := r.db.Cluster(entry.Name)
-			return r.unsealAccess(now)
+			now, _ := r.Store.Cluster(entry.Name)
+			return UnsealAccess(r.Key, now)
 		})}
 }
 
 // change applies a changed registration. New credentials cause no interruption: the next request uses them, and watches
 // in progress continue. If the addresses of the group or the scope have changed, the tasks of the cluster are restarted
 // with the same source, which knows what it has already delivered.
-func (r *replica) change(c *memberCluster, entry store.Cluster) {
-	config := r.configOf(entry)
+func (r *Registry) change(c *Cluster, entry store.Cluster) {
+	config := r.ConfigOf(entry)
 	rescoped := !config.Scope.Equal(c.Scope)
 	if rescoped || config.XDS != c.XDS || config.Certificates != c.Certificates ||
-		!bytes.Equal(config.authority, c.authority) ||
-		!slices.Equal(config.Addresses, c.Addresses) {
-		next := r.newMember(config)
-		next.source, next.infrastructure, next.valve, next.renewed = c.source, c.infrastructure, c.valve, c.renewed
+		!bytes.Equal(authorityOf(entry), c.authority) || !slices.Equal(config.Addresses, c.Addresses) {
+		next := r.newRegistered(entry)
+		next.Source, next.Infrastructure, next.valve, next.renewed = c.Source, c.Infrastructure, c.valve, c.renewed
 		next.registration.Store(&entry)
 		r.members.remove(c)
 		if rescoped {
-			next.infrastructure = nil
+			next.Infrastructure = nil
 			if err := r.connect(next, r.connectionOf(entry)); err != nil {
-				r.log.Error("Fleetgate cannot run Envoys in a member cluster", "cluster", entry.Name, "err", err)
+				r.Log.Error("Fleetgate cannot run Envoys in a member cluster", "cluster", entry.Name, "err", err)
 			}
 		}
 		r.members.add(next)
@@ -120,30 +119,45 @@ func (r *replica) change(c *memberCluster, entry store.Cluster) {
 	loop.Notify(c.renewed)
 }
 
-// configOf returns the configuration of a registered cluster.
-func (r *replica) configOf(entry store.Cluster) ClusterConfig {
+// ConfigOf returns the configuration of a registered cluster.
+func (r *Registry) ConfigOf(entry store.Cluster) ClusterConfig {
 	c := ClusterConfig{Name: entry.Name, Addresses: entry.Addresses, Scope: entry.Scope}
 	if entry.Edge != nil {
-		c.XDS, c.Certificates, c.authority = entry.Edge.XDS, entry.Edge.Certificates, entry.Edge.Authority
+		c.XDS, c.Certificates = entry.Edge.XDS, entry.Edge.Certificates
 		return c
 	}
-	c.XDS, c.Certificates = r.cfg.reachedAt(entry.XDS, entry.Certificates)
+	c.XDS, c.Certificates = r.cfg.Reach.At(entry.XDS, entry.Certificates)
 	return c
 }
 
-// accessContext binds sealed credentials to their cluster.
-func accessContext(cluster string) []byte { return []byte("access to member cluster " + cluster) }
+// newRegistered returns a registered cluster without a source.
+func (r *Registry) newRegistered(entry store.Cluster) *Cluster {
+	c := r.newMember(r.ConfigOf(entry))
+	c.authority = authorityOf(entry)
+	return c
+}
 
-func (r *replica) sealAccess(cluster string, a kubeclient.Access) ([]byte, error) {
+func authorityOf(entry store.Cluster) []byte {
+	if entry.Edge == nil {
+		return nil
+	}
+	return entry.Edge.Authority
+}
+
+// AccessContext binds sealed credentials to their cluster.
+func AccessContext(cluster string) []byte { return []byte("access to member cluster " + cluster) }
+
+func (r *Registry) sealAccess(cluster string, a kubeclient.Access) ([]byte, error) {
 	plain, err := json.Marshal(a)
 	if err != nil {
 		return nil, fmt.Errorf("encoding the credentials of member cluster %s: %w", cluster, err)
 	}
-	return r.key.Seal(plain, accessContext(cluster))
+	return r.Key.Seal(plain, AccessContext(cluster))
 }
 
-func (r *replica) unsealAccess(entry store.Cluster) (a kubeclient.Access, err error) {
-	plain, err := r.key.Open(entry.Access, accessContext(entry.Name))
+// UnsealAccess returns the credentials of a registered cluster.
+func UnsealAccess(key *seal.Key, entry store.Cluster) (a kubeclient.Access, err error) {
+	plain, err := key.Open(entry.Access, AccessContext(entry.Name))
 	if err != nil {
 		return a, fmt.Errorf("the credentials of member cluster %s: %w; give this replica the seal key of its group "+
 			"(--seal-key-file)", entry.Name, err)
@@ -156,8 +170,8 @@ func (r *replica) unsealAccess(entry store.Cluster) (a kubeclient.Access, err er
 
 // recordIdentity records the UID of a configured member cluster, so that another cluster at the same address is not
 // mistaken for it, not even after a restart. It runs on the leader.
-func (r *replica) recordIdentity(ctx context.Context, c *memberCluster) {
-	src, ok := c.source.(*kube.Source)
+func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
+	src, ok := c.Source.(*kube.Source)
 	if !ok || c.registration.Load() != nil {
 		return
 	}
@@ -166,20 +180,12 @@ func (r *replica) recordIdentity(ctx context.Context, c *memberCluster) {
 		return
 	}
 	c.warning.Store(nil)
-	if known, ok := r.db.Cluster(c.Name); ok && known.UID == string(uid) {
+	if known, ok := r.Store.Cluster(c.Name); ok && known.UID == string(uid) {
 		return
 	}
 	err = r.storeCluster(ctx, store.Cluster{Name: c.Name, UID: string(uid)})
 	if err != nil && ctx.Err() == nil {
 		c.warning.Store(new(fmt.Sprintf("%v. Give each cluster one name only", err)))
-		r.log.Warn("cannot record the identity of a member cluster", "cluster", c.Name, "err", err)
+		r.Log.Warn("cannot record the identity of a member cluster", "cluster", c.Name, "err", err)
 	}
-}
-
-// reachedAt returns where the Envoys of a member cluster reach xDS and certificates. "" stands for the defaults.
-func (c *Config) reachedAt(xds, certificates string) (string, string) {
-	if xds == "" {
-		return c.FleetXDS, cmp.Or(certificates, c.FleetCertificates)
-	}
-	return xds, cmp.Or(certificates, c.certificatesBeside(xds))
 }

@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"bytes"
@@ -68,6 +68,11 @@ func (d *declared) has(origin string) bool {
 	return d.all[origin]
 }
 
+// AddRefused adds the declarations that were refused to the clusters of a view. Only the leader knows them.
+func (r *Registry) AddRefused(clusters []api.MemberCluster) []api.MemberCluster {
+	return r.declared.addTo(clusters)
+}
+
 // addTo adds the refused declarations to the clusters of a view.
 func (d *declared) addTo(clusters []api.MemberCluster) []api.MemberCluster {
 	d.mu.Lock()
@@ -106,7 +111,7 @@ const (
 
 // followDeclarations registers, changes and removes member clusters as declared by objects and files. It runs on the
 // leader.
-func (r *replica) followDeclarations(ctx context.Context) {
+func (r *Registry) followDeclarations(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	for _, open := range r.declarationSources() {
@@ -120,7 +125,7 @@ func (r *replica) followDeclarations(ctx context.Context) {
 
 // openSource opens a source, and retries until that succeeds or ctx is done: the member cluster that has the
 // declarations may not be registered yet.
-func (r *replica) openSource(ctx context.Context, open func() (declarationSource, error)) (declarationSource, bool) {
+func (r *Registry) openSource(ctx context.Context, open func() (declarationSource, error)) (declarationSource, bool) {
 	for reported := ""; ; {
 		d, err := open()
 		if err == nil {
@@ -128,7 +133,7 @@ func (r *replica) openSource(ctx context.Context, open func() (declarationSource
 		}
 		if err.Error() != reported {
 			reported = err.Error()
-			r.log.Error("cannot read what registers member clusters, retrying", "err", err)
+			r.Log.Error("cannot read what registers member clusters, retrying", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -140,7 +145,7 @@ func (r *replica) openSource(ctx context.Context, open func() (declarationSource
 
 // declarationSources returns functions that open the sources which the configuration names, and the namespace of the
 // replicas.
-func (r *replica) declarationSources() (out []func() (declarationSource, error)) {
+func (r *Registry) declarationSources() (out []func() (declarationSource, error)) {
 	if r.cfg.HomeNamespace != "" {
 		out = append(out, r.declaredHome)
 	}
@@ -154,7 +159,7 @@ func (r *replica) declarationSources() (out []func() (declarationSource, error))
 }
 
 // declaredInFiles returns the source of kubeconfigs in a directory.
-func (r *replica) declaredInFiles() (declarationSource, error) {
+func (r *Registry) declaredInFiles() (declarationSource, error) {
 	dir := r.cfg.ClustersDir
 	return declarationSource{place: installation.FileOrigin + " " + dir + "/", needs: "a readable directory",
 		gone:   r.fileGone,
@@ -166,27 +171,27 @@ func (r *replica) declaredInFiles() (declarationSource, error) {
 
 // declaredHome returns the source of Secrets that declare member clusters: the namespace in which Fleetgate was
 // installed. A voter reads it with the registration of that cluster.
-func (r *replica) declaredHome() (declarationSource, error) {
+func (r *Registry) declaredHome() (declarationSource, error) {
 	if r.cfg.VoterIn == "" {
-		home, err := r.cfg.home()
+		home, err := r.Home()
 		if err != nil {
 			return declarationSource{}, err
 		}
 		d := objects(home, r.cfg.HomeNamespace, installation.OwnSecrets)
-		d.notify, d.gone = r.notifyHome, uninstalling(r.installed)
+		d.notify, d.gone = r.notifyHome, uninstalling(r.Installed)
 		return d, nil
 	}
-	entries := r.db.Clusters()
+	entries := r.Store.Clusters()
 	i := slices.IndexFunc(entries, func(c store.Cluster) bool { return c.Home && c.Registered() })
 	if i < 0 {
 		return declarationSource{}, errors.New("the cluster in which Fleetgate was installed is no longer a member cluster")
 	}
 	to := r.connectionOf(entries[i])
-	home, err := installation.NewNamespace(to.Connect, r.cfg.Pod, r.cfg.installedIn())
+	home, err := installation.NewNamespace(to.Connect, r.cfg.Pod, r.cfg.InstalledIn)
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d, stays := objects(home, r.cfg.installedIn(), installation.OwnSecrets), uninstalling(home.Lifecycle(homePod))
+	d, stays := objects(home, r.cfg.InstalledIn, installation.OwnSecrets), uninstalling(home.Lifecycle(homePod))
 	d.notify = r.notifyHome
 	d.gone = func(ctx context.Context, origin string) error {
 		if err := r.verifyIdentity(ctx, entries[i].Name, to); err != nil {
@@ -202,8 +207,8 @@ const homePod = "fleetgate-0"
 
 // verifyIdentity returns an error unless the API server still has the UID that we recorded. If another cluster answers
 // at this address, the absence of an object does not mean that it was deleted.
-func (r *replica) verifyIdentity(ctx context.Context, cluster string, to kubeclient.Cluster) error {
-	known, _ := r.db.Cluster(cluster)
+func (r *Registry) verifyIdentity(ctx context.Context, cluster string, to kubeclient.Cluster) error {
+	known, _ := r.Store.Cluster(cluster)
 	uid, err := kubeclient.Identify(ctx, kubeclient.Prepare(to.Connect, r.cfg.Pod))
 	if err == nil && string(uid) != known.UID {
 		err = kubeclient.WrongCluster(uid, types.UID(known.UID))
@@ -212,33 +217,33 @@ func (r *replica) verifyIdentity(ctx context.Context, cluster string, to kubecli
 }
 
 // declaredBy returns the source of objects of another project that declare member clusters.
-func (r *replica) declaredBy(from clustersFrom) (declarationSource, error) {
-	by := installation.Conventions[from.kind]
-	by.Cluster, by.Programs = from.cluster, r.cfg.AccessPrograms
-	to, err := r.connectionTo(from.cluster)
+func (r *Registry) declaredBy(from Place) (declarationSource, error) {
+	by := installation.Conventions[from.Kind]
+	by.Cluster, by.Programs = from.Cluster, r.cfg.AccessPrograms
+	to, err := r.connectionTo(from.Cluster)
 	if err != nil {
 		return declarationSource{}, err
 	}
-	in, err := installation.NewNamespace(to.Connect, r.cfg.Pod, from.namespace)
+	in, err := installation.NewNamespace(to.Connect, r.cfg.Pod, from.Namespace)
 	if err != nil {
 		return declarationSource{}, err
 	}
-	d := objects(in, from.namespace, by)
+	d := objects(in, from.Namespace, by)
 	d.notify = func(n member.Notice) {
-		if to, ok := r.Source(from.cluster).(member.Notifier); ok {
+		if to, ok := r.Source(from.Cluster).(member.Notifier); ok {
 			to.Notify(n)
 		}
 	}
-	d.gone = func(ctx context.Context, _ string) error { return r.verifyIdentity(ctx, from.cluster, to) }
+	d.gone = func(ctx context.Context, _ string) error { return r.verifyIdentity(ctx, from.Cluster, to) }
 	return d, nil
 }
 
 // connectionTo returns the connection to a member cluster with an API server, whether it is configured or registered.
-func (r *replica) connectionTo(cluster string) (kubeclient.Cluster, error) {
-	if at := r.cfg.cluster(cluster); at != nil {
+func (r *Registry) connectionTo(cluster string) (kubeclient.Cluster, error) {
+	if at := r.cfg.Cluster(cluster); at != nil {
 		return kubeclient.Cluster{Connect: kubeclient.Configured(at.InCluster, at.Kubeconfig, at.Context)}, nil
 	}
-	entry, _ := r.db.Cluster(cluster)
+	entry, _ := r.Store.Cluster(cluster)
 	if !entry.Registered() {
 		return kubeclient.Cluster{}, fmt.Errorf("there is no member cluster %q with an API server", cluster)
 	}
@@ -253,10 +258,10 @@ func objects(in *installation.Namespace, namespace string, by installation.Conve
 		}}
 }
 
-func (r *replica) notifyHome(n member.Notice) {
-	for _, c := range r.members.list() {
+func (r *Registry) notifyHome(n member.Notice) {
+	for _, c := range r.List() {
 		entry := c.registration.Load()
-		if to, ok := c.source.(member.Notifier); ok && (c.InCluster || entry != nil && entry.Home) {
+		if to, ok := c.Source.(member.Notifier); ok && (c.InCluster || entry != nil && entry.Home) {
 			to.Notify(n)
 		}
 	}
@@ -282,8 +287,8 @@ const fileCall = "has-cluster-file"
 
 // fileGone returns an error if any replica may still have a file. Each replica reads its own directory, and these do
 // not change at the same time.
-func (r *replica) fileGone(ctx context.Context, origin string) error {
-	for _, m := range r.db.Replicas() {
+func (r *Registry) fileGone(ctx context.Context, origin string) error {
+	for _, m := range r.Store.Replicas() {
 		answer, err := r.group.Call(ctx, m.ID, fileCall, []byte(origin))
 		if err != nil {
 			return fmt.Errorf("replica %s may still have it: %w", m.ID, err)
@@ -296,7 +301,7 @@ func (r *replica) fileGone(ctx context.Context, origin string) error {
 }
 
 // handleFileCall answers whether this replica has a file that declares a member cluster.
-func (r *replica) handleFileCall(_ context.Context, _ string, origin []byte) ([]byte, error) {
+func (r *Registry) handleFileCall(_ context.Context, _ string, origin []byte) ([]byte, error) {
 	if r.cfg.ClustersDir == "" {
 		return nil, nil
 	}
@@ -309,7 +314,7 @@ func (r *replica) handleFileCall(_ context.Context, _ string, origin []byte) ([]
 	return nil, err
 }
 
-func (r *replica) followSource(ctx context.Context, d declarationSource) {
+func (r *Registry) followSource(ctx context.Context, d declarationSource) {
 	newest := make(chan []installation.Declaration, 1)
 	reported := ""
 	go d.follow(ctx, func(all []installation.Declaration) {
@@ -324,7 +329,7 @@ func (r *replica) followSource(ctx context.Context, d declarationSource) {
 			now = err.Error()
 		}
 		if now != reported && now != "" && ctx.Err() == nil {
-			r.log.Warn("cannot read what registers member clusters, retrying", "where", d.place, "needs", d.needs,
+			r.Log.Warn("cannot read what registers member clusters, retrying", "where", d.place, "needs", d.needs,
 				"err", err)
 		}
 		reported = now
@@ -349,7 +354,7 @@ func (r *replica) followSource(ctx context.Context, d declarationSource) {
 
 // applyDeclarations reconciles the registrations with all declarations of a source. It reports whether that succeeded
 // for each of them.
-func (r *replica) applyDeclarations(ctx context.Context, in declarationSource, all []installation.Declaration) (
+func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, all []installation.Declaration) (
 	done bool) {
 	r.declared.setAll(in.place, all)
 	var running errgroup.Group // a cluster that does not answer must not delay the others
@@ -357,9 +362,9 @@ func (r *replica) applyDeclarations(ctx context.Context, in declarationSource, a
 		running.Go(func() error { return r.applyDeclaration(ctx, in, d) })
 	}
 	done = running.Wait() == nil
-	gone, why := vanished(r.db.Clusters(), in.place, r.declared.has)
+	gone, why := vanished(r.Store.Clusters(), in.place, r.declared.has)
 	if why != "" {
-		r.log.Warn("member clusters are not removed, although their declarations are gone", "why", why)
+		r.Log.Warn("member clusters are not removed, although their declarations are gone", "why", why)
 		return done
 	}
 	for _, entry := range gone {
@@ -368,7 +373,7 @@ func (r *replica) applyDeclarations(ctx context.Context, in declarationSource, a
 			_, err = r.removeCluster(ctx, entry.Name)
 		}
 		if err != nil {
-			r.log.Warn("a member cluster is not removed yet, although its declaration is gone", "cluster", entry.Name,
+			r.Log.Warn("a member cluster is not removed yet, although its declaration is gone", "cluster", entry.Name,
 				"origin", entry.Origin, "err", err)
 			done = false
 		}
@@ -400,7 +405,7 @@ func vanished(entries []store.Cluster, place string, exists func(origin string) 
 
 // applyDeclaration registers a declared member cluster, if something has changed, and notifies the author of the
 // declaration of the result.
-func (r *replica) applyDeclaration(ctx context.Context, in declarationSource, d installation.Declaration) error {
+func (r *Registry) applyDeclaration(ctx context.Context, in declarationSource, d installation.Declaration) error {
 	err := r.registerDeclared(ctx, d)
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -418,13 +423,13 @@ func (r *replica) applyDeclaration(ctx context.Context, in declarationSource, d 
 		return err
 	}
 	if err != nil {
-		r.log.Warn("a declared member cluster is not registered", "cluster", d.Cluster, "origin", d.Origin, "err", err)
+		r.Log.Warn("a declared member cluster is not registered", "cluster", d.Cluster, "origin", d.Origin, "err", err)
 	}
 	in.notify(notice)
 	return err
 }
 
-func (r *replica) registerDeclared(ctx context.Context, d installation.Declaration) error {
+func (r *Registry) registerDeclared(ctx context.Context, d installation.Declaration) error {
 	if err := d.Check(); err != nil {
 		return err
 	}
@@ -443,7 +448,7 @@ func (r *replica) registerDeclared(ctx context.Context, d installation.Declarati
 	if err != nil {
 		return err
 	}
-	entry, _ := r.db.Cluster(d.Cluster)
+	entry, _ := r.Store.Cluster(d.Cluster)
 	if entry.Origin == d.Origin && bytes.Equal(entry.Access, sealed) && !entry.Removing && entry.XDS == d.XDS &&
 		entry.Certificates == d.Certificates && entry.Scope.Equal(d.Scope) {
 		return nil

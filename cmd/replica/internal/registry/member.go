@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 )
 
 // openSources creates the source of every configured member cluster, before anything uses them. None connects yet.
-func (r *replica) openSources() error {
+func (r *Registry) openSources() error {
 	for _, config := range r.cfg.Clusters {
 		c, err := r.openMember(config)
 		if err != nil {
@@ -31,81 +31,81 @@ func (r *replica) openSources() error {
 
 // openMember returns a member cluster with its source: a directory of manifests, the API server that a kubeconfig
 // names, or that of the cluster in which this replica runs.
-func (r *replica) openMember(config ClusterConfig) (*memberCluster, error) {
+func (r *Registry) openMember(config ClusterConfig) (*Cluster, error) {
 	c := r.newMember(config)
 	if len(c.Dirs) > 0 {
 		var err error
-		c.source, err = directory.New(directory.Config{Name: c.Name, Dirs: c.Dirs, StatusDir: c.StatusDir,
-			Identifier: identifier{r}, Logger: r.log})
+		c.Source, err = directory.New(directory.Config{Name: c.Name, Dirs: c.Dirs, StatusDir: c.StatusDir,
+			Identifier: identifier{r}, Logger: r.Log})
 		return c, err
 	}
-	known, _ := r.db.Cluster(c.Name)
+	known, _ := r.Store.Cluster(c.Name)
 	return c, r.connect(c, kubeclient.Cluster{UID: types.UID(known.UID),
 		Connect: kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context)})
 }
 
 // connect gives a member cluster the clients for its API server. An existing source is kept, since it knows what it has
 // already delivered.
-func (r *replica) connect(c *memberCluster, to kubeclient.Cluster) (err error) {
-	to.Name, to.Replica, to.Logger, to.Scope = c.Name, r.cfg.Pod, r.log, c.Scope
-	to.MaxObjects, to.MaxBytes = r.cfg.Limits.Objects, r.cfg.Limits.Megabytes<<20
+func (r *Registry) connect(c *Cluster, to kubeclient.Cluster) (err error) {
+	to.Name, to.Replica, to.Logger, to.Scope = c.Name, r.cfg.Pod, r.Log, c.Scope
+	to.MaxObjects, to.MaxBytes = r.cfg.MaxObjects, r.cfg.MaxMegabytes<<20
 	if !c.Scope.ReadOnly {
-		if c.infrastructure, err = provision.New(to); err != nil {
+		if c.Infrastructure, err = provision.New(to); err != nil {
 			return err
 		}
 	}
-	if present, ok := c.source.(*kube.Source); ok {
+	if present, ok := c.Source.(*kube.Source); ok {
 		present.SetScope(c.Scope)
 		return nil
 	}
-	c.source, err = kube.New(to, r.hold())
+	c.Source, err = kube.New(to, r.Hold)
 	return err
 }
 
-// want returns a function that requests Secrets and ConfigMaps of a cluster, or nil if its source delivers every object
-// without a request.
-func (r *replica) want(cluster string) func(added, dropped []event.Ref) {
-	if !r.slicesFollow(cluster) {
+// Request returns a function that requests Secrets and ConfigMaps of a cluster, or nil if its source delivers every
+// object without a request.
+func (r *Registry) Request(cluster string) func(added, dropped []event.Ref) {
+	if !r.SlicesFollow(cluster) {
 		return nil
 	}
 	return func(added, dropped []event.Ref) { r.members.want(cluster, added, dropped) }
 }
 
-// slicesFollow reports whether a cluster creates EndpointSlices itself. One with an API server does; those in a
+// SlicesFollow reports whether a cluster creates EndpointSlices itself. One with an API server does; those in a
 // directory are written by its author.
-func (r *replica) slicesFollow(cluster string) bool {
+func (r *Registry) SlicesFollow(cluster string) bool {
 	_, isDirectory := r.Source(cluster).(*directory.Source)
 	return !isDirectory
 }
 
-// configuredAddresses returns the addresses that a cluster's configuration gives for Gateways whose fleets are not
+// ConfiguredAddresses returns the addresses that a cluster's configuration gives for Gateways whose fleets are not
 // provisioned.
-func (r *replica) configuredAddresses(cluster string) []string {
-	if c := r.members.get(cluster); c != nil {
+func (r *Registry) ConfiguredAddresses(cluster string) []string {
+	if c := r.Get(cluster); c != nil {
 		return c.Addresses
 	}
 	return nil
 }
 
-// isFollowing reports whether this replica currently receives the changes of a cluster.
-func (r *replica) isFollowing(cluster string) bool {
-	c := r.members.get(cluster)
+// IsFollowing reports whether this replica currently receives the changes of a cluster.
+func (r *Registry) IsFollowing(cluster string) bool {
+	c := r.Get(cluster)
 	if c == nil || c.failure.Load() != nil {
 		return false
 	}
-	s, isServer := c.source.(*kube.Source)
+	s, isServer := c.Source.(*kube.Source)
 	return !isServer || s.Connected()
 }
 
 // restartDelay is the delay before a failed source is restarted.
 const restartDelay = 10 * time.Second
 
-// keepFollowing watches a member cluster until ctx is done. A source that fails affects only its own cluster: the last
+// KeepFollowing watches a member cluster until ctx is done. A source that fails affects only its own cluster: the last
 // known state of that cluster is still served, and the source is restarted.
-func (r *replica) keepFollowing(ctx context.Context, c *memberCluster) {
+func (r *Registry) KeepFollowing(ctx context.Context, c *Cluster) {
 	restartUntilDone(ctx, restartDelay, func() error { return r.follow(ctx, c) }, func(err error) {
 		c.failure.Store(new(fmt.Sprintf("its source stopped and is restarted: %v", err)))
-		r.log.Error("watching a member cluster failed, retrying", "cluster", c.Name, "err", err)
+		r.Log.Error("watching a member cluster failed, retrying", "cluster", c.Name, "err", err)
 	})
 }
 
@@ -125,9 +125,9 @@ func restartUntilDone(ctx context.Context, wait time.Duration, run func() error,
 	}
 }
 
-// problems returns the problems of a member cluster's source.
-func (c *memberCluster) problems() []member.Problem {
-	out := c.source.Problems()
+// Problems returns the problems of a member cluster's source.
+func (c *Cluster) Problems() []member.Problem {
+	out := c.Source.Problems()
 	for _, why := range []*string{c.failure.Load(), c.warning.Load()} {
 		if why != nil {
 			out = append(out, member.Problem{File: "cluster " + c.Name, Message: *why})
@@ -147,7 +147,7 @@ func recordsOf(cluster string, events []event.Event) (keys []record.Key) {
 }
 
 // served returns the objects of a cluster that are currently served.
-func (r *replica) served(cluster string) (out []event.Ref) {
+func (r *Registry) served(cluster string) (out []event.Ref) {
 	for _, k := range r.pipe.Objects() {
 		if k.Cluster == cluster {
 			kind, namespace, name := translate.ObjectOf(k)
@@ -158,22 +158,22 @@ func (r *replica) served(cluster string) (out []event.Ref) {
 }
 
 // follow runs a member cluster's source until ctx is done.
-func (r *replica) follow(ctx context.Context, c *memberCluster) error {
+func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 	cluster := c.Name
-	files, isDirectory := c.source.(*directory.Source)
-	if s, ok := c.source.(*kube.Source); ok && r.cfg.EdgeOf == "" { // an edge replica deletes nothing
+	files, isDirectory := c.Source.(*directory.Source)
+	if s, ok := c.Source.(*kube.Source); ok && r.cfg.EdgeOf == "" { // an edge replica deletes nothing
 		s.Expect(r.served(cluster))
 	}
 	pruned := !isDirectory // only directory objects get their identities from the group
-	err := c.source.Run(ctx, func(events []event.Event, synced bool) {
+	err := c.Source.Run(ctx, func(events []event.Event, synced bool) {
 		c.failure.Store(nil)
 		c.valve.pass(events, synced)
-		r.noteObserved()
+		r.Observed()
 		if !isDirectory {
-			r.touchStatus(recordsOf(cluster, events)) // another client may have changed the status
+			r.TouchStatus(recordsOf(cluster, events)) // another client may have changed the status
 			return
 		}
-		if synced && !pruned && r.group.IsLeader() && len(c.source.Problems()) == 0 {
+		if synced && !pruned && r.group.IsLeader() && len(c.Source.Problems()) == 0 {
 			pruned = identifier{r}.prune(ctx, cluster, files.Has)
 		}
 	})

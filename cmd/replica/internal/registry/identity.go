@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"context"
@@ -12,12 +12,12 @@ import (
 
 // identifier assigns identities to directory objects. The leader proposes what it sees, and the followers wait until
 // the same is committed.
-type identifier struct{ r *replica }
+type identifier struct{ r *Registry }
 
 // Identify implements directory.Identifier.
 func (i identifier) Identify(ctx context.Context, cluster string, seen []store.IdentityObservation) ([]store.Identity,
 	error) {
-	events, cancel := i.r.db.Subscribe()
+	events, cancel := i.r.Store.Subscribe()
 	defer cancel()
 	retry := time.NewTicker(250 * time.Millisecond)
 	defer retry.Stop()
@@ -46,7 +46,7 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 		case <-events:
 		case <-retry.C:
 		case <-long:
-			i.r.log.Warn("changes of manifests wait, because the leader has not read the same version of an object; "+
+			i.r.Log.Warn("changes of manifests wait, because the leader has not read the same version of an object; "+
 				"give all replicas the same files, or save that one with a change", "cluster", cluster, "object",
 				member.Ref{Kind: missing[0].Kind, Namespace: missing[0].Namespace, Name: missing[0].Name}.String())
 		}
@@ -58,7 +58,7 @@ func (i identifier) known(cluster string, seen []store.IdentityObservation) (ids
 	missing []store.IdentityObservation, err error) {
 	ids = make([]store.Identity, len(seen))
 	for n, o := range seen {
-		id, ok, err := i.r.db.Identity(cluster, o.Kind, o.Namespace, o.Name)
+		id, ok, err := i.r.Store.Identity(cluster, o.Kind, o.Namespace, o.Name)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -76,22 +76,22 @@ func (i identifier) known(cluster string, seen []store.IdentityObservation) (ids
 // prune deletes the identities of objects that were deleted while no replica was watching. exists must cover the whole
 // cluster. prune reports whether it succeeded; if not, the caller tries again.
 func (i identifier) prune(ctx context.Context, cluster string, exists func(member.Ref) bool) bool {
-	known, err := i.r.db.Identities(cluster)
+	known, err := i.r.Store.Identities(cluster)
 	if err != nil {
-		i.r.log.Warn("cannot read the identities of objects, retrying", "cluster", cluster, "err", err)
+		i.r.Log.Warn("cannot read the identities of objects, retrying", "cluster", cluster, "err", err)
 		return false
 	}
 	gone := unseen(known, exists)
 	for part := range slices.Chunk(gone, 1000) {
 		if _, err := i.r.group.Propose(ctx, store.Command{Identity: &store.IdentityCommand{Cluster: cluster,
 			Now: time.Now().Unix(), Objects: part}}); err != nil {
-			i.r.log.Debug("removing the identities of deleted objects failed, retrying", "cluster", cluster,
+			i.r.Log.Debug("removing the identities of deleted objects failed, retrying", "cluster", cluster,
 				"err", err)
 			return false
 		}
 	}
 	if len(gone) > 0 {
-		i.r.log.Info("removed the identities of deleted objects", "cluster", cluster, "objects",
+		i.r.Log.Info("removed the identities of deleted objects", "cluster", cluster, "objects",
 			len(gone))
 	}
 	return true

@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"context"
@@ -37,33 +37,33 @@ func withoutProxy(pods []fleet.RunningPod, proxies []xds.Report, now time.Time) 
 }
 
 // runningPods returns the running pods of the cluster's fleets, or nil unless this replica provisions them.
-func (c *memberCluster) runningPods() []fleet.RunningPod {
-	if p := c.provisioner.Load(); p != nil {
+func (c *Cluster) runningPods() []fleet.RunningPod {
+	if p := c.Provisioner.Load(); p != nil {
 		return p.RunningPods()
 	}
 	return nil
 }
 
 // watchUnconnected looks for Envoys that have not started or connected, until ctx is done. It runs on the leader.
-func (r *replica) watchUnconnected(ctx context.Context) {
+func (r *Registry) watchUnconnected(ctx context.Context) {
 	loop.Every(ctx, connectTimeout/3, func() {
-		proxies := r.acks.All()
-		for _, c := range r.members.list() {
+		proxies := r.Acks.All()
+		for _, c := range r.List() {
 			c.unconnected.Store(new(withoutProxy(c.runningPods(), proxies, time.Now())))
-			if p := c.provisioner.Load(); p != nil {
+			if p := c.Provisioner.Load(); p != nil {
 				c.stuck.Store(new(p.StuckPods()))
 			}
 		}
 	})
-	for _, c := range r.members.list() {
+	for _, c := range r.List() {
 		c.unconnected.Store(nil)
 		c.stuck.Store(nil)
 	}
 }
 
-// unconnectedProblems returns a problem for each member cluster with Envoys that have not started or connected.
-func (r *replica) unconnectedProblems() (out []shard.Problem) {
-	for _, c := range r.members.list() {
+// UnconnectedProblems returns a problem for each member cluster with Envoys that have not started or connected.
+func (r *Registry) UnconnectedProblems() (out []shard.Problem) {
+	for _, c := range r.List() {
 		if stuck := c.stuck.Load(); stuck != nil && len(*stuck) > 0 {
 			out = append(out, shard.Problem{Cluster: c.Name, File: "cluster " + c.Name, Message: (*stuck)[0]})
 		}
@@ -71,7 +71,7 @@ func (r *replica) unconnectedProblems() (out []shard.Problem) {
 		if found == nil || len(*found) == 0 {
 			continue
 		}
-		if pods := withoutProxy(*found, r.acks.All(), time.Now()); len(pods) > 0 { // some may have connected since
+		if pods := withoutProxy(*found, r.Acks.All(), time.Now()); len(pods) > 0 { // some may have connected since
 			out = append(out, shard.Problem{Cluster: c.Name, File: "cluster " + c.Name,
 				Message: describeUnconnected(pods) + ": see fleetgate cluster check " + c.Name})
 		}
@@ -89,8 +89,8 @@ func describeUnconnected(pods []fleet.RunningPod) string {
 
 // checkConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected, or
 // none has, it dials the xDS address in their configuration.
-func (r *replica) checkConnections(ctx context.Context, cluster string, proxies []xds.Report) []api.CheckPoint {
-	c := r.members.get(cluster)
+func (r *Registry) checkConnections(ctx context.Context, cluster string, proxies []xds.Report) []api.CheckPoint {
+	c := r.Get(cluster)
 	if c == nil {
 		return nil
 	}
@@ -128,16 +128,16 @@ func (r *replica) checkConnections(ctx context.Context, cluster string, proxies 
 }
 
 // canDial reports whether an address means the same to a replica as to the Envoys of any cluster.
-func canDial(address string) bool { return address != "" && !insideCluster(address) }
+func canDial(address string) bool { return address != "" && !InsideCluster(address) }
 
 // dialTimeout bounds how long dialXDS tries to connect.
 const dialTimeout = 5 * time.Second
 
 // dialXDS returns an error unless a replica of the group answers at an address.
-func (r *replica) dialXDS(ctx context.Context, address string) error {
+func (r *Registry) dialXDS(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := (&tls.Dialer{Config: r.proxies.ClientConfig(pki.ServerName, "h2")}).DialContext(ctx, "tcp", address)
+	conn, err := (&tls.Dialer{Config: r.Proxies.ClientConfig(pki.ServerName, "h2")}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return fmt.Errorf("no replica answers at %s: %w", address, err)
 	}

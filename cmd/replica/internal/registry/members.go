@@ -1,6 +1,7 @@
-package replica
+package registry
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -17,11 +18,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// memberCluster is a member cluster that this replica reads.
-type memberCluster struct {
+// Cluster is a member cluster that this replica reads.
+type Cluster struct {
 	ClusterConfig
-	source         member.Source
-	infrastructure *provision.Client // nil = Fleetgate runs nothing there: it is a directory of manifests, or only read
+	authority      []byte // PEM certificate of the CA of the cluster's edge replicas, nil = it has none
+	Source         member.Source
+	Infrastructure *provision.Client // nil = Fleetgate runs nothing there: it is a directory of manifests, or only read
 	valve          *valve
 
 	// the cluster's registration, nil = the cluster is in the configuration of this replica
@@ -32,9 +34,9 @@ type memberCluster struct {
 	leave   context.CancelFunc
 	running sync.WaitGroup // tasks that run for the cluster
 
-	provisioner atomic.Pointer[fleet.Provisioner]   // while this replica leads
-	rollout     atomic.Pointer[api.Rollout]         // while this replica leads; nil = its fleets are up to date
-	backends    atomic.Pointer[xbackend.Controller] // while this replica leads
+	Provisioner atomic.Pointer[fleet.Provisioner]   // while this replica leads
+	Rollout     atomic.Pointer[api.Rollout]         // while this replica leads; nil = its fleets are up to date
+	Backends    atomic.Pointer[xbackend.Controller] // while this replica leads
 	unconnected atomic.Pointer[[]fleet.RunningPod]  // while this replica leads; see watchUnconnected
 	stuck       atomic.Pointer[[]string]            // the same
 
@@ -42,35 +44,31 @@ type memberCluster struct {
 	warning atomic.Pointer[string] // what the leader could not do for the cluster, nil = nothing
 }
 
-func (r *replica) newMember(c ClusterConfig) *memberCluster {
+func (r *Registry) newMember(c ClusterConfig) *Cluster {
 	life, leave := context.WithCancel(context.Background())
-	return &memberCluster{ClusterConfig: c, renewed: make(chan struct{}, 1), life: life, leave: leave,
+	return &Cluster{ClusterConfig: c, renewed: make(chan struct{}, 1), life: life, leave: leave,
 		valve: &valve{deliver: func(events []event.Event, synced bool) { r.manager.Observe(c.Name, events, synced) }}}
 }
 
 // members holds the member clusters that this replica reads: those of its configuration, and those that are registered.
 type members struct {
 	mu      sync.Mutex
-	all     map[string]*memberCluster
+	all     map[string]*Cluster
 	wanted  map[string]map[event.Ref]bool // by cluster: see want
 	changed chan struct{}                 // closed and replaced when a cluster joins
 }
 
-func newMembers(all ...*memberCluster) *members {
-	m := &members{all: map[string]*memberCluster{}, wanted: map[string]map[event.Ref]bool{},
+func newMembers() *members {
+	return &members{all: map[string]*Cluster{}, wanted: map[string]map[event.Ref]bool{},
 		changed: make(chan struct{})}
-	for _, c := range all {
-		m.all[c.Name] = c
-	}
-	return m
 }
 
 // add adds a member cluster.
-func (m *members) add(c *memberCluster) {
+func (m *members) add(c *Cluster) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.all[c.Name] = c
-	if s, ok := c.source.(member.OnDemandSource); ok && m.wanted[c.Name] != nil {
+	if s, ok := c.Source.(member.OnDemandSource); ok && m.wanted[c.Name] != nil {
 		s.Want(slices.Collect(maps.Keys(m.wanted[c.Name])))
 	}
 	close(m.changed)
@@ -78,7 +76,7 @@ func (m *members) add(c *memberCluster) {
 }
 
 // remove removes a member cluster. It returns once all tasks of the cluster have ended.
-func (m *members) remove(c *memberCluster) {
+func (m *members) remove(c *Cluster) {
 	m.mu.Lock()
 	delete(m.all, c.Name)
 	delete(m.wanted, c.Name)
@@ -87,18 +85,18 @@ func (m *members) remove(c *memberCluster) {
 	c.running.Wait()
 }
 
-// get returns a member cluster, or nil if there is none of this name.
-func (m *members) get(name string) *memberCluster {
+// Get returns a member cluster, or nil if there is none of this name.
+func (m *members) Get(name string) *Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.all[name]
 }
 
-// list returns all member clusters, sorted by name.
-func (m *members) list() []*memberCluster {
+// List returns all member clusters, sorted by name.
+func (m *members) List() []*Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.SortedFunc(maps.Values(m.all), func(a, b *memberCluster) int {
+	return slices.SortedFunc(maps.Values(m.all), func(a, b *Cluster) int {
 		return strings.Compare(a.Name, b.Name)
 	})
 }
@@ -118,18 +116,18 @@ func (m *members) want(cluster string, added, dropped []event.Ref) {
 		m.wanted[cluster][ref] = true
 	}
 	if c := m.all[cluster]; c != nil {
-		if s, ok := c.source.(member.Requester); ok {
+		if s, ok := c.Source.(member.Requester); ok {
 			s.Request(added, dropped)
 		}
 	}
 }
 
-// each runs a function for every member cluster, including those that join later, until the cluster leaves or ctx is
+// Each runs a function for every member cluster, including those that join later, until the cluster leaves or ctx is
 // done. It returns after all these functions have.
-func (m *members) each(ctx context.Context, run func(context.Context, *memberCluster)) {
+func (m *members) Each(ctx context.Context, run func(context.Context, *Cluster)) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	started := map[*memberCluster]bool{}
+	started := map[*Cluster]bool{}
 	for {
 		m.mu.Lock()
 		changed := m.changed
@@ -147,7 +145,7 @@ func (m *members) each(ctx context.Context, run func(context.Context, *memberClu
 				run(ctx, c)
 			})
 		}
-		maps.DeleteFunc(started, func(c *memberCluster, _ bool) bool { return m.all[c.Name] != c })
+		maps.DeleteFunc(started, func(c *Cluster, _ bool) bool { return m.all[c.Name] != c })
 		m.mu.Unlock()
 		select {
 		case <-ctx.Done():
@@ -155,4 +153,25 @@ func (m *members) each(ctx context.Context, run func(context.Context, *memberClu
 		case <-changed:
 		}
 	}
+}
+
+// DeliverTo passes the events of the cluster to a function, in place of the shard manager. It must be called before
+// the cluster is followed.
+func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.valve.deliver = f }
+
+// Registered reports whether the cluster is registered, as opposed to being in the configuration of this replica.
+func (c *Cluster) Registered() bool { return c.registration.Load() != nil }
+
+// RunsFleets reports whether Fleetgate runs the Envoys of the Gateways in a namespace.
+func (c *Cluster) RunsFleets(namespace string) bool {
+	return c.Infrastructure != nil && c.Scope.RunsFleets(namespace)
+}
+
+// Trusted returns the CA certificates that the pods of fleets trust: the group's and, if the cluster has edge replicas,
+// theirs too. While a fleet moves from one to the other, its pods may connect to either.
+func (c *Cluster) Trusted(group []byte) []byte {
+	if c.authority == nil {
+		return group
+	}
+	return slices.Concat(bytes.TrimSpace(group), []byte("\n"), c.authority)
 }

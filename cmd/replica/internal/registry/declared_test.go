@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"errors"
@@ -41,7 +41,7 @@ func TestClustersWhoseSecretsAreGone(t *testing.T) {
 // TestSourceIsOpenedOnceThatIsPossible: a leader that could not open a source when its term began never read it.
 func TestSourceIsOpenedOnceThatIsPossible(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, attempts := &replica{log: slog.New(slog.DiscardHandler)}, 0
+		r, attempts := &Registry{Parts: Parts{Log: slog.New(slog.DiscardHandler)}}, 0
 		d, ok := r.openSource(t.Context(), func() (declarationSource, error) {
 			if attempts++; attempts < 3 {
 				return declarationSource{}, errors.New("the cluster is not registered")

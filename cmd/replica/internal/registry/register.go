@@ -1,14 +1,11 @@
-package replica
+package registry
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
-	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -19,18 +16,20 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/translate/format"
-	"github.com/fleetgate/fleetgate/translate/record"
-	"github.com/fleetgate/fleetgate/xds"
 )
+
+// Register registers a member cluster at the request of a user, or replaces the credentials of a registered one.
+func (r *Registry) Register(ctx context.Context, q api.RegisterRequest) (api.ClusterAnswer, error) {
+	return r.registerCluster(ctx, q, "")
+}
 
 // registerCluster registers a member cluster, or replaces the credentials of a registered one. It connects to the
 // cluster first, so that credentials that do not work never replace working ones. origin is the object or file that
 // declares the cluster, or "" if a user registers it.
-func (r *replica) registerCluster(ctx context.Context, q api.RegisterRequest, origin string) (answer api.ClusterAnswer,
+func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, origin string) (answer api.ClusterAnswer,
 	err error) {
-	known, _ := r.db.Cluster(q.Cluster)
+	known, _ := r.Store.Cluster(q.Cluster)
 	next, err := r.registrationOf(q, known, origin)
 	if err != nil {
 		return answer, err
@@ -59,7 +58,7 @@ func (r *replica) registerCluster(ctx context.Context, q api.RegisterRequest, or
 
 // registrationOf returns the registration that a request asks for, without its credentials. What a user's request
 // leaves out is kept, whereas a declaration is complete.
-func (r *replica) registrationOf(q api.RegisterRequest, known store.Cluster, origin string) (next store.Cluster,
+func (r *Registry) registrationOf(q api.RegisterRequest, known store.Cluster, origin string) (next store.Cluster,
 	err error) {
 	next = known
 	if next.Scope, err = scope.New(q.Scope.Namespaces, q.Scope.FleetsIn, q.Scope.ReadOnly); err != nil {
@@ -75,22 +74,22 @@ func (r *replica) registrationOf(q api.RegisterRequest, known store.Cluster, ori
 	if len(q.Addresses) > 0 || !known.Registered() {
 		next.Addresses = q.Addresses
 	}
-	if c := r.members.get(q.Cluster); c != nil && c.InCluster { // its Envoys use the replicas there, whoever leads
+	if c := r.Get(q.Cluster); c != nil && c.InCluster { // its Envoys use the replicas there, whoever leads
 		next.XDS, next.Certificates, next.Addresses, next.Home = c.XDS, c.Certificates, c.Addresses, true
 	}
 	if q.EdgeXDS != "" && !known.Registered() {
-		next.Edge = &store.Edge{XDS: q.EdgeXDS, Certificates: r.cfg.certificatesBeside(q.EdgeXDS),
+		next.Edge = &store.Edge{XDS: q.EdgeXDS, Certificates: r.cfg.Reach.CertificatesBeside(q.EdgeXDS),
 			Authority: q.EdgeAuthority}
-		err = checkOffer(*next.Edge)
+		err = CheckOffer(*next.Edge)
 	}
 	return next, err
 }
 
 // preview returns the answer to a dry run. If the request names an xDS address, it tries whether that works.
-func (r *replica) preview(ctx context.Context, known, next store.Cluster, named bool) (answer api.ClusterAnswer) {
-	answer.After.XDS, answer.After.Certificates = r.cfg.reachedAt(next.XDS, next.Certificates)
+func (r *Registry) preview(ctx context.Context, known, next store.Cluster, named bool) (answer api.ClusterAnswer) {
+	answer.After.XDS, answer.After.Certificates = r.cfg.Reach.At(next.XDS, next.Certificates)
 	if known.Registered() {
-		answer.Before.XDS, answer.Before.Certificates = r.cfg.reachedAt(known.XDS, known.Certificates)
+		answer.Before.XDS, answer.Before.Certificates = r.cfg.Reach.At(known.XDS, known.Certificates)
 	}
 	if !named || answer.After.XDS == answer.Before.XDS || !canDial(answer.After.XDS) {
 		return answer
@@ -103,7 +102,7 @@ func (r *replica) preview(ctx context.Context, known, next store.Cluster, named 
 }
 
 // setAccess seals credentials into a cluster's registration.
-func (r *replica) setAccess(entry *store.Cluster, a kubeclient.Access) (err error) {
+func (r *Registry) setAccess(entry *store.Cluster, a kubeclient.Access) (err error) {
 	entry.Server, entry.Issued, entry.Expires = a.Server, 0, 0
 	if from, until := a.Lifetime(); !until.IsZero() {
 		entry.Issued, entry.Expires = from.Unix(), until.Unix()
@@ -113,12 +112,12 @@ func (r *replica) setAccess(entry *store.Cluster, a kubeclient.Access) (err erro
 }
 
 // checkRegistration returns an error if a cluster must not be registered, regardless of its credentials.
-func (r *replica) checkRegistration(q api.RegisterRequest, known store.Cluster, origin string) error {
+func (r *Registry) checkRegistration(q api.RegisterRequest, known store.Cluster, origin string) error {
 	if wrong := validation.IsDNS1123Subdomain(q.Cluster); len(wrong) > 0 {
 		return fmt.Errorf("%q cannot be the name of a member cluster: %s", q.Cluster, wrong[0])
 	}
-	home := origin == "" && r.homeOf(q.Cluster) != ""
-	for id, report := range reports(r.heartbeats(), time.Now()) {
+	home := origin == "" && r.HomeOf(q.Cluster) != ""
+	for id, report := range r.Reports() {
 		if configures(report, q.Cluster) && !home { // replicas in other clusters read it with its registration
 			return fmt.Errorf("member cluster %s is in the configuration of replica %s (--cluster): remove it there "+
 				"first, or choose another name", q.Cluster, id)
@@ -132,7 +131,7 @@ func (r *replica) checkRegistration(q api.RegisterRequest, known store.Cluster, 
 			originName(known.Origin))
 	}
 	if q.UID != "" {
-		if why := r.db.CheckCluster(store.ClusterCommand{Cluster: store.Cluster{Name: q.Cluster, UID: q.UID},
+		if why := r.Store.CheckCluster(store.ClusterCommand{Cluster: store.Cluster{Name: q.Cluster, UID: q.UID},
 			Expect: known.Modified}); why != "" {
 			return errors.New(why)
 		}
@@ -148,13 +147,13 @@ func (r *replica) checkRegistration(q api.RegisterRequest, known store.Cluster, 
 }
 
 // checkReach returns an error if the Envoys of another cluster cannot reach the group at an address.
-func (r *replica) checkReach(xds, certificates string) error {
-	xds, certificates = r.cfg.reachedAt(xds, certificates)
+func (r *Registry) checkReach(xds, certificates string) error {
+	xds, certificates = r.cfg.Reach.At(xds, certificates)
 	for _, address := range []string{xds, certificates} {
-		if err := checkHostPort(address); err != nil {
+		if err := CheckHostPort(address); err != nil {
 			return err
 		}
-		if insideCluster(address) {
+		if InsideCluster(address) {
 			return fmt.Errorf("the Envoys of another cluster cannot reach %s, a Service of this cluster: make it "+
 				"reachable from outside (a load balancer for ports 18000 and 18001 of Service fleetgate-xds), and "+
 				"name that address with --xds HOST:PORT, or with the annotation fleetgate.io/xds of what registers "+
@@ -172,7 +171,7 @@ func originName(origin string) string {
 }
 
 // storeCluster commits a cluster's registration, which must be based on the current one.
-func (r *replica) storeCluster(ctx context.Context, next store.Cluster) error {
+func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
 	if next.Created == 0 {
 		next.Created = time.Now().Unix()
 	}
@@ -184,16 +183,16 @@ func (r *replica) storeCluster(ctx context.Context, next store.Cluster) error {
 	if res.Code == "" {
 		return nil
 	}
-	now, _ := r.db.Cluster(next.Name)
+	now, _ := r.Store.Cluster(next.Name)
 	if next.Modified = now.Modified; reflect.DeepEqual(now, next) { // the proposal was sent twice
 		return nil
 	}
 	return errors.New(res.Message)
 }
 
-// changeCluster changes the registration of a registered cluster.
-func (r *replica) changeCluster(ctx context.Context, cluster string, change func(*store.Cluster)) error {
-	entry, known := r.db.Cluster(cluster)
+// Change changes the registration of a registered cluster.
+func (r *Registry) Change(ctx context.Context, cluster string, change func(*store.Cluster)) error {
+	entry, known := r.Store.Cluster(cluster)
 	if !known || !entry.Registered() {
 		return fmt.Errorf("there is no registered member cluster %q; those of --cluster are changed in the "+
 			"configuration of the replicas", cluster)
@@ -206,15 +205,15 @@ func (r *replica) changeCluster(ctx context.Context, cluster string, change func
 // stored.
 const directoryUID = "directory "
 
-// pause starts or ends a pause of a cluster, whether it is registered or in the configuration of the replicas.
-func (r *replica) pause(ctx context.Context, cluster string, on bool) error {
-	entry, stored := r.db.Cluster(cluster)
-	switch c := r.members.get(cluster); {
+// Pause starts or ends a pause of a cluster, whether it is registered or in the configuration of the replicas.
+func (r *Registry) Pause(ctx context.Context, cluster string, on bool) error {
+	entry, stored := r.Store.Cluster(cluster)
+	switch c := r.Get(cluster); {
 	case !stored && c == nil:
 		return fmt.Errorf("there is no member cluster %q; see fleetgate cluster list", cluster)
 	case entry.Paused == on:
 		return nil
-	case on && !entry.Registered() && r.db.Level() < format.PausingConfigured:
+	case on && !entry.Registered() && r.Store.Level() < format.PausingConfigured:
 		return fmt.Errorf("replicas of an earlier release would not pause %s, which is in their configuration: run "+
 			"fleetgate upgrade finish first", cluster)
 	case !stored && len(c.Dirs) == 0:
@@ -230,16 +229,16 @@ func (r *replica) pause(ctx context.Context, cluster string, on bool) error {
 	return nil
 }
 
-// renew replaces the token of a registered cluster with a new one, which it requests with the old one.
-func (r *replica) renew(ctx context.Context, cluster string) error {
-	entry, known := r.db.Cluster(cluster)
+// Renew replaces the token of a registered cluster with a new one, which it requests with the old one.
+func (r *Registry) Renew(ctx context.Context, cluster string) error {
+	entry, known := r.Store.Cluster(cluster)
 	if !known || !entry.Registered() {
 		return fmt.Errorf("there is no registered member cluster %q", cluster)
 	}
 	if entry.Origin != "" {
 		return fmt.Errorf("the credentials of member cluster %s come from %s: change them there", cluster, entry.Origin)
 	}
-	access, err := r.unsealAccess(entry)
+	access, err := UnsealAccess(r.Key, entry)
 	if err != nil {
 		return err
 	}
@@ -273,12 +272,12 @@ func renewalDue(entry store.Cluster) time.Time {
 }
 
 // renewCredentials renews the token of a registered cluster whenever that is due. It runs on the leader.
-func (r *replica) renewCredentials(ctx context.Context, c *memberCluster) {
+func (r *Registry) renewCredentials(ctx context.Context, c *Cluster) {
 	least := time.Duration(0) // minimum delay before the next attempt
 	for ctx.Err() == nil {
-		entry, _ := r.db.Cluster(c.Name)
+		entry, _ := r.Store.Cluster(c.Name)
 		var due <-chan time.Time // never, if it does not expire or cannot be renewed
-		if access, err := r.unsealAccess(entry); err == nil && entry.Expires > 0 && entry.Origin == "" {
+		if access, err := UnsealAccess(r.Key, entry); err == nil && entry.Expires > 0 && entry.Origin == "" {
 			if _, account := access.Account(); account != "" {
 				due = time.After(max(least, time.Until(renewalDue(entry))))
 			}
@@ -292,20 +291,20 @@ func (r *replica) renewCredentials(ctx context.Context, c *memberCluster) {
 		case <-due:
 		}
 		least = renewRetry
-		if err := r.renew(ctx, c.Name); err == nil {
-			r.log.Info("renewed the token of a member cluster", "cluster", c.Name)
+		if err := r.Renew(ctx, c.Name); err == nil {
+			r.Log.Info("renewed the token of a member cluster", "cluster", c.Name)
 		} else if ctx.Err() == nil {
 			c.warning.Store(new(fmt.Sprintf("its token cannot be renewed, and expires at %s: %v",
 				time.Unix(entry.Expires, 0).UTC().Format(time.RFC3339), err)))
-			r.log.Warn("renewing the token of a member cluster failed, retrying", "cluster", c.Name, "err", err)
+			r.Log.Warn("renewing the token of a member cluster failed, retrying", "cluster", c.Name, "err", err)
 		}
 	}
 }
 
 // openClients returns a member cluster with clients of its own, for one task. It returns an error if another cluster
 // answers at its address.
-func (r *replica) openClients(ctx context.Context, entry store.Cluster) (*memberCluster, error) {
-	access, err := r.unsealAccess(entry)
+func (r *Registry) openClients(ctx context.Context, entry store.Cluster) (*Cluster, error) {
+	access, err := UnsealAccess(r.Key, entry)
 	if err != nil {
 		return nil, err
 	}
@@ -316,99 +315,7 @@ func (r *replica) openClients(ctx context.Context, entry store.Cluster) (*member
 	if err != nil {
 		return nil, err
 	}
-	c := r.newMember(r.configOf(entry))
+	c := r.newRegistered(entry)
 	return c, r.connect(c, kubeclient.Cluster{UID: uid,
 		Connect: kubeclient.Registered(func() (kubeclient.Access, error) { return access, nil })})
-}
-
-// checkCluster checks whether the group can use a registered cluster: its API server, credentials, permissions and
-// Envoys.
-func (r *replica) checkCluster(ctx context.Context, q api.ClusterRequest) (answer api.ClusterAnswer, err error) {
-	entry, known := r.db.Cluster(q.Cluster)
-	if !known || !entry.Registered() {
-		return r.checkConfigured(ctx, q.Cluster, entry.UID)
-	}
-	access, err := r.unsealAccess(entry)
-	if err != nil {
-		return answer, err
-	}
-	answer.Checks = checkPoints(q.Cluster, registration.Check(ctx, access.Config(r.cfg.Pod), entry.UID, entry.Scope))
-	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
-	proxies := r.acks.All()
-	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry.Name, proxies)...)
-	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, proxies), r.checkEdges(entry))
-	return answer, nil
-}
-
-// checkConfigured checks the API server of a cluster that is in this replica's configuration.
-func (r *replica) checkConfigured(ctx context.Context, cluster, uid string) (answer api.ClusterAnswer, err error) {
-	c := r.cfg.cluster(cluster)
-	if c == nil {
-		return answer, fmt.Errorf("there is no member cluster %q with an API server; see fleetgate cluster list", cluster)
-	}
-	to := kubeclient.Prepare(kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context), r.cfg.Pod)
-	answer.Checks = checkPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
-	answer.Checks = append(answer.Checks, r.checkConnections(ctx, cluster, r.acks.All())...)
-	return answer, nil
-}
-
-// checkPoints converts the results of a cluster's checks for the admin API.
-func checkPoints(cluster string, all []registration.Point) (out []api.CheckPoint) {
-	for _, p := range all {
-		if p.Remedy == registration.RemedyUpgrade {
-			p.Remedy += " " + cluster
-		}
-		out = append(out, api.CheckPoint(p))
-	}
-	return out
-}
-
-// checkEdges checks whether the edge replicas that the Envoys of a cluster use are connected to the group.
-func (r *replica) checkEdges(entry store.Cluster) []api.CheckPoint {
-	if !usesEdgeReplicas(entry) {
-		return nil
-	}
-	connected := 0
-	for _, report := range reports(r.heartbeats(), time.Now()) {
-		for _, c := range report.Clusters {
-			if c.Name == entry.Name {
-				connected += c.Edges
-			}
-		}
-	}
-	return []api.CheckPoint{{What: "edge replicas", OK: connected > 0,
-		Detail: fmt.Sprintf("%d are connected to the group", connected),
-		Remedy: "ask them why, with fleetgate status and the --context of their cluster"}}
-}
-
-// checkEnvoys returns a failed check if pods of fleets are connected from namespaces in which Fleetgate is no longer
-// allowed to run Envoys.
-func checkEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
-	left := map[string]bool{}
-	for _, p := range proxies {
-		cluster, namespace, gateway := record.SplitName(p.Fleet)
-		if cluster == entry.Name && p.Connected && converge.IsUID(p.Proxy) && !entry.Scope.RunsFleets(namespace) {
-			left[namespace+"/"+gateway] = true
-		}
-	}
-	if len(left) == 0 {
-		return nil
-	}
-	return []api.CheckPoint{{What: "Envoys", Detail: "run for " + strings.Join(slices.Sorted(maps.Keys(left)), ", ") +
-		", where Fleetgate is no longer allowed to run them: nothing updates or scales them",
-		Remedy: "allow these namespaces again (fleetgate cluster add), or delete the Deployments"}}
-}
-
-// checkLifetime checks how long the credentials of a cluster are still valid.
-func checkLifetime(entry store.Cluster, now time.Time) api.CheckPoint {
-	p := api.CheckPoint{What: "credentials", OK: true, Detail: "do not expire"}
-	if entry.Expires == 0 {
-		return p
-	}
-	left := time.Unix(entry.Expires, 0).Sub(now)
-	p.Detail = fmt.Sprintf("expire in %s", left.Round(time.Minute))
-	if life := time.Duration(entry.Expires-entry.Issued) * time.Second; left < life/5 {
-		p.OK, p.Remedy = false, "fleetgate cluster add CONTEXT --name "+entry.Name
-	}
-	return p
 }

@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// mergeWorkload returns stored settings with those replaced that change sets. change may be nil.
-func mergeWorkload(stored []byte, change *api.Workload) (w api.Workload, err error) {
+// MergeWorkload returns stored settings with those replaced that change sets. change may be nil.
+func MergeWorkload(stored []byte, change *api.Workload) (w api.Workload, err error) {
 	if len(stored) > 0 {
 		if err := json.Unmarshal(stored, &w); err != nil {
 			return w, fmt.Errorf("decoding the stored settings: %w", err)
@@ -26,8 +26,8 @@ func mergeWorkload(stored []byte, change *api.Workload) (w api.Workload, err err
 	return w, nil
 }
 
-// workloadOf converts settings for the manifests.
-func workloadOf(w api.Workload) registration.Workload {
+// WorkloadOf converts settings for the manifests.
+func WorkloadOf(w api.Workload) registration.Workload {
 	out := registration.Workload{PullSecrets: w.PullSecrets, NodeSelector: w.NodeSelector, Tolerations: w.Tolerations,
 		ServiceAnnotations: w.ServiceAnnotations, AssignedIDs: w.FixedIDs != nil && !*w.FixedIDs}
 	if w.StorageClass != nil {
@@ -36,8 +36,8 @@ func workloadOf(w api.Workload) registration.Workload {
 	return out
 }
 
-// keepWorkload stores settings in a field of a cluster's registration, so that the next manifests have them too.
-func (r *replica) keepWorkload(ctx context.Context, entry store.Cluster, w api.Workload,
+// KeepWorkload stores settings in a field of a cluster's registration, so that the next manifests have them too.
+func (r *Registry) KeepWorkload(ctx context.Context, entry store.Cluster, w api.Workload,
 	field func(*store.Cluster) *[]byte) error {
 	next, err := json.Marshal(w)
 	if string(next) == "{}" {
@@ -46,9 +46,9 @@ func (r *replica) keepWorkload(ctx context.Context, entry store.Cluster, w api.W
 	switch {
 	case err != nil || bytes.Equal(next, *field(&entry)):
 		return err
-	case r.db.Level() >= format.KeepingWorkloads:
-		return r.changeCluster(ctx, entry.Name, func(c *store.Cluster) { *field(c) = next })
-	case workloadOf(w).IsZero(): // only an address, which has to be repeated at this level
+	case r.Store.Level() >= format.KeepingWorkloads:
+		return r.Change(ctx, entry.Name, func(c *store.Cluster) { *field(c) = next })
+	case WorkloadOf(w).IsZero(): // only an address, which has to be repeated at this level
 		return nil
 	}
 	return errors.New("these settings cannot be stored while replicas of an earlier release may return: run " +

@@ -1,4 +1,4 @@
-package replica
+package registry
 
 import (
 	"strings"
@@ -24,14 +24,15 @@ func TestTokensAreRenewedAtLeastHourly(t *testing.T) {
 // TestNewSettingsWaitForTheUpgrade: replicas of an earlier release would ignore the pause of a configured cluster, and
 // cannot store the settings of a voter. Its address, which they know, is still accepted.
 func TestNewSettingsWaitForTheUpgrade(t *testing.T) {
-	r := &replica{db: replicatest.NewCommitted(t).DB}
-	r.members = newMembers(r.newMember(ClusterConfig{Name: "home"}))
+	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, members: newMembers()}
+	r.add(r.newMember(ClusterConfig{Name: "home"}))
 	keep := func(w api.Workload) error {
-		return r.keepWorkload(t.Context(), store.Cluster{}, w, func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
+		return r.KeepWorkload(t.Context(), store.Cluster{}, w,
+			func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
 	}
-	for _, err := range []error{r.pause(t.Context(), "home", true), keep(api.Workload{StorageClass: new("gp3")})} {
+	for _, err := range []error{r.Pause(t.Context(), "home", true), keep(api.Workload{StorageClass: new("gp3")})} {
 		if err == nil || !strings.Contains(err.Error(), "fleetgate upgrade finish") {
-			t.Errorf("at level %d: %v", r.db.Level(), err)
+			t.Errorf("at level %d: %v", r.Store.Level(), err)
 		}
 	}
 	if err := keep(api.Workload{Address: new("192.0.2.1:17000")}); err != nil {

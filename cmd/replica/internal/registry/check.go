@@ -1,0 +1,111 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/registration"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// Check checks whether the group can use a registered cluster: its API server, credentials, permissions and
+// Envoys.
+func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.ClusterAnswer, err error) {
+	entry, known := r.Store.Cluster(q.Cluster)
+	if !known || !entry.Registered() {
+		return r.checkConfigured(ctx, q.Cluster, entry.UID)
+	}
+	access, err := UnsealAccess(r.Key, entry)
+	if err != nil {
+		return answer, err
+	}
+	answer.Checks = checkPoints(q.Cluster, registration.Check(ctx, access.Config(r.cfg.Pod), entry.UID, entry.Scope))
+	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
+	proxies := r.Acks.All()
+	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry.Name, proxies)...)
+	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, proxies), r.checkEdges(entry))
+	return answer, nil
+}
+
+// checkConfigured checks the API server of a cluster that is in this replica's configuration.
+func (r *Registry) checkConfigured(ctx context.Context, cluster, uid string) (answer api.ClusterAnswer, err error) {
+	c := r.cfg.Cluster(cluster)
+	if c == nil {
+		return answer, fmt.Errorf("there is no member cluster %q with an API server; see fleetgate cluster list",
+			cluster)
+	}
+	to := kubeclient.Prepare(kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context), r.cfg.Pod)
+	answer.Checks = checkPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
+	answer.Checks = append(answer.Checks, r.checkConnections(ctx, cluster, r.Acks.All())...)
+	return answer, nil
+}
+
+// checkPoints converts the results of a cluster's checks for the admin API.
+func checkPoints(cluster string, all []registration.Point) (out []api.CheckPoint) {
+	for _, p := range all {
+		if p.Remedy == registration.RemedyUpgrade {
+			p.Remedy += " " + cluster
+		}
+		out = append(out, api.CheckPoint(p))
+	}
+	return out
+}
+
+// checkEdges checks whether the edge replicas that the Envoys of a cluster use are connected to the group.
+func (r *Registry) checkEdges(entry store.Cluster) []api.CheckPoint {
+	if !UsesEdgeReplicas(entry) {
+		return nil
+	}
+	connected := 0
+	for _, report := range r.Reports() {
+		for _, c := range report.Clusters {
+			if c.Name == entry.Name {
+				connected += c.Edges
+			}
+		}
+	}
+	return []api.CheckPoint{{What: "edge replicas", OK: connected > 0,
+		Detail: fmt.Sprintf("%d are connected to the group", connected),
+		Remedy: "ask them why, with fleetgate status and the --context of their cluster"}}
+}
+
+// checkEnvoys returns a failed check if pods of fleets are connected from namespaces in which Fleetgate is no longer
+// allowed to run Envoys.
+func checkEnvoys(entry store.Cluster, proxies []xds.Report) []api.CheckPoint {
+	left := map[string]bool{}
+	for _, p := range proxies {
+		cluster, namespace, gateway := record.SplitName(p.Fleet)
+		if cluster == entry.Name && p.Connected && converge.IsUID(p.Proxy) && !entry.Scope.RunsFleets(namespace) {
+			left[namespace+"/"+gateway] = true
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	return []api.CheckPoint{{What: "Envoys", Detail: "run for " + strings.Join(slices.Sorted(maps.Keys(left)), ", ") +
+		", where Fleetgate is no longer allowed to run them: nothing updates or scales them",
+		Remedy: "allow these namespaces again (fleetgate cluster add), or delete the Deployments"}}
+}
+
+// checkLifetime checks how long the credentials of a cluster are still valid.
+func checkLifetime(entry store.Cluster, now time.Time) api.CheckPoint {
+	p := api.CheckPoint{What: "credentials", OK: true, Detail: "do not expire"}
+	if entry.Expires == 0 {
+		return p
+	}
+	left := time.Unix(entry.Expires, 0).Sub(now)
+	p.Detail = fmt.Sprintf("expire in %s", left.Round(time.Minute))
+	if life := time.Duration(entry.Expires-entry.Issued) * time.Second; left < life/5 {
+		p.OK, p.Remedy = false, "fleetgate cluster add CONTEXT --name "+entry.Name
+	}
+	return p
+}

@@ -1,0 +1,79 @@
+package registry
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+)
+
+// Reach holds where the Envoys of member clusters reach the group, unless their cluster has addresses of its own.
+type Reach struct {
+	XDS, Certificates  string // --fleet-xds and --fleet-certificates
+	CertificatesListen string
+}
+
+// At returns where the Envoys of a member cluster reach xDS and certificates. "" stands for the defaults.
+func (r Reach) At(xds, certificates string) (string, string) {
+	if xds == "" {
+		return r.XDS, cmp.Or(certificates, r.Certificates)
+	}
+	return xds, cmp.Or(certificates, r.CertificatesBeside(xds))
+}
+
+// CertificatesBeside returns the default address of the certificate port: the host of xDS, with the port of
+// --certificates-listen.
+func (r Reach) CertificatesBeside(xds string) string {
+	host, _, _ := net.SplitHostPort(xds)
+	_, port, _ := net.SplitHostPort(r.CertificatesListen)
+	return net.JoinHostPort(host, port)
+}
+
+// CheckHostPort returns an error unless an address is host:port with a valid port.
+func CheckHostPort(s string) error {
+	_, port, err := net.SplitHostPort(s)
+	if err != nil {
+		return fmt.Errorf("%q is not host:port", s)
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
+		return fmt.Errorf("%q: the port must be a number from 1 to 65535", s)
+	}
+	return nil
+}
+
+// InsideCluster reports whether an address is the name of a Service, or of a pod behind one, that only its own cluster
+// resolves.
+func InsideCluster(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	labels := strings.Split(host, ".")
+	i := slices.Index(labels, "svc")
+	return (i == 2 || i == 3) && !slices.Contains(labels, "clusterset")
+}
+
+// UsesEdgeReplicas reports whether the Envoys of a cluster use edge replicas, as opposed to a voter or the group.
+func UsesEdgeReplicas(c store.Cluster) bool { return c.Edge != nil && len(c.Edge.Authority) > 0 }
+
+// maxAuthority limits the size of a CA certificate in bytes.
+const maxAuthority = 16 << 10
+
+// CheckOffer returns an error for an offer that no proxy could use.
+func CheckOffer(e store.Edge) error {
+	if err := errors.Join(CheckHostPort(e.XDS), CheckHostPort(e.Certificates)); err != nil {
+		return fmt.Errorf("edge replicas cannot be reached: %w: correct their --fleet-xds", err)
+	}
+	block, _ := pem.Decode(e.Authority)
+	if block == nil || len(e.Authority) > maxAuthority {
+		return errors.New("the CA certificate of edge replicas (--proxy-ca) is not in PEM format")
+	}
+	if _, err := x509.ParseCertificate(block.Bytes); err != nil {
+		return fmt.Errorf("the CA certificate of edge replicas (--proxy-ca): %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/member/kube"
+	"github.com/fleetgate/fleetgate/cluster/registration"
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/shard"
+)
+
+// Remove removes a member cluster at the request of a user, unless an object or a file declares it. It returns what
+// could not be cleaned up in the cluster.
+func (r *Registry) Remove(ctx context.Context, cluster string) (notes []string, err error) {
+	if entry, _ := r.Store.Cluster(cluster); r.declared.has(entry.Origin) {
+		return nil, fmt.Errorf("member cluster %s is registered by %s: delete that, or its label", cluster,
+			entry.Origin)
+	}
+	return r.removeCluster(ctx, cluster)
+}
+
+// removeBatch is the limit of records that one log entry removes.
+const removeBatch = 1000
+
+// removable returns the reason why a member cluster must not be removed now, or "" if there is none. If only some
+// replicas lack the cluster in their configuration, a rollout is in progress. A replica that has not reported may still
+// have it configured.
+func removable(cluster string, members []string, known map[string]shard.Report) string {
+	for _, id := range members {
+		report, heard := known[id]
+		if !heard {
+			return fmt.Sprintf("replica %s has sent no report and may still have %s in its configuration: start it, "+
+				"or remove it from the group first", id, cluster)
+		}
+		if configures(report, cluster) {
+			return fmt.Sprintf("replica %s still has %s in its configuration: remove it from the configuration of "+
+				"all replicas first", id, cluster)
+		}
+	}
+	return ""
+}
+
+// configures reports whether a replica has a member cluster in its configuration.
+func configures(r shard.Report, cluster string) bool {
+	return slices.ContainsFunc(r.Clusters, func(c shard.ClusterReport) bool { return c.Name == cluster && c.Fixed })
+}
+
+// removeCluster removes a member cluster: first what Fleetgate runs in it, then its records. It returns what could not
+// be cleaned up in the cluster.
+func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []string, err error) {
+	if !slices.Contains(r.pipe.ClustersInStore(), cluster) {
+		return nil, fmt.Errorf("there is no member cluster %q", cluster)
+	}
+	entry, _ := r.Store.Cluster(cluster)
+	if !entry.Registered() {
+		var members []string
+		for _, m := range r.Store.Replicas() {
+			members = append(members, m.ID)
+		}
+		if why := removable(cluster, members, r.Reports()); why != "" {
+			return nil, errors.New(why)
+		}
+	} else if pod := r.HomeOf(cluster); pod != "" {
+		return nil, fmt.Errorf("replica %s runs in %s, and has it in its configuration: uninstall Fleetgate there, "+
+			"and remove the replica from the group, first", pod, cluster)
+	} else if voter := r.voterOf(cluster); voter != "" {
+		return nil, fmt.Errorf("replica %s of the group runs in %s: delete what fleetgate cluster voter printed for "+
+			"it, and remove the replica from the group (fleetgate replica remove %[1]s), first", voter, cluster)
+	} else if !entry.Removing {
+		if err := r.Change(ctx, cluster, func(c *store.Cluster) { c.Removing = true }); err != nil {
+			return nil, err
+		}
+	}
+	ctx = context.WithoutCancel(ctx) // a removal that has begun is completed, even if the client disconnects
+	r.Log.Warn("removing a member cluster: its Gateways are no longer served", "cluster", cluster)
+	if entry.Registered() {
+		r.openRegistered() // from here on this replica neither reads the cluster nor makes fleets in it
+		notes = r.cleanUp(ctx, entry)
+	}
+	for {
+		res, err := r.group.Propose(ctx, store.Command{RemoveCluster: &store.RemoveClusterCommand{Cluster: cluster,
+			Limit: removeBatch}})
+		if err != nil {
+			return notes, fmt.Errorf("removing %s: %w; try again", cluster, err)
+		}
+		if res.Left == 0 {
+			return notes, nil
+		}
+	}
+}
+
+// cleanUpTimeout bounds how long a removal waits for the API server of the cluster.
+const cleanUpTimeout = 20 * time.Second
+
+// cleanUp writes the final statuses in a cluster, and removes Fleetgate's Envoys and finalizers from it, with the
+// credentials of its registration.
+func (r *Registry) cleanUp(ctx context.Context, entry store.Cluster) (notes []string) {
+	note := r.noteIn(&notes, entry.Name)
+	c, err := r.openClients(ctx, entry)
+	if err != nil {
+		note("nothing was cleaned up in the cluster", err)
+		return notes
+	}
+	source := c.Source.(*kube.Source)
+	dropped, _ := r.abandoned(withdrawal{cluster: entry.Name, from: entry.Scope})
+	note(statusesRemain, r.writeFinalStatuses(ctx, source, dropped,
+		status.Ending{Message: "member cluster " + entry.Name + " was removed from Fleetgate"}))
+	ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
+	defer cancel()
+	note(finalizersRemain, source.Release(ctx, r.cfg.ControllerNames))
+	if c.Infrastructure != nil {
+		note("some of its Envoys may still run; delete what has the label app.kubernetes.io/managed-by=fleetgate",
+			c.Infrastructure.RemoveAll(ctx))
+	}
+	return notes
+}
+
+// finishRemovals completes the removals that a former leader has begun.
+func (r *Registry) finishRemovals(ctx context.Context) {
+	for _, entry := range r.Store.Clusters() {
+		for entry.Removing && ctx.Err() == nil {
+			_, err := r.removeCluster(ctx, entry.Name)
+			if err == nil {
+				break
+			}
+			r.Log.Warn("completing the removal of a member cluster failed, retrying", "cluster", entry.Name, "err", err)
+			select {
+			case <-ctx.Done():
+			case <-time.After(time.Second):
+			}
+			entry, _ = r.Store.Cluster(entry.Name)
+		}
+	}
+}
+
+// HomeOf returns the name of the first pod whose replica runs in a member cluster according to its configuration, or ""
+// if there is none.
+func (r *Registry) HomeOf(cluster string) string {
+	var pods []string
+	for id, report := range r.Reports() {
+		if slices.ContainsFunc(report.Clusters, func(c shard.ClusterReport) bool {
+			return c.Name == cluster &&
+				c.Home
+		}) {
+			pods = append(pods, id[:strings.LastIndexByte(id, '-')])
+		}
+	}
+	if len(pods) == 0 {
+		return ""
+	}
+	return slices.Min(pods)
+}
+
+// voterOf returns the ID of the voter that runs in a member cluster, or "" if there is none.
+func (r *Registry) voterOf(cluster string) string {
+	for _, m := range r.group.Members() {
+		if strings.HasPrefix(m.ID, registration.VoterPod(cluster)+"-") {
+			return m.ID
+		}
+	}
+	return ""
+}

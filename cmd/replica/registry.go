@@ -1,0 +1,34 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/shard"
+)
+
+// openRegistry opens the member clusters.
+func (r *replica) openRegistry() (err error) {
+	r.registry, err = registry.Open(r.cfg.registry(), registry.Parts{Store: r.db, Key: r.key, Proxies: r.proxies,
+		Acks: r.acks, Log: r.log, Installed: r.installed, Home: r.cfg.home, Hold: r.hold(),
+		Reports:  func() map[string]shard.Report { return reports(r.heartbeats(), time.Now()) },
+		Observed: r.noteObserved, TouchStatus: r.touchStatus})
+	return err
+}
+
+// registry returns the settings that concern member clusters.
+func (c *Config) registry() registry.Config {
+	out := registry.Config{Pod: c.Pod, ControllerNames: c.ControllerNames, Clusters: c.Clusters,
+		ClustersDir: c.ClustersDir, AccessPrograms: c.AccessPrograms, Reach: c.reach(),
+		MaxObjects: c.Limits.Objects, MaxMegabytes: c.Limits.Megabytes,
+		HomeNamespace: c.HomeNamespace, InstalledIn: c.installedIn(), VoterIn: c.VoterIn, EdgeOf: c.EdgeOf}
+	for _, from := range c.ClustersFrom {
+		out.ClustersFrom = append(out.ClustersFrom,
+			registry.Place{Kind: from.kind, Cluster: from.cluster, Namespace: from.namespace})
+	}
+	return out
+}
+
+func (c *Config) reach() registry.Reach {
+	return registry.Reach{XDS: c.FleetXDS, Certificates: c.FleetCertificates, CertificatesListen: c.CertificatesListen}
+}
