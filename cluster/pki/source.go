@@ -39,6 +39,8 @@ type material struct {
 	stamp [3]stamp
 	cert  tls.Certificate
 	roots *x509.CertPool
+
+	authorityExpiry time.Time
 }
 
 // stamp detects that a file was replaced, without reading it.
@@ -194,7 +196,7 @@ func (s *Source) read() (*material, error) {
 	if err := s.check(cert, roots); err != nil {
 		return nil, err
 	}
-	m := &material{stamp: at, cert: cert, roots: roots}
+	m := &material{stamp: at, cert: cert, roots: roots, authorityExpiry: authorityExpiry(cert, roots)}
 	if other := s.other.Load(); other != nil {
 		return m, s.checkSeparate(m, other, other.loaded.Load())
 	}
@@ -249,15 +251,19 @@ func (s *Source) readRoots() (*x509.CertPool, error) {
 
 // verify checks a certificate against authorities.
 func verify(cert tls.Certificate, roots *x509.CertPool, use x509.ExtKeyUsage) error {
+	_, err := chainsOf(cert, roots, use)
+	return err
+}
+
+func chainsOf(cert tls.Certificate, roots *x509.CertPool, use x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
 	for _, raw := range cert.Certificate[1:] {
 		if c, err := x509.ParseCertificate(raw); err == nil {
 			intermediates.AddCert(c)
 		}
 	}
-	_, err := cert.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates,
+	return cert.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates,
 		KeyUsages: []x509.ExtKeyUsage{use}})
-	return err
 }
 
 func (s *Source) check(cert tls.Certificate, roots *x509.CertPool) error {

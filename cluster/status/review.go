@@ -105,7 +105,7 @@ func (w *Writer) reviewAll(ctx context.Context, l *lane) {
 // isSettled reports whether an object has the right status and waits for nothing.
 func (w *Writer) isSettled(ctx context.Context, k record.Key) (settled bool) {
 	defer func() { _ = recover() }() // a worker meets the same panic, and reports it
-	want, known := w.compose(k)
+	want, known := w.observe(k)
 	src := w.State.Source(k.Cluster)
 	if !known || src == nil {
 		return true

@@ -67,10 +67,14 @@ type Writer struct {
 	Logger      *slog.Logger
 	Now         func() time.Time
 	Written     func(record.Key) // called after each write, may be nil
+	// Composed is called with each status that is composed, whether or not it has to be written, and with nil for an
+	// object that is gone. It may be nil.
+	Composed func(k record.Key, status any)
 	// Features returns the features that the status of a GatewayClass of ours lists, sorted.
 	Features func(assemble.ClassStatus) []gatewayv1.SupportedFeature
 
-	reviewing atomic.Int64 // number of lanes that are being reviewed
+	reviewing atomic.Int64   // number of lanes that are being reviewed
+	observing [16]sync.Mutex // see observe
 
 	mu     sync.Mutex
 	lanes  map[string]*lane
@@ -265,7 +269,7 @@ func (w *Writer) process(ctx context.Context, l *lane, j job) outcome {
 				string(debug.Stack()))
 		}
 	}()
-	want, known := w.compose(k)
+	want, known := w.observe(k)
 	if !known {
 		return outcome{}
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,9 @@ func newHistoryCommand(a *replicaClient) *cobra.Command {
 			"field manager that made the change, such as kubectl or argocd-controller, or the file in a directory of\n" +
 			"manifests, or the user who rolled a route back. It is empty if that is unknown, as for deletions, or if the\n" +
 			"reason is a change of another object. On Kubernetes, your user needs the ClusterRole fleetgate-operate.\n\n" +
+			"LIVE says how many proxies have acknowledged the change, and how long after it reached a replica\n" +
+			"the last one did; -o wide shows the stages. The leader keeps this in memory, so it is <unknown> for\n" +
+			"changes from before the last change of leader.\n\n" +
 			"The replicas keep the newest 16 MiB of changes, some 14,000 edits of routes with one rule. Changes of\n" +
 			"endpoints, and the content of Secrets, are not among them.",
 		Example: "  fleetgate history --since 1h\n  fleetgate history --host shop.example.com\n" +
@@ -89,7 +93,7 @@ func named(arg string, q *api.HistoryQuery) error {
 
 // historyTable shows the first difference of each change, or all of them, each on its own line.
 func historyTable(items []api.Change, now time.Time, s scope, all bool) *table.Table {
-	t := &table.Table{Head: append([]string{"INDEX", "TIME"}, s.head("OBJECT", "BY", "CHANGE")...)}
+	t := &table.Table{Head: append([]string{"INDEX", "TIME", "LIVE"}, s.head("OBJECT", "BY", "CHANGE")...)}
 	for _, c := range items {
 		object := c.Kind + " " + c.Name
 		if c.Namespace != "" && c.Kind != "Namespace" {
@@ -102,10 +106,32 @@ func historyTable(items []api.Change, now time.Time, s scope, all bool) *table.T
 		case len(details) == 0:
 			details = []string{"nothing that concerns Envoy"}
 		}
-		cells := append([]string{fmt.Sprint(c.Index), clock(now, c.Time)}, s.row(c.Cluster, "", object, c.By)...)
+		cells := append([]string{fmt.Sprint(c.Index), clock(now, c.Time), c.Live.String()},
+			s.row(c.Cluster, "", object, c.By)...)
+		if all {
+			details = slices.Concat(details, livenessDetails(c.Live))
+		}
 		addDetails(t, cells, details, all)
 	}
 	return t
+}
+
+// livenessDetails returns the lines that -o wide adds to a change: its stages, and why it is rejected.
+func livenessDetails(l *api.Liveness) (lines []string) {
+	if l == nil {
+		return nil
+	}
+	var stages []string
+	for _, s := range l.Stages {
+		stages = append(stages, fmt.Sprintf("%s %.1fms", s.Name, 1000*s.Seconds))
+	}
+	if len(stages) > 0 {
+		lines = append(lines, "(stages: "+strings.Join(stages, ", ")+")")
+	}
+	if l.State == api.ChangeRejected {
+		lines = append(lines, "(rejected: "+strings.Join(strings.Fields(l.Reason), " ")+")")
+	}
+	return lines
 }
 
 // clock returns a time in the local time zone, with its date unless that is today's.

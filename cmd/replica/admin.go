@@ -11,111 +11,11 @@ import (
 	"net/http/pprof"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
-
-// metrics holds the metrics that the replica itself counts. Those of its parts are read when /metrics is scraped.
-type metrics struct {
-	registry     *prometheus.Registry
-	statusWrites prometheus.Counter
-}
-
-func newMetrics() *metrics {
-	m := &metrics{registry: prometheus.NewRegistry(), statusWrites: prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "fleetgate_status_writes_total", Help: "Status writes to member clusters."})}
-	m.registry.MustRegister(m.statusWrites, collectors.NewGoCollector(),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return m
-}
-
-// watch registers the metrics of the replica's parts.
-func (m *metrics) watch(r *replica) {
-	gauge := func(name, help string, f func() float64) {
-		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, f))
-	}
-	counter := func(name, help string, f func() float64) {
-		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, f))
-	}
-	gauge("fleetgate_store_applied_index", "Raft index of the last entry applied to the store.",
-		func() float64 { return float64(r.db.Applied()) })
-	gauge("fleetgate_raft_leader", "1 if this replica leads the group, else 0.", func() float64 {
-		if r.joined() && r.group.IsLeader() {
-			return 1
-		}
-		return 0
-	})
-	gauge("fleetgate_replica_ready", "1 if this replica has a vote, has caught up and can write to its disk, or is an "+
-		"edge replica that has its copy, else 0.",
-		func() float64 {
-			if r.hasCopy() || r.joined() && r.group.Ready() == nil {
-				return 1
-			}
-			return 0
-		})
-	gauge("fleetgate_volume_free_bytes", "Free space on the volume of the data directory.",
-		func() float64 { return float64(group.FreeBytes(r.cfg.DataDir)) })
-	counter("fleetgate_routes_compiled_total", "Routes compiled by this replica.", func() float64 {
-		if !r.joined() {
-			return 0
-		}
-		return float64(r.manager.Compiled())
-	})
-	counter("fleetgate_shard_failures_total", "Number of times that this replica stopped compiling a shard that it owned.",
-		func() float64 {
-			if !r.joined() {
-				return 0
-			}
-			return float64(r.manager.Failures())
-		})
-	m.registry.MustRegister(clusterMetrics{r}, edgeMetrics{r})
-	stat := r.xds.Stats
-	gauge("fleetgate_xds_streams", "Connected proxies.", func() float64 { return float64(stat().Streams) })
-	counter("fleetgate_xds_responses_total", "Responses sent to proxies.",
-		func() float64 { return float64(stat().Responses) })
-	counter("fleetgate_xds_sent_bytes_total", "Bytes of responses, before TLS.",
-		func() float64 { return float64(stat().Bytes) })
-	counter("fleetgate_xds_acks_total", "Responses that proxies accepted.",
-		func() float64 { return float64(stat().Acks) })
-	counter("fleetgate_xds_nacks_total", "Responses that proxies rejected.",
-		func() float64 { return float64(stat().Nacks) })
-	counter("fleetgate_xds_gate_timeouts_total", "Resources sent before the ACK of a cluster that they use.",
-		func() float64 { return float64(stat().GateTimeouts) })
-}
-
-// clusterMetrics are the metrics with one value for each member cluster.
-type clusterMetrics struct{ *replica }
-
-var (
-	problemsDesc = prometheus.NewDesc("fleetgate_member_cluster_problems",
-		"Problems that keep this replica from reading a member cluster: see fleetgate status.", []string{"cluster"}, nil)
-	heldDesc = prometheus.NewDesc("fleetgate_member_cluster_held_deletions",
-		"Deleted objects of a member cluster that are served until a user confirms the deletion: see fleetgate cluster list.",
-		[]string{"cluster"}, nil)
-)
-
-// Describe implements prometheus.Collector.
-func (clusterMetrics) Describe(out chan<- *prometheus.Desc) { out <- problemsDesc; out <- heldDesc }
-
-// Collect implements prometheus.Collector.
-func (m clusterMetrics) Collect(out chan<- prometheus.Metric) {
-	held := map[string]int{}
-	if m.joined() {
-		for _, h := range m.held() {
-			held[h.Cluster] += h.Count
-		}
-	}
-	for _, c := range m.registry.List() {
-		out <- prometheus.MustNewConstMetric(problemsDesc, prometheus.GaugeValue, float64(len(c.Problems())), c.Name)
-		out <- prometheus.MustNewConstMetric(heldDesc, prometheus.GaugeValue, float64(held[c.Name]), c.Name)
-	}
-}
 
 // joined reports whether this replica takes part in the group.
 func (r *replica) joined() bool {
@@ -152,15 +52,17 @@ func (r *replica) serveAdmin(at net.Listener, h http.Handler) (stop func(), err 
 
 // admin returns the handler of the admin port.
 func (r *replica) admin() http.Handler {
-	r.metrics.watch(r)
+	r.metrics.Watch(r.measureReplica, r.measureGroup)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", r.readyz)
-	mux.Handle("GET /metrics", promhttp.HandlerFor(r.metrics.registry, promhttp.HandlerOpts{}))
+	mux.Handle("GET /metrics", r.metrics.Handler())
 	mux.HandleFunc("GET /v1/view", r.serveView)
 	mux.Handle("GET /v1/history", answer(r, "reading the history", api.ParseHistoryQuery,
-		func(ctx context.Context, q api.HistoryQuery) ([]api.Change, error) { return history(ctx, r.db, q) }))
+		func(ctx context.Context, q api.HistoryQuery) ([]api.Change, error) {
+			return history(ctx, r.db, q, r.liveness)
+		}))
 	mux.Handle("GET /v1/drift", r.caughtUp(answer(r, "comparing the clusters", api.ParseHistoryQuery,
 		func(ctx context.Context, q api.HistoryQuery) ([]api.Drift, error) {
 			return drift(ctx, r.pipe.Assembled(), q)

@@ -21,6 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/xds"
@@ -51,7 +52,7 @@ func TestDamagedStoreServesWhatCanBeRead(t *testing.T) {
 	copyDamaged(t, c.DB, in("data/store/store.db"), []byte("rotten-rotten"))
 
 	peer := freeport.Address(t)
-	r := &replica{log: slog.New(slog.DiscardHandler), ready: make(chan struct{}), metrics: newMetrics(),
+	r := &replica{log: slog.New(slog.DiscardHandler), ready: make(chan struct{}), metrics: metrics.New(),
 		cfg: Config{
 			DataDir: in("data"), Pod: "r-0", Advertise: peer, RaftListen: peer,
 			Peers:     []string{peer, freeport.Address(t)},

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 )
 
@@ -78,7 +79,7 @@ var routeDocs = map[string]routeDoc{
 
 // TestDocsOfAdminRoutes generates the reference of the routes that a replica registers.
 func TestDocsOfAdminRoutes(t *testing.T) {
-	routes := patternsOf(t, (&replica{metrics: newMetrics()}).admin())
+	routes := patternsOf(t, (&replica{metrics: metrics.New()}).admin())
 	rows := [][]string{{"route", "needs", "what it does", "body", "answer"}}
 	for _, route := range routes {
 		doc := routeDocs[route]
@@ -181,10 +182,10 @@ var described = regexp.MustCompile(`fqName: "(\w+)", help: ("(?:[^"\\]|\\.)*").*
 // TestDocsOfMetrics generates the reference of the metrics that a replica registers, and checks that the manual names
 // no other.
 func TestDocsOfMetrics(t *testing.T) {
-	r := &replica{metrics: newMetrics()}
+	r := &replica{metrics: metrics.New()}
 	r.admin()
 	descs := make(chan *prometheus.Desc)
-	go func() { r.metrics.registry.Describe(descs); close(descs) }()
+	go func() { r.metrics.Registry.Describe(descs); close(descs) }()
 	rows := map[string][]string{}
 	for desc := range descs {
 		if part := described.FindStringSubmatch(desc.String()); part == nil {

@@ -3,10 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
@@ -55,36 +52,4 @@ func (r *replica) publishEdgeAuthority(ctx context.Context) error {
 		case <-time.After(keysInterval):
 		}
 	}
-}
-
-// edgeMetrics are the metrics that only edge replicas have.
-type edgeMetrics struct{ *replica }
-
-var (
-	edgeConnectedDesc = prometheus.NewDesc("fleetgate_edge_connected",
-		"Only in edge replicas: 1 if a replica of the group sends it changes, else 0.", nil, nil)
-	edgeAgeDesc = prometheus.NewDesc("fleetgate_edge_copy_age_seconds",
-		"Only in edge replicas: time since the group last confirmed its copy; +Inf if that is unknown.", nil, nil)
-)
-
-// Describe implements prometheus.Collector.
-func (edgeMetrics) Describe(out chan<- *prometheus.Desc) {
-	out <- edgeConnectedDesc
-	out <- edgeAgeDesc
-}
-
-// Collect implements prometheus.Collector.
-func (m edgeMetrics) Collect(out chan<- prometheus.Metric) {
-	if m.follower == nil {
-		return
-	}
-	connected, age := 0.0, math.Inf(1)
-	if m.follower.Connected() {
-		connected = 1
-	}
-	if current := m.follower.Current(); !current.IsZero() {
-		age = time.Since(current).Seconds()
-	}
-	out <- prometheus.MustNewConstMetric(edgeConnectedDesc, prometheus.GaugeValue, connected)
-	out <- prometheus.MustNewConstMetric(edgeAgeDesc, prometheus.GaugeValue, age)
 }

@@ -173,7 +173,7 @@ func (v releasedVolume) hasRegistrationAndHistory() {
 	if len(v.db.Rollbacks()) != 1 {
 		v.Errorf("the rollbacks are %v, want one", v.db.Rollbacks())
 	}
-	changes, err := history(v.Context(), v.db, api.HistoryQuery{Name: "undone"})
+	changes, err := history(v.Context(), v.db, api.HistoryQuery{Name: "undone"}, nil)
 	if err != nil || len(changes) != 3 {
 		v.Errorf("the history of a route that was created, changed and rolled back is %+v: %v", changes, err)
 	}

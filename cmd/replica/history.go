@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/changes"
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -41,9 +42,11 @@ func answer[Q, T any](r *replica, what string, parse func(parameters string) (Q,
 // of the replica that compiled it.
 const clockSkew = time.Minute
 
-// history returns the changes that a query selects, newest first.
-func history(ctx context.Context, db *store.Store, q api.HistoryQuery) ([]api.Change, error) {
+// history returns the changes that a query selects, newest first. liveness tells when they were live; nil = nobody.
+func history(ctx context.Context, db *store.Store, q api.HistoryQuery,
+	liveness func(context.Context, []propagation.Change) []api.Liveness) ([]api.Change, error) {
 	found := []api.Change{}
+	var entries []propagation.Change // in the order of found
 	if q.Limit == 0 || q.Limit > api.MaxChanges {
 		q.Limit = api.MaxChanges
 	}
@@ -90,9 +93,16 @@ func history(ctx context.Context, db *store.Store, q api.HistoryQuery) ([]api.Ch
 		default:
 			c.Differences = differences(p.Key.Kind, before, after)
 		}
-		found = append(found, c)
+		found, entries = append(found, c), append(entries, propagation.Change{Index: p.Index, Key: p.Key})
 		return len(found) < q.Limit
 	})
+	if err == nil && liveness != nil && len(found) > 0 {
+		for i, live := range liveness(ctx, entries) {
+			if entries[i].Key.Kind != "" { // else it is about a cluster or the group
+				found[i].Live = &live
+			}
+		}
+	}
 	return found, err
 }
 

@@ -86,7 +86,7 @@ func TestHistorySelectsChanges(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found, err := history(t.Context(), db, parsed)
+			found, err := history(t.Context(), db, parsed, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +99,7 @@ func TestHistorySelectsChanges(t *testing.T) {
 			}
 		})
 	}
-	found, err := history(t.Context(), db, api.HistoryQuery{})
+	found, err := history(t.Context(), db, api.HistoryQuery{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

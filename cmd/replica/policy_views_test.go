@@ -56,7 +56,7 @@ func TestHistoryOfCredentials(t *testing.T) {
 		do(store.Command{Put: &store.PutCommand{Proposer: "a", Shard: 1, Epoch: 1, Seq: db.Applied(),
 			Ops: []store.Op{{Key: k, Content: c}}}})
 	}
-	found, err := history(t.Context(), db, api.HistoryQuery{Kind: "AccessPolicy", Name: "staff"})
+	found, err := history(t.Context(), db, api.HistoryQuery{Kind: "AccessPolicy", Name: "staff"}, nil)
 	var got []string
 	for _, c := range found {
 		got = append(got, fmt.Sprint(c.Action, " ", c.Differences))

@@ -35,6 +35,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
@@ -72,7 +74,8 @@ type replica struct {
 	proxies     *pki.Source             // certificates for serving proxies
 	registry    *registry.Registry      // nil until the store is open
 	installed   *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
-	metrics     *metrics
+	metrics     *metrics.Metrics
+	tracker     *propagation.Tracker
 	departed    converge.Departed // proxies whose pods were deleted
 	reporter    reporter
 	follower    *edge.Follower // keeps an edge replica's store up to date; nil in all other replicas
@@ -92,7 +95,7 @@ type replica struct {
 // Run runs a replica until ctx is done, then hands over leadership, drains the streams and stops.
 func Run(ctx context.Context, cfg Config) error {
 	r := &replica{cfg: cfg, log: cfg.logger(os.Stderr), ready: make(chan struct{}),
-		ended: make(chan error, 1), metrics: newMetrics()}
+		ended: make(chan error, 1), metrics: metrics.New()}
 	if err := r.cfg.closeFiles(); err != nil {
 		return err
 	}
@@ -305,7 +308,8 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
 		Open: r.key.Open, AskOwner: r.ownerCaller(),
-		Issuer: r.issuer, Check: r.checkSealed, Touch: r.touch, Selects: r.touchSelections}, records)
+		Issuer: r.issuer, Check: r.checkSealed, Touch: r.touch, Selects: r.touchSelections,
+		Stepped: r.tracker.Assembled}, records)
 	if err != nil {
 		return nil, err
 	}
@@ -450,11 +454,16 @@ func (r *replica) makeStatus() {
 		return translate.WithoutKinds(translate.SupportedFeatures(c.Experimental, c.TrustBundles), c.Missing)
 	}
 	r.status.Written = func(k record.Key) {
-		r.metrics.statusWrites.Inc()
+		r.metrics.StatusWrites.Inc()
 		r.routeViews.touch([]record.Key{k})
 		r.noteObserved()
 	}
-	r.acks = converge.NewAcks(r.log, converge.Hooks{Changed: r.status.Acked, Reported: r.status.Reported,
+	r.status.Composed, r.tracker = r.metrics.Objects.Set, r.newTracker()
+	reported := func(fleet string, rejections bool) {
+		r.status.Reported(fleet, rejections)
+		r.tracker.Reported(fleet)
+	}
+	r.acks = converge.NewAcks(r.log, converge.Hooks{Changed: r.status.Acked, Reported: reported,
 		RecheckAll: func() { r.reviewStatus(r.pipe.Objects()) }, Received: r.news.Fire})
 }
 
@@ -474,6 +483,7 @@ func (r *replica) lead(ctx context.Context) {
 	r.leader.Begin() // determines the live sessions before writeStatus asks whether all have reported
 	r.acks.Lead(r.group.Term())
 	r.routeViews.forget()
+	r.tracker.Begin(r.pipe.LastChanges)
 	r.leading.Store(true)
 	var wg sync.WaitGroup
 	wg.Go(func() { r.leader.Run(ctx) })
@@ -482,6 +492,7 @@ func (r *replica) lead(ctx context.Context) {
 	wg.Go(func() { r.reviewStatus(r.pipe.Objects()); r.writeStatus(ctx) })
 	wg.Go(func() { r.withFleetBundle(ctx, r.provision) })
 	wg.Go(func() { r.rotateKeys(ctx) })
+	wg.Go(func() { r.followCertificates(ctx) })
 	wg.Go(func() { r.selectPods(ctx) })
 	wg.Go(func() { r.maintainHold(ctx) })
 	wg.Go(func() { r.registry.Lead(ctx) })
@@ -489,13 +500,18 @@ func (r *replica) lead(ctx context.Context) {
 	wg.Wait()
 	r.leading.Store(false)
 	r.status.Forget()
+	r.tracker.End()
+	r.metrics.Objects.Forget()
 	r.log.Info("no longer leading")
 }
 
-// writeStatus waits until every live replica has reported its proxies, and then writes statuses.
+// writeStatus waits until every live replica has reported its proxies, and then writes statuses and tracks changes.
 func (r *replica) writeStatus(ctx context.Context) {
 	if r.progress.AwaitReports(ctx, r.leader) {
+		var wg sync.WaitGroup
+		wg.Go(func() { r.tracker.Run(ctx) })
 		r.status.Run(ctx)
+		wg.Wait()
 	}
 }
 
@@ -512,6 +528,7 @@ func (r *replica) handle() {
 	r.group.Handle(serving.EndpointsCall, r.pipe.HandleEndpoints)
 	r.group.Handle(OwnerCall, r.handleOwnerCall)
 	r.group.Handle(serving.AlignCall, r.pipe.HandleAlign)
+	r.group.Handle(livenessCall, r.handleLiveness)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
 	r.handleKeys()

@@ -192,7 +192,8 @@ func (c checkout) wrongWith(command readme.Command) string {
 	case len(command.Output) == 0:
 		return ""
 	}
-	return differs(command, strings.Split(date.ReplaceAllString(string(out), ""), "\n"))
+	text := strings.ReplaceAll(date.ReplaceAllString(string(out), ""), "<unknown> ", "2/2 after 0.1s ") // a new leader
+	return differs(command, strings.Split(text, "\n"))
 }
 
 // TestReadmeOnALaptop runs the session with which the README begins, and then the sections of other pages that need

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -29,6 +30,8 @@ type Pipeline struct {
 	touch   func(keys []record.Key)   // called with the records whose objects may need a new status
 	selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
 	log     *slog.Logger
+
+	stepped func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
 
 	complete   completeness
 	loading    loading

@@ -5,6 +5,7 @@ package serving
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -28,13 +29,16 @@ type Config struct {
 	Check   func(*store.Record) error // returns an error if this replica must not start with a record
 	Touch   func(keys []record.Key)   // called with the records whose objects may need a new status
 	Selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
+	// Stepped is called at the end of a step too, with its events, the time at which it began, and the index that each
+	// fleet which it changed has to ACK.
+	Stepped func(events []store.Event, began time.Time, fleets map[string]uint64)
 }
 
 // New prepares to serve proxies from the records on disk. records must be all records that the store read when it was
 // opened, and nothing may have been applied to the store since.
 func New(c Config, records []*store.Record) (*Pipeline, error) {
 	p := &Pipeline{db: c.Store, open: c.Open, issuer: c.Issuer, check: c.Check, touch: c.Touch, selects: c.Selects,
-		log: c.Logger, config: c.Assembly}
+		stepped: c.Stepped, log: c.Logger, config: c.Assembly}
 	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.await
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm

@@ -1,6 +1,8 @@
 package serving
 
 import (
+	"time"
+
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -68,6 +70,7 @@ func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
 
 // apply serves events that can be applied as one; see together.
 func (p *Pipeline) apply(events []store.Event) {
+	began := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := events[len(events)-1]
@@ -93,13 +96,32 @@ func (p *Pipeline) apply(events []store.Event) {
 		}
 	}
 	if len(changes) > 0 {
-		p.publish(at, p.state.Apply(newestOf(changes)))
+		delta := p.state.Apply(newestOf(changes))
+		p.publish(at, delta)
+		p.reportStep(events, began, delta)
 	}
 	if last.TableMoved {
 		p.doubtStale()
 	}
 	p.markServed(last.Index)
 }
+
+// reportStep calls Config.Stepped. The caller holds mu.
+func (p *Pipeline) reportStep(events []store.Event, began time.Time, d assemble.Delta) {
+	if p.stepped == nil {
+		return
+	}
+	fleets := make(map[string]uint64, len(d.Fleets))
+	for _, f := range d.Fleets {
+		if !f.Gone && !f.Withheld {
+			fleets[f.Fleet] = p.fleets[f.Fleet]
+		}
+	}
+	p.stepped(events, began, fleets)
+}
+
+// LastChanges returns the index of each fleet's last change.
+func (p *Pipeline) LastChanges() map[string]uint64 { return p.indexesAfter(0).Fleets }
 
 // newestOf removes the changes that a later one of the same record replaces.
 func newestOf(changes []assemble.Change) []assemble.Change {

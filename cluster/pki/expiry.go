@@ -1,0 +1,42 @@
+package pki
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"time"
+)
+
+// Expiry returns when the certificate expires, and when the first of the authorities that vouch for it does.
+func (s *Source) Expiry() (certificate, authority time.Time) {
+	m := s.current()
+	return m.cert.Leaf.NotAfter, m.authorityExpiry
+}
+
+// authorityExpiry returns until when one of the chains of a certificate has valid authorities, or zero if it has none.
+func authorityExpiry(cert tls.Certificate, roots *x509.CertPool) (last time.Time) {
+	chains, _ := chainsOf(cert, roots, x509.ExtKeyUsageAny)
+	for _, chain := range chains {
+		first := chain[len(chain)-1].NotAfter
+		for _, c := range chain[1:] {
+			if c.NotAfter.Before(first) {
+				first = c.NotAfter
+			}
+		}
+		if first.After(last) {
+			last = first
+		}
+	}
+	return last
+}
+
+// FirstExpiry returns when the first certificate in a PEM text expires, or zero if there is none. It skips other
+// blocks, such as a key.
+func FirstExpiry(text []byte) (expiry time.Time) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return c.NotAfter
+		}
+	}
+	return expiry
+}

@@ -1,0 +1,149 @@
+package metrics
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
+	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// namedCertificates is how many certificates of one cluster get a series: those that expire first.
+const namedCertificates = 20
+
+// Certificates knows when the certificates expire that Envoys present. Only the leader fills it.
+type Certificates struct {
+	collector[*Certificates]
+
+	mu       sync.Mutex
+	expiry   map[record.Key]int64
+	clusters map[string][]certificate // the first to expire first
+}
+
+type certificate struct {
+	key    record.Key
+	expiry int64 // Unix seconds
+}
+
+func (a certificate) compare(b certificate) int {
+	return cmp.Or(cmp.Compare(a.expiry, b.expiry), a.key.Compare(b.key))
+}
+
+// Secrets provides the sealed Secrets of a store.
+type Secrets struct {
+	Store *store.Store
+	Open  func(sealed, additional []byte) ([]byte, error)
+}
+
+func newCertificates() *Certificates {
+	c := &Certificates{expiry: map[record.Key]int64{}, clusters: map[string][]certificate{}}
+	c.collector = collector[*Certificates]{certificateFamilies, func() (*Certificates, bool) { return c, true }}
+	return c
+}
+
+// Follow reads all Secrets, and then each that changes, until ctx is done. It then forgets them.
+func (c *Certificates) Follow(ctx context.Context, from Secrets) error {
+	events, cancel := from.Store.Subscribe() // before the scan, so that no change falls in between
+	defer cancel()
+	defer c.forget()
+	for e, ok := (store.Event{Reset: true}), true; ok; {
+		if e.Reset {
+			if err := c.readAll(ctx, from); err != nil {
+				return err
+			}
+		}
+		for _, change := range e.Changes {
+			if change.Key.Kind == record.KindSecret {
+				c.set(change.Key, from.expiryOf(change.Record))
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case e, ok = <-events:
+		}
+	}
+	return nil
+}
+
+func (c *Certificates) readAll(ctx context.Context, from Secrets) error {
+	c.forget()
+	all, err := from.Store.List(record.KindSecret, "")
+	for _, r := range all {
+		if ctx.Err() == nil {
+			c.set(r.Key, from.expiryOf(r))
+		}
+	}
+	return err
+}
+
+// expiryOf returns when the certificate in a record expires, or zero if it has none. A Secret that cannot be used has
+// none: its listener is invalid. Only the first certificate of a chain counts, since clients may not need the others.
+func (s Secrets) expiryOf(r *store.Record) (expiry time.Time) {
+	var sealed record.Secret
+	if r == nil || record.Unmarshal(r.Cur.Payload, &sealed) != nil || len(sealed.Sealed) == 0 {
+		return expiry
+	}
+	plain, err := s.Open(sealed.Sealed, translate.SecretContext(r.Key))
+	var secret tlsv3.Secret
+	if err != nil || proto.Unmarshal(plain, &secret) != nil {
+		return expiry
+	}
+	return pki.FirstExpiry(secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes())
+}
+
+// set records when a certificate expires; zero = there is none.
+func (c *Certificates) set(k record.Key, expiry time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := c.clusters[k.Cluster]
+	if old, known := c.expiry[k]; known {
+		i, _ := slices.BinarySearchFunc(all, certificate{k, old}, certificate.compare)
+		all = slices.Delete(all, i, i+1)
+		delete(c.expiry, k)
+	}
+	if !expiry.IsZero() {
+		next := certificate{k, expiry.Unix()}
+		i, _ := slices.BinarySearchFunc(all, next, certificate.compare)
+		all, c.expiry[k] = slices.Insert(all, i, next), next.expiry
+	}
+	if c.clusters[k.Cluster] = all; len(all) == 0 {
+		delete(c.clusters, k.Cluster)
+	}
+}
+
+func (c *Certificates) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.expiry)
+	clear(c.clusters)
+}
+
+// Collect implements prometheus.Collector.
+func (c *Certificates) Collect(out chan<- prometheus.Metric) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.collector.Collect(out)
+}
+
+var certificateFamilies = []family[*Certificates]{
+	gauge("fleetgate_listener_certificate_expiry_timestamp_seconds", "Only on the leader: when the certificate in a "+
+		"Secret expires that a listener serves, or that Envoy presents to backends. It names the first 20 "+
+		"of each cluster.",
+		func(c *Certificates, emit emit) {
+			for cluster, all := range c.clusters {
+				for _, one := range all[:min(len(all), namedCertificates)] {
+					emit(float64(one.expiry), cluster, "Secret "+one.key.Namespace+"/"+one.key.Name)
+				}
+			}
+		}, "cluster", "object"),
+}

@@ -1,0 +1,71 @@
+package metrics
+
+import (
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// emit adds a series to a scrape.
+type emit func(value float64, labels ...string)
+
+// family is a metric whose series are computed from a T.
+type family[T any] struct {
+	desc   *prometheus.Desc
+	kind   prometheus.ValueType
+	series func(T, emit)
+}
+
+func gauge[T any](name, help string, series func(T, emit), labels ...string) family[T] {
+	return family[T]{prometheus.NewDesc(name, help, labels, nil), prometheus.GaugeValue, series}
+}
+
+func counter[T any](name, help string, value func(T) uint64) family[T] {
+	return family[T]{prometheus.NewDesc(name, help, nil, nil), prometheus.CounterValue,
+		func(from T, emit emit) { emit(float64(value(from))) }}
+}
+
+// collector reads a T once in each scrape, and has no series if read returns false.
+type collector[T any] struct {
+	families []family[T]
+	read     func() (T, bool)
+}
+
+// Describe implements prometheus.Collector.
+func (c collector[T]) Describe(out chan<- *prometheus.Desc) {
+	for _, f := range c.families {
+		out <- f.desc
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c collector[T]) Collect(out chan<- prometheus.Metric) {
+	from, ok := c.read()
+	if !ok {
+		return
+	}
+	for _, f := range c.families {
+		f.series(from, func(value float64, labels ...string) {
+			valid := make([]string, len(labels))
+			for i, l := range labels {
+				valid[i] = strings.ToValidUTF8(l, "?") // anything else panics
+			}
+			out <- prometheus.MustNewConstMetric(f.desc, f.kind, value, valid...)
+		})
+	}
+}
+
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// timestamp emits a time, unless it is zero.
+func (e emit) timestamp(t time.Time, labels ...string) {
+	if !t.IsZero() {
+		e(float64(t.Unix()), labels...)
+	}
+}

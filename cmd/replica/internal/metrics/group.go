@@ -1,0 +1,125 @@
+package metrics
+
+import (
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// Group is what only the leader knows.
+type Group struct {
+	Replicas  []api.Replica
+	Proxies   []xds.Report
+	Format    api.Format
+	Clusters  []Cluster
+	Rollbacks []record.Key
+}
+
+// Cluster is a member cluster as the leader sees it.
+type Cluster struct {
+	Name            string
+	Paused          bool
+	Issued, Expires time.Time     // of its credentials; zero = unknown
+	Lag             time.Duration // of its slowest proxy
+	Rollout         *api.Rollout
+}
+
+var groupFamilies = []family[Group]{
+	gauge("fleetgate_replicas", "Only on the leader: replicas that are live, drained or unreachable.",
+		countReplicas, "state"),
+	gauge("fleetgate_proxies", "Only on the leader: proxies that are current, behind, rejected or gone, as in "+
+		"fleetgate proxy list.", countProxies, "cluster", "state"),
+	perCluster("fleetgate_proxy_lag_seconds", "Only on the leader: age of the oldest change that a proxy has not "+
+		"acknowledged; 0 = none.", func(c Cluster, emit emit) { emit(c.Lag.Seconds(), c.Name) }),
+	perCluster("fleetgate_member_cluster_paused", "Only on the leader: 1 if a member cluster is paused, else 0.",
+		func(c Cluster, emit emit) { emit(oneIf(c.Paused), c.Name) }),
+	perCluster("fleetgate_member_cluster_credentials_expiry_timestamp_seconds", "Only on the leader: when the "+
+		"credentials of a registered cluster expire, if they do.",
+		func(c Cluster, emit emit) { emit.timestamp(c.Expires, c.Name) }),
+	perCluster("fleetgate_member_cluster_credentials_issued_timestamp_seconds", "Only on the leader: when the "+
+		"credentials of a registered cluster became valid, if that is known.",
+		func(c Cluster, emit emit) { emit.timestamp(c.Issued, c.Name) }),
+	gauge("fleetgate_rollbacks", "Only on the leader: routes that are rolled back.", countRollbacks, "cluster"),
+	gauge("fleetgate_format_level", "Only on the leader: the format level of the group.",
+		func(g Group, emit emit) { emit(float64(g.Format.Level)) }),
+	gauge("fleetgate_format_level_target", "Only on the leader: the highest format level that a replica supports.",
+		func(g Group, emit emit) { emit(float64(g.Format.Target)) }),
+	gauge("fleetgate_outdated", "Only on the leader: how many are not known to support that level. The kind is "+
+		"replica, edge_replica, or proxies, which counts Gateways.", countOutdated, "kind"),
+	perCluster("fleetgate_rollout_fleets", "Only on the leader: fleets that do not run the image of the installation "+
+		"yet.", func(c Cluster, emit emit) {
+		fleets := 0
+		if c.Rollout != nil {
+			fleets = c.Rollout.Fleets
+		}
+		emit(float64(fleets), c.Name)
+	}),
+}
+
+func perCluster(name, help string, series func(Cluster, emit)) family[Group] {
+	return gauge(name, help, func(g Group, emit emit) {
+		for _, c := range g.Clusters {
+			series(c, emit)
+		}
+	}, "cluster")
+}
+
+func countReplicas(g Group, emit emit) {
+	count := map[string]float64{"live": 0, "drained": 0, "unreachable": 0}
+	for _, r := range g.Replicas {
+		switch {
+		case !r.Live:
+			count["unreachable"]++
+		case r.Drained:
+			count["drained"]++
+		default:
+			count["live"]++
+		}
+	}
+	for state, n := range count {
+		emit(n, state)
+	}
+}
+
+func countProxies(g Group, emit emit) {
+	count := map[[2]string]float64{}
+	for _, c := range g.Clusters {
+		for _, state := range []string{"current", "behind", "rejected", "gone"} {
+			count[[2]string{c.Name, state}] = 0
+		}
+	}
+	for _, p := range g.Proxies {
+		cluster, _, _ := record.SplitName(p.Fleet)
+		state, _ := api.ProxyState(p)
+		count[[2]string{cluster, strings.ToLower(state)}]++
+	}
+	for labels, n := range count {
+		emit(n, labels[:]...)
+	}
+}
+
+func countRollbacks(g Group, emit emit) {
+	count := map[string]float64{}
+	for _, c := range g.Clusters {
+		count[c.Name] = 0
+	}
+	for _, k := range g.Rollbacks {
+		count[k.Cluster]++
+	}
+	for cluster, n := range count {
+		emit(n, cluster)
+	}
+}
+
+func countOutdated(g Group, emit emit) {
+	count := map[string]float64{api.LaggingReplica: 0, api.LaggingEdge: 0, api.LaggingProxies: 0}
+	for _, l := range g.Format.Behind {
+		count[l.Kind]++
+	}
+	for kind, n := range count {
+		emit(n, strings.ReplaceAll(kind, " ", "_"))
+	}
+}

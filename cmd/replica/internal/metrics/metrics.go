@@ -1,0 +1,71 @@
+// Package metrics holds the Prometheus metrics of a replica.
+//
+// The number of series depends on the member clusters, and never on the routes or tenants: objects are counted, and
+// only the first few that need attention are named. Counts are updated when an object changes, so a scrape reads no
+// object. No metric has the label namespace, which Prometheus uses for the namespace of the pod.
+package metrics
+
+import (
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+// Metrics holds what a replica counts as it happens. All else is read during a scrape: see Watch.
+type Metrics struct {
+	Registry     *prometheus.Registry
+	StatusWrites prometheus.Counter
+	Objects      *Objects
+	Certificates *Certificates
+
+	propagation prometheus.Histogram
+	stages      *prometheus.HistogramVec
+}
+
+// buckets reach from a change on an idle group to a listener with many tenants, which is sent twice a minute.
+var buckets = []float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 120, 300}
+
+// New returns the metrics of a replica that has not started yet.
+func New() *Metrics {
+	m := &Metrics{Registry: prometheus.NewRegistry(), Objects: newObjects(), Certificates: newCertificates(),
+		StatusWrites: prometheus.NewCounter(prometheus.CounterOpts{Name: "fleetgate_status_writes_total",
+			Help: "Status writes to member clusters."}),
+		propagation: prometheus.NewHistogram(prometheus.HistogramOpts{Name: "fleetgate_change_propagation_seconds",
+			Buckets: buckets,
+			Help: "Histogram of the time from the event of a member cluster to the " +
+				"ACK of the last proxy. The leader observes it."}),
+		stages: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "fleetgate_change_stage_seconds",
+			Buckets: buckets, Help: "Histogram of the time that a change spends in a stage: compile, commit, assemble " +
+				"or ack. The leader observes it."}, []string{"stage"})}
+	for _, stage := range []string{api.StageCompile, api.StageCommit, api.StageAssemble, api.StageAck} {
+		m.stages.WithLabelValues(stage) // rate() misses the first observation of a series that did not exist
+	}
+	m.Registry.MustRegister(m.StatusWrites, m.Objects, m.Certificates, m.propagation, m.stages,
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return m
+}
+
+// Handler serves the metrics.
+func (m *Metrics) Handler() http.Handler {
+	return promhttp.HandlerFor(m.Registry, promhttp.HandlerOpts{})
+}
+
+// Watch registers the metrics that are read during a scrape. group returns false unless this replica leads.
+func (m *Metrics) Watch(replica func() Replica, group func() (Group, bool)) {
+	m.Registry.MustRegister(collector[Replica]{replicaFamilies, func() (Replica, bool) { return replica(), true }},
+		collector[Group]{groupFamilies, group})
+}
+
+// ObserveChange records the stages of a change that all proxies have ACKed.
+func (m *Metrics) ObserveChange(stages []api.Stage) {
+	total := 0.0
+	for _, s := range stages {
+		m.stages.WithLabelValues(s.Name).Observe(s.Seconds)
+		total += s.Seconds
+	}
+	m.propagation.Observe(total)
+}

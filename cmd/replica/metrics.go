@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
+)
+
+// measureReplica returns what this replica knows of itself, for a scrape.
+func (r *replica) measureReplica() metrics.Replica {
+	m := metrics.Replica{Applied: r.db.Applied(), Ready: r.hasCopy(), FreeBytes: group.FreeBytes(r.cfg.DataDir),
+		XDS: r.xds.Stats()}
+	held := map[string]int{}
+	if r.joined() {
+		m.Leads, m.HasLeader, m.Ready = r.group.IsLeader(), r.leaderID() != "", r.group.Ready() == nil
+		m.Compiled, m.ShardFailures = r.manager.Compiled(), r.manager.Failures()
+		for _, h := range r.held() {
+			held[h.Cluster] += h.Count
+		}
+	}
+	for _, c := range r.registry.List() {
+		m.Members = append(m.Members, metrics.Member{Name: c.Name, Problems: len(c.Problems()), Held: held[c.Name]})
+	}
+	for name, source := range map[string]*pki.Source{"peers": r.peers, "proxies": r.proxies} {
+		key := metrics.Key{Name: name}
+		key.Expires, key.AuthorityExpires = source.Expiry()
+		m.Keys = append(m.Keys, key)
+	}
+	if r.cfg.EdgeOf != "" {
+		m.Edge = &metrics.Edge{}
+	}
+	if r.follower != nil {
+		m.Edge = &metrics.Edge{Connected: r.follower.Connected(), Current: r.follower.Current()}
+	}
+	return m
+}
+
+// measureGroup returns what only the leader knows, for a scrape, and false if this replica does not lead.
+func (r *replica) measureGroup() (metrics.Group, bool) {
+	if !r.leading.Load() {
+		return metrics.Group{}, false
+	}
+	v := r.viewGroup(r.heartbeats(), time.Now())
+	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks()}
+	lag, rollouts := r.tracker.Lag(), r.rollouts()
+	for _, c := range r.registry.List() {
+		entry, _ := r.db.Cluster(c.Name)
+		g.Clusters = append(g.Clusters, metrics.Cluster{Name: c.Name, Paused: entry.Paused,
+			Issued: unixTime(entry.Issued), Expires: unixTime(entry.Expires), Lag: lag[c.Name],
+			Rollout: rollouts[c.Name]})
+	}
+	return g, true
+}
+
+// followCertificates keeps the expiry of listeners' certificates in the metrics, until ctx is done.
+func (r *replica) followCertificates(ctx context.Context) {
+	if err := r.metrics.Certificates.Follow(ctx, metrics.Secrets{Store: r.db, Open: r.key.Open}); err != nil {
+		r.log.Error("the metrics lack the expiry of certificates until the next change of leader", "err", err)
+	}
+}
