@@ -44,6 +44,7 @@ var (
 type Authorizer struct {
 	client    dynamic.Interface
 	decisions *cache.Expiring
+	names     *cache.Expiring // of the owners of tokens; each outlives the decisions about its token
 	reviews   chan struct{}
 }
 
@@ -53,7 +54,8 @@ func NewAuthorizer(c *rest.Config, replica string) (*Authorizer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating the client that authorizes users of the admin port: %w", err)
 	}
-	return &Authorizer{client: client, decisions: cache.NewExpiring(), reviews: make(chan struct{}, maxReviews)}, nil
+	return &Authorizer{client: client, decisions: cache.NewExpiring(), names: cache.NewExpiring(),
+		reviews: make(chan struct{}, maxReviews)}, nil
 }
 
 // Check returns nil if the owner of the token may apply method to path. Any error other than ErrUnauthenticated and
@@ -77,13 +79,18 @@ func (a *Authorizer) Check(ctx context.Context, token, method, path string) erro
 	}
 	err = a.allowed(ctx, user, verb, path)
 	if err == nil || errors.Is(err, ErrForbidden) { // only known users: made-up tokens must not fill the cache
+		a.names.Set(sha256.Sum256([]byte(token)), user["username"], 2*decisionLife)
 		a.decisions.Set(id, err, decisionLife)
 	}
 	return err
 }
 
-// Name returns the user name of a token's owner.
+// Name returns the user name of a token's owner. Right after Check has allowed a request, it needs no API server.
 func (a *Authorizer) Name(ctx context.Context, token string) (string, error) {
+	known, _ := a.names.Get(sha256.Sum256([]byte(token)))
+	if name, ok := known.(string); ok {
+		return name, nil
+	}
 	user, err := a.user(ctx, token)
 	name, _ := user["username"].(string)
 	return name, err

@@ -134,6 +134,7 @@ type Command struct {
 
 	Level   *LevelCommand   `cbor:",omitempty" level:"2"`
 	Rewrite *RewriteCommand `cbor:",omitempty" level:"2"`
+	Action  *ActionCommand  `cbor:",omitempty" level:"5"`
 }
 
 // PutCommand writes records of one shard. It is idempotent by (Shard, Epoch, Seq): a Seq that is not above the last

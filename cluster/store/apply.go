@@ -151,6 +151,8 @@ func (st *step) command(c Command) (Result, error) {
 		return st.rollback(c.Rollback)
 	case c.Rewrite != nil:
 		return Result{}, st.rewrite(c.Rewrite)
+	case c.Action != nil:
+		return Result{}, st.act(c.Action)
 	case c.Level != nil:
 		return Result{}, st.raise(c.Level.Level)
 	}

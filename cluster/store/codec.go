@@ -129,7 +129,7 @@ func (c Command) fields() int {
 	n := 0
 	for _, set := range []bool{c.Put != nil, c.Table != nil, c.Replica != nil, c.Identity != nil, c.Fleet != nil,
 		c.Pin != nil, c.Unpin != nil, c.Bootstrap != nil, c.Check != nil, c.RemoveCluster != nil,
-		c.Cluster != nil, c.Drain != nil, c.Rollback != nil, c.Level != nil, c.Rewrite != nil} {
+		c.Cluster != nil, c.Drain != nil, c.Rollback != nil, c.Level != nil, c.Rewrite != nil, c.Action != nil} {
 		if set {
 			n++
 		}

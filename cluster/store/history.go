@@ -22,6 +22,8 @@ type Past struct {
 	End     uint64   // total size of all entries up to this one, including those that have been dropped
 	// Rollback is the one that was in force before a note or a deletion.
 	Rollback *Rollback `cbor:",omitempty" level:"3"`
+	// Action is set if the entry is about no record, but about what an operator has done. Note then says what.
+	Action *Action `cbor:",omitempty" level:"5"`
 }
 
 // historySize is the approximate total size of the entries that are kept, in bytes: some 14,000 edits of a route. Each
@@ -43,6 +45,9 @@ func (p *Past) size() uint64 {
 	}
 	if p.Rollback != nil {
 		n += p.Rollback.Content.LogSize() + len(p.Rollback.Reason)
+	}
+	if a := p.Action; a != nil {
+		n += len(a.ID) + len(a.Operation) + len(a.Kind) + len(a.Name)
 	}
 	return uint64(n) //nolint:gosec // it is positive
 }

@@ -57,6 +57,8 @@ type View struct {
 	// because their labels are unknown.
 	Selector   string `json:"selector,omitempty"`
 	Unlabelled int    `json:"unlabelled,omitempty"`
+	// Continue is set if Query.Limit has left objects out: with it as Query.Continue, the next view has them.
+	Continue string `json:"continue,omitempty"`
 }
 
 // Knowledge says which replica composed a response, when, and what is missing from it. Only the leader has the reports

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -21,6 +22,9 @@ type Change struct {
 	// Differences names the fields that changed, with their values. It is empty for Created and Deleted, and if nothing
 	// changed for Envoy.
 	Differences []string `json:"differences,omitempty"`
+	// Operation is set if the entry is an operator's action. It is the path of the request after /v1/, such as
+	// replicas/drain. By is then the user, Action is Changed, and Differences says what was done.
+	Operation string `json:"operation,omitempty"`
 	// Live is nil if the entry is nothing that proxies could run, or if the replica is of an earlier release.
 	Live *Liveness `json:"live,omitempty"`
 }
@@ -37,7 +41,9 @@ type HistoryQuery struct {
 	Cluster, Namespace, Kind, Name string // "" = any
 	Host                           string // only what may serve it, and what that refers to; "" = all objects
 	Since                          time.Time
-	Limit                          int // the newest ones; 0 = MaxChanges
+	Limit                          int    // the newest ones; 0 = MaxChanges
+	Continue                       uint64 // from the header Link of the previous page; 0 = the first page
+	Actions                        bool   // only the actions of operators
 }
 
 // MaxChanges is the largest number of changes in one answer.
@@ -58,6 +64,12 @@ func (q HistoryQuery) Encode() string {
 	if q.Limit > 0 {
 		v.Set("limit", strconv.Itoa(q.Limit))
 	}
+	if q.Continue > 0 {
+		v.Set("continue", strconv.FormatUint(q.Continue, 10))
+	}
+	if q.Actions {
+		v.Set("actions", "true")
+	}
 	return v.Encode()
 }
 
@@ -74,10 +86,21 @@ func ParseHistoryQuery(parameters string) (HistoryQuery, error) {
 			return q, fmt.Errorf("since=%s: want a time such as 2026-12-24T18:00:00Z", since)
 		}
 	}
-	if limit := v.Get("limit"); limit != "" {
-		if q.Limit, err = strconv.Atoi(limit); err != nil || q.Limit < 0 {
-			return q, fmt.Errorf("limit=%s: want a number", limit)
-		}
+	if q.Continue, err = strconv.ParseUint(cmp.Or(v.Get("continue"), "0"), 10, 64); err != nil {
+		return q, errToken
 	}
-	return q, nil
+	if q.Actions, err = strconv.ParseBool(cmp.Or(v.Get("actions"), "false")); err != nil {
+		return q, fmt.Errorf("actions=%s: want true or false", v.Get("actions"))
+	}
+	q.Limit, err = parseLimit(v)
+	return q, err
+}
+
+// parseLimit returns the parameter "limit", 0 if there is none.
+func parseLimit(v url.Values) (int, error) {
+	limit, err := strconv.Atoi(cmp.Or(v.Get("limit"), "0"))
+	if err != nil || limit < 0 {
+		return 0, fmt.Errorf("limit=%s: want a number", v.Get("limit"))
+	}
+	return limit, nil
 }

@@ -34,13 +34,17 @@ type Query struct {
 	Fresh bool `json:",omitempty"`
 	// Selector is a label selector of Kubernetes for Gateways, ListenerSets, routes and policies.
 	Selector string `json:",omitempty"`
+	// Limit is the largest number of objects in the view, 0 = all. Continue is View.Continue of the previous page. A
+	// leader of an earlier release ignores both, and answers with all objects.
+	Limit    int    `json:",omitempty"`
+	Continue string `json:",omitempty"`
 }
 
 // Encode returns the query as URL parameters.
 func (q Query) Encode() string {
 	v := url.Values{}
 	for name, value := range map[string]string{"only": string(q.Only), "cluster": q.Cluster, "namespace": q.Namespace,
-		"name": q.Name, "selector": q.Selector} {
+		"name": q.Name, "selector": q.Selector, "continue": q.Continue} {
 		if value != "" {
 			v.Set(name, value)
 		}
@@ -49,6 +53,9 @@ func (q Query) Encode() string {
 		if value {
 			v.Set(name, "true")
 		}
+	}
+	if q.Limit > 0 {
+		v.Set("limit", strconv.Itoa(q.Limit))
 	}
 	return v.Encode()
 }
@@ -60,7 +67,7 @@ func ParseQuery(parameters string) (Query, error) {
 		return Query{}, fmt.Errorf("the parameters cannot be read: %w", err)
 	}
 	q := Query{Only: Objects(v.Get("only")), Cluster: v.Get("cluster"), Namespace: v.Get("namespace"),
-		Name: v.Get("name"), Selector: v.Get("selector")}
+		Name: v.Get("name"), Selector: v.Get("selector"), Continue: v.Get("continue")}
 	if _, err := labels.Parse(q.Selector); err != nil {
 		return Query{}, fmt.Errorf("selector=%s: %w", q.Selector, err)
 	}
@@ -78,7 +85,11 @@ func ParseQuery(parameters string) (Query, error) {
 	if q.Fresh && q.Name == "" {
 		return Query{}, errors.New("fresh=true needs a name")
 	}
-	return q, nil
+	if _, err := ParsePosition(q.Continue); err != nil {
+		return Query{}, err
+	}
+	q.Limit, err = parseLimit(v)
+	return q, err
 }
 
 // Selects reports whether the query asks for an object.

@@ -12,6 +12,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -36,6 +37,8 @@ type Client struct {
 	// Retries is how often a query for a view is repeated at an address that does not answer in time. That helps if the
 	// address leads to any one of the replicas.
 	Retries int
+	// User is the name of the person who asks for changes. Replicas record it where no token names a person.
+	User string
 
 	http *http.Client // created on first use
 	last answer       // to the last request for a view; replicas send a view again only if it has changed
@@ -210,12 +213,20 @@ func (c *Client) post(ctx context.Context, server, page string, send []byte) (*h
 	}
 	ctx, cancel = context.WithTimeout(ctx, changeTime)
 	defer cancel()
-	resp, body, err := c.do(ctx, http.MethodPost, c.baseURL(server)+page,
-		http.Header{"Content-Type": {"application/json"}}, send)
+	resp, body, err := c.do(ctx, http.MethodPost, c.baseURL(server)+page, c.changeHeader("application/json"), send)
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("%w; %w", err, errOutcomeUnknown)
 	}
 	return resp, body, err
+}
+
+// changeHeader returns the header of a POST.
+func (c *Client) changeHeader(contentType string) http.Header {
+	header := http.Header{"Content-Type": {contentType}}
+	if c.User != "" {
+		header.Set(api.UserHeader, url.PathEscape(c.User))
+	}
+	return header
 }
 
 // do sends a request and reads the response. Any status but 2xx and 304 is an error that contains the response.

@@ -20,7 +20,7 @@ func (c *Client) Stream(ctx context.Context, page, contentType string, send func
 	answered := false
 	for _, server := range c.Servers {
 		url := c.baseURL(server) + page
-		resp, err := post(ctx, client, url, contentType, send)
+		resp, err := post(ctx, client, url, c.changeHeader(contentType), send)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -42,14 +42,14 @@ func (c *Client) Stream(ctx context.Context, page, contentType string, send func
 	return nil, errors.Join(errs...)
 }
 
-func post(ctx context.Context, client *http.Client, url, contentType string, send func(io.Writer) error) (
+func post(ctx context.Context, client *http.Client, url string, header http.Header, send func(io.Writer) error) (
 	*http.Response, error) {
 	body, w := io.Pipe()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, body)
 	if err != nil {
 		return nil, fmt.Errorf("asking %s: %w", url, err)
 	}
-	req.Header.Set("Content-Type", contentType)
+	req.Header = header
 	go func() { _ = w.CloseWithError(send(w)) }() // ends at the latest when Do closes the body
 	return client.Do(req)
 }
