@@ -23,7 +23,7 @@ kind: ClusterRole
 metadata:
   name: fleetgate-view
 rules:
-- nonResourceURLs: [/v1/view, /v1/hash, /metrics] # the history also shows what routes contain
+- nonResourceURLs: [/v1/view, /v1/hash, /v1/openapi.json, /metrics] # the history also shows what routes contain
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -22,8 +22,8 @@ type Action struct {
 	Kind, Name string // what it concerns, such as a Replica
 }
 
-// kindAction is in the key of an action's entry. No record has it, and a key with only a cluster marks a removal.
-const kindAction record.Kind = "action"
+// KindAction is in the key of an action's entry. No record has it, and a key with only a cluster marks a removal.
+const KindAction record.Kind = "action"
 
 // repeatWindow is the number of entries among which a repeated action is recognized.
 const repeatWindow = 1000
@@ -42,6 +42,6 @@ func (st *step) act(c *ActionCommand) error {
 		}
 		left--
 	}
-	return st.append(Past{Index: st.index, Time: c.Time, By: c.By, Key: Key{Cluster: c.Cluster, Kind: kindAction},
+	return st.append(Past{Index: st.index, Time: c.Time, By: c.By, Key: Key{Cluster: c.Cluster, Kind: KindAction},
 		Note: c.Note, Action: &c.Action})
 }

@@ -1,16 +1,22 @@
 package replica
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 )
 
 // TestSetFleetIsOnlyForDirectories: setFleet does not know its caller, and in a cluster every pod can reach the admin
 // port.
 func TestSetFleetIsOnlyForDirectories(t *testing.T) {
-	r := &replica{registry: newRegistry(t), ready: make(chan struct{})}
+	r := &replica{registry: newRegistry(t), ready: make(chan struct{}), metrics: metrics.New()}
+	port := admin.NewServer(nil, slog.Default())
+	port.Open(r.adminTable(), nil)
 	for _, c := range []struct {
 		name, kind, body string
 		want             int
@@ -29,10 +35,11 @@ func TestSetFleetIsOnlyForDirectories(t *testing.T) {
 		{"dev is refused", "application/json; charset=utf-8", `{"name": "dev/ns/gw", "proxies": ["p"]}`,
 			http.StatusServiceUnavailable},
 	} {
-		req := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/fleets", strings.NewReader(c.body))
+		req := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/v1/fleets",
+			strings.NewReader(c.body))
 		req.Header.Set("Content-Type", c.kind)
 		w := httptest.NewRecorder()
-		r.setFleet(w, req)
+		port.ServeHTTP(w, req)
 		if w.Code != c.want {
 			t.Errorf("%s: answered %d %s, want %d", c.name, w.Code, w.Body, c.want)
 		}

@@ -11,45 +11,23 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
-// Limits of a backup: for the wait until this replica is current, and for the transfer.
-const currentTimeout, transferTimeout = 10 * time.Second, 30 * time.Minute
+// currentTimeout limits the wait of a backup until this replica is current.
+const currentTimeout = 10 * time.Second
 
-// postBackup returns the handler of POST /v1/backup, which responds with an archive. It is a POST because the archive
-// has the group's keys, which a permission to read pages must not give. One backup runs at a time, because each needs
-// temporary space for the store.
-func (r *replica) postBackup() http.HandlerFunc {
-	turn := make(chan struct{}, 1)
-	return func(w http.ResponseWriter, req *http.Request) {
-		var q api.BackupRequest
-		if !readJSON(w, req, &q) {
-			return
-		}
-		if r.cfg.EdgeOf != "" {
-			http.Error(w, "an edge replica has only a part of the state: ask a replica of the group",
-				http.StatusConflict)
-			return
-		}
-		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
-		case <-req.Context().Done():
-			return
-		}
-		b, err := r.takeBackup(req.Context(), q)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		defer func() { _ = b.Close() }()
-		r.log.Info("sending a backup", "to", req.RemoteAddr, "keys", len(b.Keys))
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTimeout))
-		w.Header().Set("Content-Type", "application/x-tar")
-		if err := b.Archive(w); err != nil { // the client notices that the archive has no end
-			r.log.Warn("a backup was not sent completely", "err", err)
-		}
+// openBackup returns a backup for the admin port.
+func (r *replica) openBackup(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {
+	if r.cfg.EdgeOf != "" {
+		return nil, admin.Errorf(http.StatusConflict,
+			"an edge replica has only a part of the state: ask a replica of the group")
 	}
+	b, err := r.takeBackup(ctx, q)
+	if err != nil {
+		return nil, admin.Errorf(http.StatusServiceUnavailable, "%w", err)
+	}
+	return b, nil
 }
 
 func (r *replica) takeBackup(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {

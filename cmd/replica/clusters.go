@@ -4,10 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
-	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
@@ -64,42 +61,5 @@ func (r *replica) handleClusters() {
 			}
 			return json.Marshal(answer)
 		})
-	}
-}
-
-// postCluster returns the handler of POST /v1/clusters/ACTION, which passes the request to the leader.
-func (r *replica) postCluster(action string) http.HandlerFunc {
-	return r.passToLeader(clusterCall(action))
-}
-
-// passToLeader returns a handler that passes a request, with its JSON if it is a POST, to a call of the leader.
-func (r *replica) passToLeader(call string) http.HandlerFunc {
-	return func(w http.ResponseWriter, req *http.Request) {
-		var body json.RawMessage
-		if req.Method == http.MethodPost && !readJSON(w, req, &body) {
-			return
-		}
-		if r.follower != nil {
-			http.Error(w, "this is an edge replica: use the context of the cluster where Fleetgate is installed",
-				http.StatusConflict)
-			return
-		}
-		if !r.joined() {
-			http.Error(w, "this replica is not a member of the group yet", http.StatusServiceUnavailable)
-			return
-		}
-		ctx, cancel := context.WithTimeout(req.Context(), time.Minute)
-		defer cancel()
-		answer, err := r.group.CallLeader(ctx, call, body)
-		if errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached) {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusConflict)
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(answer)
 	}
 }

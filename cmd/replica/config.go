@@ -604,9 +604,11 @@ func reachProblems(m ClusterConfig) []error {
 }
 
 // logger writes to w in the configured format.
-func (c Config) logger(w io.Writer) *slog.Logger {
+func (c Config) logger(w io.Writer) *slog.Logger { return c.loggerAt(w, c.LogLevel) }
+
+func (c Config) loggerAt(w io.Writer, level slog.Leveler) *slog.Logger {
 	w = escape.Writer(w)
-	opts := &slog.HandlerOptions{Level: c.LogLevel}
+	opts := &slog.HandlerOptions{Level: level}
 	if c.LogFormat == "text" {
 		return slog.New(slog.NewTextHandler(w, opts))
 	}

@@ -3,10 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/http"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -58,23 +55,4 @@ func (r *replica) serveReadable(ctx context.Context, dir string) (stop func(), e
 		r.db = nil
 		remove()
 	}, err
-}
-
-// front handles the admin port before the replica has its state. It answers /livez, because a restart by the kubelet
-// would only delay the start further.
-type front struct{ admin atomic.Pointer[http.Handler] }
-
-func (f *front) open(admin http.Handler) { f.admin.Store(&admin) }
-
-// ServeHTTP implements http.Handler.
-func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	switch admin := f.admin.Load(); {
-	case admin != nil:
-		(*admin).ServeHTTP(w, r)
-	case r.URL.Path == "/livez":
-		_, _ = fmt.Fprintln(w, "ok")
-	default:
-		http.Error(w, "this replica is opening its state, or waiting for the group's because its own is damaged: see its log",
-			http.StatusServiceUnavailable)
-	}
 }

@@ -7,8 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -125,20 +123,4 @@ func listenersOf(t *testing.T, address string, in func(string) string) (names []
 		names = append(names, r.Name)
 	}
 	return names
-}
-
-func TestAdminPortAnswersBeforeThereIsAState(t *testing.T) {
-	f := &front{}
-	ask := func(path string) int {
-		w := httptest.NewRecorder()
-		f.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
-		return w.Code
-	}
-	if live, ready := ask("/livez"), ask("/readyz"); live != http.StatusOK || ready != http.StatusServiceUnavailable {
-		t.Errorf("livez %d, readyz %d", live, ready)
-	}
-	f.open(http.NotFoundHandler())
-	if got := ask("/livez"); got != http.StatusNotFound {
-		t.Errorf("then %d", got)
-	}
 }

@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/shard"
 )
 
@@ -64,31 +63,23 @@ func (r *replica) releaseEverywhere(ctx context.Context, q api.ReleaseRequest) (
 	return most, nil // a replica that did not answer relists the cluster, or loses its shards
 }
 
-// postRelease handles POST /v1/deletions/release.
-func (r *replica) postRelease(w http.ResponseWriter, req *http.Request) {
-	var q api.ReleaseRequest
-	if !readJSON(w, req, &q) {
-		return
-	}
+// confirmDeletions releases the deletions that an operator has confirmed.
+func (r *replica) confirmDeletions(ctx context.Context, q api.ReleaseRequest) (answer api.ReleaseAnswer, err error) {
 	if q.Cluster == "" || len(q.IDs) == 0 {
-		http.Error(w, `the body must be {"cluster": "...", "ids": ["..."]}, as in heldDeletions of /v1/view`,
-			http.StatusBadRequest)
-		return
+		return answer, admin.Errorf(http.StatusBadRequest,
+			`the body must be {"cluster": "...", "ids": ["..."]}, as in heldDeletions of /v1/view`)
 	}
-	if !r.joined() {
-		http.Error(w, "this replica is not a member of the group yet", http.StatusServiceUnavailable)
-		return
+	if _, err := r.membership(); err != nil {
+		return answer, err
 	}
-	ctx, cancel := context.WithTimeout(req.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	answer, err := r.releaseEverywhere(ctx, q)
-	switch {
+	switch answer, err = r.releaseEverywhere(ctx, q); {
 	case err != nil:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return answer, admin.Errorf(http.StatusServiceUnavailable, "%w", err)
 	case answer.Released == 0:
-		http.Error(w, fmt.Sprintf("no replica holds these deletions of %s any longer: list them again", q.Cluster),
-			http.StatusConflict)
-	default:
-		respond(w, answer)
+		return answer, admin.Errorf(http.StatusConflict,
+			"no replica holds these deletions of %s any longer: list them again", q.Cluster)
 	}
+	return answer, nil
 }

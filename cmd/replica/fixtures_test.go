@@ -18,6 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/loadtest/fixtures"
@@ -173,7 +174,7 @@ func (v releasedVolume) hasRegistrationAndHistory() {
 	if len(v.db.Rollbacks()) != 1 {
 		v.Errorf("the rollbacks are %v, want one", v.db.Rollbacks())
 	}
-	changes, err := history(v.Context(), v.db, api.HistoryQuery{Name: "undone"}, nil)
+	changes, _, err := admin.Inspector{Store: v.db}.History(v.Context(), api.HistoryQuery{Name: "undone"})
 	if err != nil || len(changes) != 3 {
 		v.Errorf("the history of a route that was created, changed and rolled back is %+v: %v", changes, err)
 	}

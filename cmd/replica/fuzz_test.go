@@ -1,13 +1,15 @@
 package replica
 
 import (
-	"net/http"
+	"bytes"
+	"log/slog"
 	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/shard"
 )
@@ -22,17 +24,20 @@ func FuzzAdmin(f *testing.F) {
 	c := replicatest.NewCommitted(f)
 	r := &replica{db: c.DB, pipe: newPipeline(f, c, nil),
 		registry: newRegistry(f),
-		ready:    make(chan struct{})}
-	pages := map[string]http.HandlerFunc{"/v1/fleets": r.setFleet, "/v1/deletions/release": r.postRelease,
-		"/v1/clusters/register": r.postCluster("register"), "/v1/shards/place": r.postPlace,
-		"/v1/replicas/drain": r.postDrain}
+		ready:    make(chan struct{}), metrics: metrics.New()}
+	port, table := admin.NewServer(nil, slog.Default()), r.adminTable()
+	port.Open(table, nil)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for page, answer := range pages {
-			req := httptest.NewRequestWithContext(t.Context(), http.MethodPost, page, strings.NewReader(string(body)))
+		for _, e := range table {
+			if !e.Handler.Changes() || e.Path() == "/v1/log-level" { // that needs no group
+				continue
+			}
+			req := httptest.NewRequestWithContext(t.Context(), e.Method(), "http://localhost"+e.Path(),
+				bytes.NewReader(body))
 			req.Header.Set("Content-Type", "application/json")
 			w := httptest.NewRecorder()
-			if answer(w, req); w.Code < 400 {
-				t.Errorf("%s answers %d", page, w.Code)
+			if port.ServeHTTP(w, req); w.Code < 400 {
+				t.Errorf("%s answers %d", e.Route, w.Code)
 			}
 		}
 	})

@@ -4,51 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
 // unknownName is the error for a request that names something that does not exist.
 type unknownName struct{ error }
-
-// postPlace handles POST /v1/shards/place.
-func (r *replica) postPlace(w http.ResponseWriter, req *http.Request) {
-	var q api.PlaceRequest
-	if readJSON(w, req, &q) && r.accept(w, req, func(ctx context.Context) error { return r.place(ctx, q) }) {
-		w.WriteHeader(http.StatusNoContent)
-	}
-}
-
-// postDrain handles POST /v1/replicas/drain.
-func (r *replica) postDrain(w http.ResponseWriter, req *http.Request) {
-	var q api.DrainRequest
-	if readJSON(w, req, &q) && r.accept(w, req, func(ctx context.Context) error { return r.drain(ctx, q) }) {
-		w.WriteHeader(http.StatusNoContent)
-	}
-}
-
-// accept records what an operator wants, and reports whether that succeeded. If not, it responds with the reason.
-func (r *replica) accept(w http.ResponseWriter, req *http.Request, change func(context.Context) error) bool {
-	if !r.joined() {
-		http.Error(w, "this replica is not a member of the group yet", http.StatusServiceUnavailable)
-		return false
-	}
-	ctx, cancel := context.WithTimeout(req.Context(), 5*time.Second)
-	defer cancel()
-	switch err := change(ctx); {
-	case errors.As(err, new(unknownName)):
-		http.Error(w, err.Error(), http.StatusConflict)
-	case err != nil:
-		http.Error(w, r.noLeader()+" ("+err.Error()+")", http.StatusServiceUnavailable)
-	default:
-		return true
-	}
-	return false
-}
 
 // place records on which replica an operator wants a shard. It tries again when the leader has changed the table in the
 // meantime.
@@ -88,6 +54,28 @@ func (r *replica) drain(ctx context.Context, q api.DrainRequest) error {
 	return err
 }
 
-func (r *replica) knows(id string) bool {
-	return slices.ContainsFunc(r.db.Replicas(), func(rep store.Replica) bool { return rep.ID == id })
+const transferCall = "transfer-leadership"
+
+// transfer hands leadership to another replica, on the leader.
+func (r *replica) transfer(ctx context.Context, q api.TransferRequest) (none admin.None, err error) {
+	drained := func(rep store.Replica) bool { return rep.ID == q.Replica && rep.Drained }
+	switch {
+	case q.Replica == r.group.ID():
+		return none, nil
+	case slices.ContainsFunc(r.db.Replicas(), drained):
+		return none, fmt.Errorf("replica %s is drained, and would hand leadership on: run fleetgate replica "+
+			"drain %[1]s --undo first", q.Replica)
+	case !slices.ContainsFunc(r.group.Members(), func(m group.Member) bool { return m.ID == q.Replica && m.Voter }):
+		return none, fmt.Errorf("no replica %q has a vote: see fleetgate replica list", q.Replica)
+	}
+	return none, r.group.TransferLeadershipTo(ctx, q.Replica)
+}
+
+func (r *replica) knows(id string) bool { return slices.Contains(r.replicaIDs(), id) }
+
+func (r *replica) replicaIDs() (ids []string) {
+	for _, rep := range r.db.Replicas() {
+		ids = append(ids, rep.ID)
+	}
+	return ids
 }

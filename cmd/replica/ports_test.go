@@ -16,6 +16,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
 // TestUnauthenticatedConnectionsAreLimited: anyone who reaches the certificate port and the admin port can stay silent,
@@ -53,11 +54,12 @@ func TestUnauthenticatedConnectionsAreLimited(t *testing.T) {
 		_ = server.Serve(tls.NewListener(forCertificates, enroll.TLS(source.ServerConfig("http/1.1"))))
 	}()
 	t.Cleanup(func() { _ = server.Close() })
-	stop, err := (&replica{log: slog.New(slog.DiscardHandler)}).serveAdmin(forAdmin, hello)
+	port, stop, err := (&replica{log: slog.New(slog.DiscardHandler)}).serveAdmin(forAdmin)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
+	port.Open([]admin.Endpoint{{Route: "GET /", Handler: admin.Raw("text/plain", hello)}}, nil)
 	encrypted := func() (net.Conn, error) { return tls.Dial("tcp", forCertificates.Addr().String(), trust) }
 	plain := func() (net.Conn, error) { return net.Dial("tcp", forAdmin.Addr().String()) }
 

@@ -3,7 +3,7 @@
 //
 // Changes of member clusters arrive in package registry and are compiled by package shard. Package serving passes
 // committed records to the proxies. Package converge collects their ACKs, which package status writes back to the
-// member clusters on the leader. admin.go serves users and probes.
+// member clusters on the leader. Package admin serves users and probes.
 package replica
 
 import (
@@ -33,6 +33,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
@@ -50,14 +51,12 @@ import (
 // replica is one running `fleetgate serve`.
 type replica struct {
 	cfg         Config
-	reading     sync.Mutex // held by a request for the history or an explanation, which can cost much
 	log         *slog.Logger
 	db          *store.Store
 	key         *seal.Key
 	keys        keyring
 	edgeKeys    edgeKeys
-	users       *installation.Authorizer // of the admin port; nil = it has none
-	rotation    rotation                 // used only while this replica leads
+	rotation    rotation // used only while this replica leads
 	pipe        *serving.Pipeline
 	issuer      *serving.Issuer // of certificates for traffic between clusters
 	xds         *xds.Server
@@ -81,6 +80,11 @@ type replica struct {
 	follower    *edge.Follower // keeps an edge replica's store up to date; nil in all other replicas
 	feed        *edge.Feed     // sends edge replicas their copy; nil = this replica issues no certificates
 
+	logLevel  *admin.LogLevel
+	journal   *admin.Journal
+	inspector admin.Inspector
+	views     admin.Views
+
 	ready   chan struct{} // closed when this replica takes part in the group
 	ended   chan error    // receives the reason why the group stops this replica; see stopFor
 	leading atomic.Bool   // whether this replica leads: only the leader queues changed objects and writes statuses
@@ -88,13 +92,14 @@ type replica struct {
 	// counts status writes and deliveries of events from member clusters: each may change a view
 	observed   atomic.Uint64
 	news       group.Signal // fires when a view may have changed
-	routeViews routeViews
+	routeViews admin.RouteViews
 	fileSpecs  fileSpecs
 }
 
 // Run runs a replica until ctx is done, then hands over leadership, drains the streams and stops.
 func Run(ctx context.Context, cfg Config) error {
-	r := &replica{cfg: cfg, log: cfg.logger(os.Stderr), ready: make(chan struct{}),
+	level := admin.NewLogLevel(cfg.LogLevel)
+	r := &replica{cfg: cfg, log: cfg.loggerAt(os.Stderr, level), logLevel: level, ready: make(chan struct{}),
 		ended: make(chan error, 1), metrics: metrics.New()}
 	if err := r.cfg.closeFiles(); err != nil {
 		return err
@@ -113,13 +118,12 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := r.openInstall(); err != nil {
 		return err
 	}
-	admin, err := listen("admin port", "--admin-listen", cfg.AdminListen)
+	at, err := listen("admin port", "--admin-listen", cfg.AdminListen)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = admin.Close() }()
-	early := &front{}
-	stopAdmin, err := r.serveAdmin(admin, early)
+	defer func() { _ = at.Close() }()
+	port, stopAdmin, err := r.serveAdmin(at)
 	if err != nil {
 		return err
 	}
@@ -143,7 +147,7 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	defer stopCertificates()
-	early.open(r.admin())
+	r.openAdmin(port)
 	return r.participate(ctx, stopXDS)
 }
 
@@ -346,7 +350,7 @@ func (r *replica) touch(keys []record.Key) {
 func (r *replica) touchStatus(keys []record.Key) {
 	if r.leading.Load() {
 		r.status.Touch(keys)
-		r.routeViews.touch(keys)
+		r.routeViews.Touch(keys)
 	}
 }
 
@@ -356,7 +360,7 @@ func (r *replica) reviewStatus(keys []record.Key) {
 	if !r.leading.Load() {
 		return
 	}
-	r.routeViews.touch(keys)
+	r.routeViews.Touch(keys)
 	var gateways []record.Key
 	for _, k := range keys {
 		if k.Kind == record.KindGateway {
@@ -403,6 +407,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	r.build()
 	r.registry.Join(g, r.manager, r.pipe)
 	r.handle()
+	run("recording the actions of operators", r.journal.Run)
 	run("following the shard table", func(ctx context.Context) error { r.manager.Run(ctx); return nil })
 	run("broadcasting endpoints", r.broadcaster.Run)
 	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
@@ -455,7 +460,7 @@ func (r *replica) makeStatus() {
 	}
 	r.status.Written = func(k record.Key) {
 		r.metrics.StatusWrites.Inc()
-		r.routeViews.touch([]record.Key{k})
+		r.routeViews.Touch([]record.Key{k})
 		r.noteObserved()
 	}
 	r.status.Composed, r.tracker = r.metrics.Objects.Set, r.newTracker()
@@ -482,7 +487,7 @@ func (r *replica) lead(ctx context.Context) {
 	r.log.Info("leading the group")
 	r.leader.Begin() // determines the live sessions before writeStatus asks whether all have reported
 	r.acks.Lead(r.group.Term())
-	r.routeViews.forget()
+	r.routeViews.Forget()
 	r.tracker.Begin(r.pipe.LastChanges)
 	r.leading.Store(true)
 	var wg sync.WaitGroup
@@ -540,9 +545,9 @@ func (r *replica) handle() {
 		}
 		return json.Marshal(api.ReleaseAnswer{Released: r.release(q)})
 	})
-	r.group.Handle("view", func(ctx context.Context, _ string, body []byte) ([]byte, error) {
-		return r.answerView(ctx, body)
-	})
+	r.group.Handle(admin.ViewCall, r.views.Answer)
+	r.group.Handle(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
+	r.group.Handle(transferCall, admin.ForPeers(r.transfer))
 }
 
 func (r *replica) handleHeartbeat(_ context.Context, _ string, body []byte) ([]byte, error) {

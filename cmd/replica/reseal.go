@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,7 +98,7 @@ func (r *replica) sealedOtherwise(ring *seal.Key) (out resealing, err error) {
 	secrets, err := r.db.List(record.KindSecret, "")
 	for _, rec := range secrets {
 		cur, curChanged := resealSecret(ring, rec.Key, rec.Cur.Payload)
-		prev, prevChanged := resealSecret(ring, rec.Key, payloadOf(rec.Prev))
+		prev, prevChanged := resealSecret(ring, rec.Key, cmp.Or(rec.Prev, &store.Content{}).Payload)
 		if curChanged || prevChanged {
 			out.secrets = append(out.secrets, store.Rewrite{Key: rec.Key, Expect: rec.Modified, Cur: cur, Prev: prev})
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
@@ -56,29 +57,24 @@ func CheckUnused(dir string) error {
 	return nil
 }
 
-// postRestore returns the handler of POST /v1/restore, whose body is an archive. If the installation is new, this
-// replica restarts with the archive's store.
-func (r *replica) postRestore() http.HandlerFunc {
+// restorer returns the function that accepts one archive on the admin port, if the installation is new. This replica
+// must then restart.
+func (r *replica) restorer() func(context.Context, io.Reader) error {
 	var restoring sync.Mutex // stays locked once a backup is accepted
-	return func(w http.ResponseWriter, req *http.Request) {
+	return func(ctx context.Context, archive io.Reader) error {
 		if r.cfg.HomeNamespace == "" || r.cfg.EdgeOf != "" || r.cfg.VoterIn != "" {
-			http.Error(w, "only replicas in a home cluster accept a backup; elsewhere, use restore --data-dir",
-				http.StatusConflict)
-			return
+			return admin.Errorf(http.StatusConflict,
+				"only replicas in a home cluster accept a backup; elsewhere, use restore --data-dir")
 		}
 		if !restoring.TryLock() {
-			http.Error(w, "another backup is being restored", http.StatusServiceUnavailable)
-			return
+			return admin.Errorf(http.StatusServiceUnavailable, "another backup is being restored")
 		}
-		if status, err := r.acceptBackup(req.Context(), req.Body); err != nil {
+		if status, err := r.acceptBackup(ctx, archive); err != nil {
 			restoring.Unlock()
-			http.Error(w, err.Error(), status)
-			return
+			return admin.Errorf(status, "%w", err)
 		}
-		w.WriteHeader(http.StatusNoContent)
-		_ = http.NewResponseController(w).Flush()
-		r.log.Warn("this replica restarts to restore a backup", "from", req.RemoteAddr)
-		r.stopFor(group.ErrRecover)
+		r.log.Warn("this replica restarts to restore a backup")
+		return nil
 	}
 }
 

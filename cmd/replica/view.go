@@ -13,6 +13,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -70,27 +71,30 @@ func (r *replica) revision(v api.View, reported map[string]shard.Report) string 
 
 // addObjects adds the objects that a query selects.
 func (r statusView) addObjects(v *api.View, q api.Query) {
-	for _, k := range r.pipe.Gateways() {
+	page := admin.NewPage(q)
+	for k := range page.Keys(r.pipe.Gateways) {
 		if !selects(q, api.Gateways, k) {
 			continue
 		}
 		if g, ok := r.viewGateway(k); ok {
 			g.MemberState = r.newest(k.Cluster, "Gateway", g.Namespace, g.Name, q.Specs)
 			v.Gateways = append(v.Gateways, g)
+			page.Count()
 		}
 	}
-	r.addRoutes(v, q)
-	r.addAttached(v, q)
-	r.addExports(v, q)
+	r.addRoutes(v, q, page)
+	r.addAttached(v, q, page)
+	r.addExports(v, q, page)
+	v.Continue = page.Continue()
 }
 
 // addRoutes adds the routes that a query selects.
-func (r statusView) addRoutes(v *api.View, q api.Query) {
+func (r statusView) addRoutes(v *api.View, q api.Query, page *admin.Page) {
 	if q == (api.Query{OmitLive: true}) && r.leading.Load() {
-		v.LiveRoutes, v.Routes = r.routeViews.read(fmt.Sprint(r.pipe.LastRebuild(), r.detached), r.pipe.Routes,
+		v.LiveRoutes, v.Routes = r.routeViews.Read(fmt.Sprint(r.pipe.LastRebuild(), r.detached), r.pipe.Routes,
 			r.viewRoute)
 	} else if q.Only == api.AllObjects || q.Only == api.Routes {
-		for _, k := range r.routeKeys(q) {
+		for k := range page.Keys(func() []record.Key { return r.routeKeys(q) }) {
 			if !selects(q, api.Routes, k) {
 				continue
 			}
@@ -98,6 +102,7 @@ func (r statusView) addRoutes(v *api.View, q api.Query) {
 				v.LiveRoutes += len(rt.Parents)
 			} else if ok {
 				v.Routes = append(v.Routes, rt)
+				page.Count()
 			}
 		}
 	}
@@ -111,16 +116,17 @@ func (r statusView) addRoutes(v *api.View, q api.Query) {
 }
 
 // addExports adds the ServiceExports that have a problem, if the query selects all kinds of objects.
-func (r *replica) addExports(v *api.View, q api.Query) {
+func (r *replica) addExports(v *api.View, q api.Query, page *admin.Page) {
 	if q.Only != api.AllObjects {
 		return
 	}
-	for _, k := range r.pipe.Exports() {
+	for k := range page.Keys(r.pipe.Exports) {
 		s, ok := r.pipe.Export(k)
 		if conditions := api.Conditions(s.Conditions); ok && selects(q, api.AllObjects, k) &&
 			api.FirstBad(conditions) != nil {
 			v.Exports = append(v.Exports, api.Export{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
 				Conditions: conditions, Where: r.where(k.Cluster, s.Object)})
+			page.Count()
 		}
 	}
 }
@@ -132,31 +138,23 @@ func selects(q api.Query, kind api.Objects, k record.Key) bool {
 }
 
 // addAttached adds the ListenerSets and policies that a query selects.
-func (r statusView) addAttached(v *api.View, q api.Query) {
-	for _, k := range r.attachedKeys(q) {
+func (r statusView) addAttached(v *api.View, q api.Query, page *admin.Page) {
+	for k := range page.Keys(func() []record.Key { return r.attachedKeys(q) }) {
 		if selects(q, api.ListenerSets, k) {
 			if l, ok := r.viewListenerSet(k); ok {
 				l.MemberState = r.newest(k.Cluster, "ListenerSet", l.Namespace, l.Name, q.Specs)
 				v.ListenerSets = append(v.ListenerSets, l)
+				page.Count()
 			}
 		}
 		if selects(q, api.Policies, k) {
 			if p, ok := r.viewPolicy(k); ok {
 				p.MemberState = r.newest(k.Cluster, p.Kind, p.Namespace, p.Name, q.Specs)
 				v.Policies = append(v.Policies, p)
+				page.Count()
 			}
 		}
 	}
-}
-
-// withoutLeader adapts the view of a follower that could not get the leader's. Only the leader has the reports of all
-// proxies and all replicas.
-func withoutLeader(v api.View, why error, own []xds.Report) api.View {
-	v.Proxies = own
-	v.Notice = fmt.Sprintf("the leader did not answer, so only the proxies of this replica are listed, and other "+
-		"replicas are shown as unreachable: try again, or set --server to the leader's admin address (%v)",
-		why)
-	return v
 }
 
 // withoutReplaced removes the disconnected proxies that a provisioned fleet no longer lists, because a rollout replaced

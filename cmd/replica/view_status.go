@@ -86,7 +86,7 @@ func (r statusView) routeStatus(k record.Key, s assemble.RouteStatus) (st gatewa
 	return status.Route(s, func(fleet string) status.Convergence {
 		c := r.Converged(fleet, s.Index, k)
 		if !c.Live() { // no write of the status may follow the missing ACKs
-			r.routeViews.touch([]record.Key{k})
+			r.routeViews.Touch([]record.Key{k})
 		}
 		return c
 	}, metav1.Time{}, st, r.isOurs)

@@ -197,7 +197,8 @@ func (r *replica) serveKeys(pods *enroll.Server) http.HandlerFunc {
 			return
 		}
 		r.log.Info("a voter gets the keys of the group", "cluster", cluster, "pod", pod.Name)
-		respond(w, keys.Entries)
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(keys.Entries)
 	}
 }
 

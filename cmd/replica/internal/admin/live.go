@@ -1,4 +1,4 @@
-package replica
+package admin
 
 import (
 	"maps"
@@ -9,10 +9,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// routeViews caches, on the leader, which routes are live. Clients that watch an installation keep asking for the
+// RouteViews caches, on the leader, which routes are live. Clients that watch an installation keep asking for the
 // routes that are not, and each time only the routes that were touched since the last request are examined.
-type routeViews struct {
-	reading sync.Mutex               // guards the fields below; never held while mu is acquired by touch
+type RouteViews struct {
+	reading sync.Mutex               // guards the fields below; never held while mu is acquired by Touch
 	from    string                   // the basis on which they were read
 	parents map[record.Key]int       // number of parents of each live route
 	live    int                      // sum of parents
@@ -22,8 +22,8 @@ type routeViews struct {
 	touched map[record.Key]bool // nil = all
 }
 
-// touch marks routes whose view may have changed.
-func (v *routeViews) touch(keys []record.Key) {
+// Touch marks routes whose view may have changed.
+func (v *RouteViews) Touch(keys []record.Key) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, k := range keys {
@@ -33,16 +33,16 @@ func (v *routeViews) touch(keys []record.Key) {
 	}
 }
 
-// forget makes the next read examine all routes.
-func (v *routeViews) forget() {
+// Forget makes the next read examine all routes.
+func (v *RouteViews) Forget() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.touched = nil
 }
 
-// read returns the number of parents of all live routes, and the routes that are not live, sorted. basis identifies
+// Read returns the number of parents of all live routes, and the routes that are not live, sorted. basis identifies
 // the sources that all and view read: if it has changed, the cache is dropped.
-func (v *routeViews) read(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) (live int,
+func (v *RouteViews) Read(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) (live int,
 	others []api.Route) {
 	v.reading.Lock()
 	defer v.reading.Unlock()

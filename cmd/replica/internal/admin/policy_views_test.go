@@ -1,4 +1,4 @@
-package replica
+package admin
 
 import (
 	"fmt"
@@ -56,7 +56,7 @@ func TestHistoryOfCredentials(t *testing.T) {
 		do(store.Command{Put: &store.PutCommand{Proposer: "a", Shard: 1, Epoch: 1, Seq: db.Applied(),
 			Ops: []store.Op{{Key: k, Content: c}}}})
 	}
-	found, err := history(t.Context(), db, api.HistoryQuery{Kind: "AccessPolicy", Name: "staff"}, nil)
+	found, _, err := Inspector{Store: db}.History(t.Context(), api.HistoryQuery{Kind: "AccessPolicy", Name: "staff"})
 	var got []string
 	for _, c := range found {
 		got = append(got, fmt.Sprint(c.Action, " ", c.Differences))

@@ -1,8 +1,9 @@
-package replica
+package admin
 
 import (
+	"cmp"
 	"context"
-	"net/http"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -17,35 +18,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// answer returns a handler that parses a query and responds with what read finds. what names that in errors. Only one
-// such request runs at a time, because they can read everything that is stored.
-func answer[Q, T any](r *replica, what string, parse func(parameters string) (Q, error),
-	read func(context.Context, Q) ([]T, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, req *http.Request) {
-		q, err := parse(req.URL.RawQuery)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		r.reading.Lock()
-		found, err := read(req.Context(), q)
-		r.reading.Unlock()
-		if err != nil {
-			http.Error(w, what+": "+err.Error(), http.StatusInternalServerError)
-			return
-		}
-		respond(w, found)
-	}
-}
-
 // clockSkew is how much the clocks of replicas may differ. Entries are in the order of the log, and each has the time
 // of the replica that compiled it.
 const clockSkew = time.Minute
 
-// history returns the changes that a query selects, newest first. liveness tells when they were live; nil = nobody.
-func history(ctx context.Context, db *store.Store, q api.HistoryQuery,
-	liveness func(context.Context, []propagation.Change) []api.Liveness) ([]api.Change, error) {
-	found := []api.Change{}
+// History returns a page of the changes that a query selects, newest first, and the token of the next page, "" = none.
+func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api.Change, next string, err error) {
+	db, found := r.Store, []api.Change{}
 	var entries []propagation.Change // in the order of found
 	if q.Limit == 0 || q.Limit > api.MaxChanges {
 		q.Limit = api.MaxChanges
@@ -53,57 +32,96 @@ func history(ctx context.Context, db *store.Store, q api.HistoryQuery,
 	host := hostOf(q.Host)
 	used, err := usedFor(db, host)
 	if err != nil {
-		return nil, err
+		return nil, "", fmt.Errorf("reading the history: %w", err)
 	}
 	err = db.History(func(p store.Past, became *store.Content) bool {
 		if ctx.Err() != nil {
 			return false
 		}
-		at := unixTime(p.Time)
-		if !q.Since.IsZero() && p.Time != 0 && at.Before(q.Since) {
-			return at.After(q.Since.Add(-clockSkew))
+		c := entryOf(p)
+		if !q.Since.IsZero() && p.Time != 0 && c.Time.Before(q.Since) {
+			return p.Action != nil || c.Time.After(q.Since.Add(-clockSkew)) // an action may have waited for a leader
 		}
-		kind, namespace, name := translate.ObjectOf(p.Key)
-		if p.Key.Kind == "" {
-			kind, name = "Cluster", p.Key.Cluster
-		}
-		if q.Cluster != "" && q.Cluster != p.Key.Cluster || q.Namespace != "" && q.Namespace != namespace ||
-			q.Kind != "" && !strings.EqualFold(q.Kind, kind) || q.Name != "" && q.Name != name {
+		if q.Continue > 0 && p.End > q.Continue || !selects(q, c) {
 			return true
 		}
 		before, after := payloadOf(p.Was), payloadOf(became)
 		if host != "" && !used[p.Key] && !mayServe(p.Key.Kind, before, host) && !mayServe(p.Key.Kind, after, host) {
 			return true
 		}
-		c := api.Change{Index: p.Index, Time: at, Cluster: p.Key.Cluster, Namespace: namespace, Kind: kind, Name: name,
-			Action: api.Changed, By: p.By}
-		switch {
-		case p.Note != "" && p.Became != nil && p.Rollback != nil:
-			for _, d := range differences(p.Key.Kind, p.Rollback.Content.Payload, after) {
-				c.Differences = append(c.Differences, p.Note+"; "+d)
-			}
-		case p.Note != "":
-			c.Differences = []string{p.Note}
-		case p.Key.Kind == record.KindSecret && kind == record.AccessPolicy:
-			c.Differences = []string{credentialsChange(p, after)}
-		case p.Was == nil:
-			c.Action = api.Created
-		case p.Deleted:
-			c.Action = api.Deleted
-		default:
-			c.Differences = differences(p.Key.Kind, before, after)
+		if len(found) == q.Limit {
+			next = fmt.Sprint(p.End) // it is the same on every replica, and entries share their index
+			return false
 		}
-		found, entries = append(found, c), append(entries, propagation.Change{Index: p.Index, Key: p.Key})
-		return len(found) < q.Limit
+		found = append(found, described(c, p, after))
+		entries = append(entries, propagation.Change{Index: p.Index, Key: p.Key})
+		return true
 	})
-	if err == nil && liveness != nil && len(found) > 0 {
-		for i, live := range liveness(ctx, entries) {
-			if entries[i].Key.Kind != "" { // else it is about a cluster or the group
-				found[i].Live = &live
-			}
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return nil, "", fmt.Errorf("reading the history: %w", err)
+	}
+	r.addLiveness(ctx, found, entries)
+	return found, next, nil
+}
+
+// addLiveness adds when changes were live, unless they are about a cluster or the group.
+func (r Inspector) addLiveness(ctx context.Context, found []api.Change, entries []propagation.Change) {
+	if r.Liveness == nil || len(found) == 0 {
+		return
+	}
+	for i, live := range r.Liveness(ctx, entries) {
+		if kind := entries[i].Key.Kind; kind != "" && kind != store.KindAction {
+			found[i].Live = &live
 		}
 	}
-	return found, err
+}
+
+// entryOf returns an entry of the history, without what has changed.
+func entryOf(p store.Past) api.Change {
+	c := api.Change{Index: p.Index, Cluster: p.Key.Cluster, Action: api.Changed, By: p.By}
+	if p.Time != 0 {
+		c.Time = time.Unix(p.Time, 0).UTC()
+	}
+	switch {
+	case p.Action != nil:
+		c.Kind, c.Name, c.Operation = p.Action.Kind, p.Action.Name, p.Action.Operation
+	case p.Key.Kind == "":
+		c.Kind, c.Name = "Cluster", p.Key.Cluster
+	default:
+		c.Kind, c.Namespace, c.Name = translate.ObjectOf(p.Key)
+		if p.Note != "" && p.By != "" {
+			c.Operation = "rollback"
+		}
+	}
+	return c
+}
+
+// selects reports whether a query asks for the object of an entry.
+func selects(q api.HistoryQuery, c api.Change) bool {
+	return cmp.Or(q.Cluster, c.Cluster) == c.Cluster && cmp.Or(q.Namespace, c.Namespace) == c.Namespace &&
+		strings.EqualFold(cmp.Or(q.Kind, c.Kind), c.Kind) && cmp.Or(q.Name, c.Name) == c.Name &&
+		(!q.Actions || c.Operation != "")
+}
+
+// described returns an entry with what has changed. after is the payload that the change wrote.
+func described(c api.Change, p store.Past, after []byte) api.Change {
+	switch {
+	case p.Note != "" && p.Became != nil && p.Rollback != nil:
+		for _, d := range differences(p.Key.Kind, p.Rollback.Content.Payload, after) {
+			c.Differences = append(c.Differences, p.Note+"; "+d)
+		}
+	case p.Note != "":
+		c.Differences = []string{p.Note}
+	case p.Key.Kind == record.KindSecret && c.Kind == record.AccessPolicy:
+		c.Differences = []string{credentialsChange(p, after)}
+	case p.Was == nil:
+		c.Action = api.Created
+	case p.Deleted:
+		c.Action = api.Deleted
+	default:
+		c.Differences = differences(p.Key.Kind, payloadOf(p.Was), after)
+	}
+	return c
 }
 
 // credentialsChange describes a change of the sealed credentials of an AccessPolicy, which come and go with its use.

@@ -1,24 +1,21 @@
-package replica
+package admin
 
 import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"net/netip"
 	"net/url"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// explainRequest returns how Gateways answer a request: see api.Explanation.
-func (r *replica) explainRequest(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
-	state, probe := r.pipe.Assembled(), explain.Probe{URL: q.URL, Method: q.Method, Header: q.Header}
+// Explain returns how Gateways answer a request: see api.Explanation.
+func (r Inspector) Explain(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
+	state, probe := r.Serving.Assembled(), explain.Probe{URL: q.URL, Method: q.Method, Header: q.Header}
 	probe.From, _ = netip.ParseAddr(q.From) // stays zero for ""
 	var routed, listening, named []api.Explanation
 	for _, k := range state.Gateways() {
@@ -28,12 +25,12 @@ func (r *replica) explainRequest(ctx context.Context, q api.ExplainQuery) ([]api
 		}
 		a, err := explain.Gateway(state, k, probe)
 		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return nil, fmt.Errorf("%s: %w", k, err)
+			return nil, fmt.Errorf("explaining the request: %s: %w", k, err)
 		}
 		e := api.Explanation{Cluster: k.Cluster, Namespace: k.Namespace, Gateway: k.Name, Listener: a.Listener,
 			Hostname: a.Hostname, Route: a.Route, Answer: a.String(), Others: a.Others, Outcomes: a.Outcomes,
 			Requires: a.Requires, Notes: a.Notes, Policies: a.Policies,
-			Index: r.pipe.Due(record.FleetName(k.Cluster, k.Namespace, k.Name), a.Index)}
+			Index: r.Serving.Due(record.FleetName(k.Cluster, k.Namespace, k.Name), a.Index)}
 		switch {
 		case a.Route != "":
 			routed = append(routed, e)
@@ -49,25 +46,6 @@ func (r *replica) explainRequest(ctx context.Context, q api.ExplainQuery) ([]api
 		}
 	}
 	return []api.Explanation{}, nil
-}
-
-// caughtUp passes a request on once this replica serves the index that its parameter "index" names, if any. Clients
-// send that of the leader's view, so that a follower that lags does not answer from the past.
-func (r *replica) caughtUp(h http.Handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, req *http.Request) {
-		index, err := strconv.ParseUint(cmp.Or(req.URL.Query().Get("index"), "0"), 10, 64)
-		if err != nil {
-			http.Error(w, "index: want a number", http.StatusBadRequest)
-			return
-		}
-		ctx, cancel := context.WithTimeout(req.Context(), 4*time.Second)
-		defer cancel()
-		if err := r.pipe.Await(ctx, index); err != nil {
-			http.Error(w, "this replica lags behind the leader: "+err.Error(), http.StatusServiceUnavailable)
-			return
-		}
-		h.ServeHTTP(w, req)
-	}
 }
 
 // hostOf returns the host of a Host header, in lower case and without a port.

@@ -1,4 +1,4 @@
-package replica
+package admin
 
 import (
 	"context"
@@ -14,21 +14,32 @@ import (
 
 var hello = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "hello") })
 
+// cluster knows a viewer, and operators whose token is "operator-" and their name.
+type cluster struct{}
+
+func (cluster) Check(_ context.Context, token, method, path string) error {
+	switch {
+	case strings.HasPrefix(token, "operator-"), token == "viewer" && method == http.MethodGet && path == "/v1/view":
+		return nil
+	case token == "viewer":
+		return installation.ErrForbidden
+	case token == "away":
+		return errors.New("connection refused")
+	}
+	return installation.ErrUnauthenticated
+}
+
+func (cluster) Name(_ context.Context, token string) (string, error) {
+	if token == "operator-" {
+		return "", errors.New("connection refused")
+	}
+	return strings.TrimPrefix(token, "operator-"), nil
+}
+
 // TestAdminPortAuthenticates: in a cluster every pod can reach the admin port, which shows the names and addresses of
 // all clusters.
 func TestAdminPortAuthenticates(t *testing.T) {
-	check := func(_ context.Context, token, method, path string) error {
-		switch {
-		case token == "viewer" && method == http.MethodGet && path == "/v1/view":
-			return nil
-		case token == "viewer":
-			return installation.ErrForbidden
-		case token == "away":
-			return errors.New("connection refused")
-		}
-		return installation.ErrUnauthenticated
-	}
-	h := withToken(hello, check)
+	h := withToken(hello, cluster{})
 	for _, c := range []struct {
 		method, path, authorization string
 		want                        int

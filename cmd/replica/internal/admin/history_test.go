@@ -1,4 +1,4 @@
-package replica
+package admin
 
 import (
 	"fmt"
@@ -86,7 +86,7 @@ func TestHistorySelectsChanges(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found, err := history(t.Context(), db, parsed, nil)
+			found, _, err := Inspector{Store: db}.History(t.Context(), parsed)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +99,7 @@ func TestHistorySelectsChanges(t *testing.T) {
 			}
 		})
 	}
-	found, err := history(t.Context(), db, api.HistoryQuery{}, nil)
+	found, _, err := Inspector{Store: db}.History(t.Context(), api.HistoryQuery{})
 	if err != nil {
 		t.Fatal(err)
 	}

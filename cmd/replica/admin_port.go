@@ -1,0 +1,190 @@
+package replica
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// serveAdmin starts the server of the admin port, which has no endpoints until openAdmin.
+func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), err error) {
+	users, secure, err := r.protectAdmin()
+	if err != nil {
+		return nil, nil, err
+	}
+	port = admin.NewServer(users, r.log)
+	server := &http.Server{Handler: port, TLSConfig: secure, ReadHeaderTimeout: 5 * time.Second,
+		IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
+		ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug)}
+	if secure != nil { // it limits the TLS handshake too, for which the kubelet's probes wait this long on a slow node
+		server.ReadHeaderTimeout = 30 * time.Second
+	}
+	limitConnections(server)
+	go func() {
+		if secure == nil {
+			_ = server.Serve(at)
+		} else {
+			_ = server.ServeTLS(at, "", "")
+		}
+	}()
+	return port, func() { _ = server.Close() }, nil
+}
+
+// protectAdmin returns the users of the home cluster and the TLS settings of the admin port, or neither outside of
+// Kubernetes.
+func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
+	if r.cfg.HomeNamespace == "" {
+		return nil, nil, nil
+	}
+	to, err := kubeclient.InCluster()
+	if err != nil {
+		return nil, nil, err
+	}
+	users, err := installation.NewAuthorizer(to, r.cfg.Pod)
+	if err != nil {
+		return nil, nil, err
+	}
+	return users, r.peers.PublicServerConfig("h2", "http/1.1"), nil
+}
+
+// openAdmin gives the admin port its endpoints, once this replica has its state.
+func (r *replica) openAdmin(port *admin.Server) {
+	r.metrics.Watch(r.measureReplica, r.measureGroup)
+	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: r.liveness}
+	r.views = admin.Views{Compose: r.view, Following: r.following, Proxies: r.xds.Proxies,
+		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.news.Wait() }}
+	waiting := filepath.Join(r.cfg.DataDir, "actions.json")
+	if r.cfg.EdgeOf != "" { // it cannot write to the group's history
+		waiting = ""
+	}
+	r.journal = admin.OpenJournal(waiting, r.db, r.membership, r.log)
+	port.Open(r.adminTable(), r.journal)
+}
+
+// joined reports whether this replica takes part in the group.
+func (r *replica) joined() bool {
+	select {
+	case <-r.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// membership implements admin.Membership.
+func (r *replica) membership() (admin.Group, error) {
+	switch {
+	case r.cfg.EdgeOf != "":
+		return nil, admin.Errorf(http.StatusConflict,
+			"this is an edge replica: use the context of the cluster where Fleetgate is installed")
+	case !r.joined():
+		return nil, admin.Errorf(http.StatusServiceUnavailable, "this replica is not a member of the group yet")
+	}
+	return r.group, nil
+}
+
+// following returns the group if another replica leads it, else nil.
+func (r *replica) following() admin.Group {
+	if r.joined() && !r.group.IsLeader() && r.leaderID() != "" {
+		return r.group
+	}
+	return nil
+}
+
+// changeTimeout limits the wait for a change of an operator.
+const changeTimeout = 5 * time.Second
+
+// committing returns change as the function of an endpoint.
+func committing[Q any](r *replica, change func(context.Context, Q) error) func(context.Context, Q) (admin.None, error) {
+	return func(ctx context.Context, q Q) (admin.None, error) {
+		return admin.None{}, r.accept(ctx, func(ctx context.Context) error { return change(ctx, q) })
+	}
+}
+
+// accept calls a function that proposes what an operator wants, and gives its error an HTTP status.
+func (r *replica) accept(ctx context.Context, change func(context.Context) error) error {
+	if _, err := r.membership(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	switch err := change(ctx); {
+	case errors.As(err, new(unknownName)):
+		return admin.Errorf(http.StatusConflict, "%w", err)
+	case err != nil:
+		return admin.Errorf(http.StatusServiceUnavailable, "%s (%w)", r.noLeader(), err)
+	}
+	return nil
+}
+
+// readyz answers 200 once this replica has a vote and has applied what was committed when it started. A rolling update
+// waits for that, so it never takes a second disk down while the first is being replaced. The replica stays ready when
+// the group loses its leader: proxies are then served from this replica's disk, and a Service that drops unready
+// replicas must not drop all of them at once.
+func (r *replica) readyz(w http.ResponseWriter, _ *http.Request) {
+	if r.cfg.EdgeOf != "" {
+		r.edgeReadyz(w)
+		return
+	}
+	if !r.joined() {
+		http.Error(w, "this replica is not a member of the group yet; proxies are served from its disk",
+			http.StatusServiceUnavailable)
+		return
+	}
+	if err := r.group.Ready(); err != nil {
+		http.Error(w, err.Error()+"; proxies are served from this replica's disk", http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = fmt.Fprintln(w, "ok")
+	if err := r.group.Trouble(); err != nil {
+		_, _ = fmt.Fprintln(w, err)
+	}
+}
+
+// noLeader explains why no change can be accepted.
+func (r *replica) noLeader() string {
+	why := "this replica is not a member of the group yet"
+	if r.joined() {
+		why = group.ErrNoLeader.Error()
+		if err := r.group.Trouble(); err != nil {
+			why = err.Error()
+		}
+	}
+	return "no change can be accepted: " + why +
+		"; proxies keep their configuration and are served from this replica's disk"
+}
+
+// setFleet sets which proxies count for a Gateway in a directory of manifests; `fleetgate dev` calls it. It does not
+// accept fleets that the leader provisions.
+func (r *replica) setFleet(ctx context.Context, f api.FleetRequest) (none admin.None, err error) {
+	if f.Name == "" || len(f.Name) > 1<<10 { // names of clusters, namespaces and Gateways are much shorter
+		return none, admin.Errorf(http.StatusBadRequest,
+			`the body must be {"name": "cluster/namespace/gateway", "proxies": ["..."]}`)
+	}
+	cluster, namespace, name := record.SplitName(f.Name)
+	if c := r.registry.Get(cluster); c == nil || len(c.Dirs) == 0 {
+		return none, admin.Errorf(http.StatusForbidden, "%q is not a Gateway in a directory of manifests: the proxies "+
+			"of other Gateways are determined from their pods", f.Name)
+	}
+	return none, r.accept(ctx, func(ctx context.Context) error {
+		_, err := r.group.Propose(ctx, store.Command{Fleet: &store.Fleet{Name: f.Name, Proxies: f.Proxies}})
+		if err == nil {
+			r.touchFleet(cluster, namespace, name)
+		}
+		return err
+	})
+}

@@ -1,0 +1,119 @@
+package replica
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
+)
+
+// theTable returns the endpoints of a replica that has not started.
+func theTable() []admin.Endpoint { return (&replica{metrics: metrics.New()}).adminTable() }
+
+// inquiries are the endpoints that change nothing, although they are no GET.
+var inquiries = []string{"POST /v1/clusters/check", "POST /v1/clusters/losses"}
+
+func TestEveryChangeIsRecorded(t *testing.T) {
+	for _, e := range theTable() {
+		changes := e.Method() != http.MethodGet && !slices.Contains(inquiries, e.Route)
+		if changes != e.Handler.Changes() {
+			t.Errorf("%s: use admin.Change for a POST that changes something, and list any other in inquiries", e.Route)
+		}
+		if !e.Handler.Changes() || e.Route == "POST /v1/rollback" { // its command adds the entry
+			continue
+		}
+		var body any
+		if of := e.Handler.Body(); of != nil {
+			body = reflect.Zero(of).Interface()
+		}
+		if a := e.Handler.Action(body); a.Kind == "" || a.Note == "" {
+			t.Errorf("%s is not in the history: its action is %+v", e.Route, a)
+		}
+	}
+}
+
+func TestPermissionsAreThoseOfTheClusterRoles(t *testing.T) {
+	port := admin.NewServer(nobody{}, slog.Default())
+	for _, e := range theTable() {
+		w := httptest.NewRecorder()
+		port.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), e.Method(), e.Path(), nil))
+		needs := admin.Probe
+		if w.Code == http.StatusUnauthorized {
+			needs = roleFor(t, e)
+		}
+		if needs != e.Needs {
+			t.Errorf("%s needs %q according to deploy/access.yaml, but %q according to its row",
+				e.Route, needs, e.Needs)
+		}
+	}
+}
+
+// nobody is a cluster that knows no token.
+type nobody struct{}
+
+func (nobody) Check(context.Context, string, string, string) error {
+	return installation.ErrUnauthenticated
+}
+
+func (nobody) Name(context.Context, string) (string, error) {
+	return "", installation.ErrUnauthenticated
+}
+
+// roleFor returns the first ClusterRole of deploy/access.yaml that allows an endpoint, "" = none.
+func roleFor(t *testing.T, e admin.Endpoint) admin.Permission {
+	t.Helper()
+	manifests, err := os.ReadFile("../../deploy/access.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	covers := func(url string) bool {
+		prefix, wildcard := strings.CutSuffix(url, "*")
+		return url == e.Path() || wildcard && strings.HasPrefix(e.Path(), prefix)
+	}
+	for manifest := range strings.SplitSeq(string(manifests), "\n---\n") {
+		var role rbacv1.ClusterRole
+		if err := yaml.Unmarshal([]byte(manifest), &role); err != nil {
+			t.Fatal(err)
+		}
+		for _, rule := range role.Rules {
+			if slices.Contains(rule.Verbs, strings.ToLower(e.Method())) &&
+				slices.ContainsFunc(rule.NonResourceURLs, covers) {
+				return admin.Permission(role.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// TestWebPagesReachNoEndpoint: outside of Kubernetes the port trusts this machine, whose user also has a browser.
+func TestWebPagesReachNoEndpoint(t *testing.T) {
+	port := admin.NewServer(nil, slog.Default())
+	port.Open(theTable(), nil)
+	for name, c := range map[string]struct{ host, header, value string }{
+		"a script or a form":               {"127.0.0.1:9901", "Origin", "https://other.example"},
+		"an image":                         {"127.0.0.1:9901", "Sec-Fetch-Site", "cross-site"},
+		"a page on another port":           {"localhost:9901", "Sec-Fetch-Site", "same-site"},
+		"a name that resolves to loopback": {"other.example:9901", "Sec-Fetch-Site", "same-origin"},
+	} {
+		for _, e := range theTable() {
+			req := httptest.NewRequestWithContext(t.Context(), e.Method(), "http://"+c.host+e.Path(), nil)
+			req.Header.Set(c.header, c.value)
+			w := httptest.NewRecorder()
+			if port.ServeHTTP(w, req); w.Code != http.StatusForbidden {
+				t.Errorf("%s gets %d for %s", name, w.Code, e.Route)
+			}
+		}
+	}
+}

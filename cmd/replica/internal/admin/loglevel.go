@@ -1,0 +1,137 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+// LogLevel is the level of a replica's log, which operators can change while it runs. It implements slog.Leveler.
+type LogLevel struct {
+	configured slog.Level
+	current    slog.LevelVar
+
+	mu       sync.Mutex
+	until    time.Time   // when the configured level returns; zero = not before a restart
+	fallback *time.Timer // nil = none
+}
+
+// NewLogLevel returns a LogLevel that begins at the configured level.
+func NewLogLevel(configured slog.Level) *LogLevel {
+	l := &LogLevel{configured: configured}
+	l.current.Set(configured)
+	return l
+}
+
+// Level implements slog.Leveler.
+func (l *LogLevel) Level() slog.Level { return l.current.Level() }
+
+// LogLevelCall is the name of the call between replicas that LogLevel.Apply answers.
+const LogLevelCall = "log-level"
+
+// Apply carries out a request on this replica. One without a level changes nothing.
+func (l *LogLevel) Apply(_ context.Context, q api.LogLevelRequest) (api.LogLevel, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch q.Level {
+	case "":
+	case api.ConfiguredLevel:
+		l.set(l.configured, 0)
+	default:
+		var level slog.Level
+		if err := level.UnmarshalText([]byte(q.Level)); err != nil {
+			return api.LogLevel{}, err
+		}
+		l.set(level, time.Duration(q.Seconds)*time.Second)
+	}
+	return api.LogLevel{Level: strings.ToLower(l.Level().String()), Configured: strings.ToLower(l.configured.String()),
+		Until: l.until}, nil
+}
+
+// set sets the level for a duration, 0 = until a restart. The caller holds mu.
+func (l *LogLevel) set(level slog.Level, d time.Duration) {
+	if l.fallback != nil {
+		l.fallback.Stop()
+	}
+	l.current.Set(level)
+	if l.until, l.fallback = (time.Time{}), nil; d == 0 {
+		return
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(d, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.fallback == timer { // otherwise it fired while another level was being set
+			l.set(l.configured, 0)
+		}
+	})
+	l.until, l.fallback = time.Now().Add(d).UTC().Truncate(time.Second), timer
+}
+
+// LogLevels reads and changes the log levels of a group's replicas. That needs no leader. A replica that has no group,
+// such as an edge replica, answers only for itself.
+type LogLevels struct {
+	Own      *LogLevel
+	Pod      string // the name of this replica
+	Member   Membership
+	Replicas func() []string // the IDs of the group's replicas
+}
+
+// List returns the level of each replica.
+func (l LogLevels) List(ctx context.Context) ([]api.LogLevel, error) {
+	return l.ask(ctx, api.LogLevelRequest{})
+}
+
+// Set changes the level of one replica or of all, and returns their levels. It fails only if none has changed.
+func (l LogLevels) Set(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
+	if err := q.Validate(); err != nil {
+		return nil, Errorf(http.StatusBadRequest, "%w", err)
+	}
+	levels, err := l.ask(ctx, q)
+	if err == nil && !slices.ContainsFunc(levels, func(l api.LogLevel) bool { return l.Error == "" }) {
+		return nil, Errorf(http.StatusBadGateway, "replica %s: %s", levels[0].Replica, levels[0].Error)
+	}
+	return levels, err
+}
+
+// ask sends a request to the replicas that it names, at least one.
+func (l LogLevels) ask(ctx context.Context, q api.LogLevelRequest) ([]api.LogLevel, error) {
+	ids, apply := []string{l.Pod}, func(ctx context.Context, _ string) (api.LogLevel, error) {
+		return l.Own.Apply(ctx, q)
+	}
+	if g, err := l.Member(); err == nil {
+		ids, apply = l.Replicas(), func(ctx context.Context, id string) (api.LogLevel, error) {
+			return exchange[api.LogLevel](q, func(body []byte) ([]byte, error) {
+				return g.Call(ctx, id, LogLevelCall, body)
+			})
+		}
+	}
+	if q.Replica != "" {
+		ids = slices.DeleteFunc(ids, func(id string) bool { return id != q.Replica })
+	}
+	if len(ids) == 0 {
+		return nil, Errorf(http.StatusConflict, "there is no replica %q: see fleetgate replica list", q.Replica)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	out := make([]api.LogLevel, len(ids))
+	var wg sync.WaitGroup
+	for i, id := range ids {
+		wg.Go(func() {
+			var err error
+			if out[i], err = apply(ctx, id); err != nil {
+				out[i].Error = fmt.Sprintf("it is down, or runs an earlier release (%v)", err)
+			}
+			out[i].Replica = id
+		})
+	}
+	wg.Wait()
+	return out, nil
+}

@@ -1,0 +1,138 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"mime"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/fleetgate/fleetgate/cmd/loopback"
+)
+
+// Server is the handler of the admin port.
+type Server struct {
+	users     Users
+	log       *slog.Logger
+	protected http.Handler
+	routes    atomic.Pointer[http.ServeMux] // nil until Open
+}
+
+// NewServer returns a Server that has no endpoints yet. In a cluster every pod reaches the port, so users must allow
+// each request. If users is nil, the port must be on loopback, and only the requests of web pages are rejected.
+func NewServer(users Users, log *slog.Logger) *Server {
+	s := &Server{users: users, log: log}
+	s.protected = loopback.RejectWebPages(http.HandlerFunc(s.route))
+	if users != nil {
+		s.protected = withToken(http.HandlerFunc(s.route), users)
+	}
+	return s
+}
+
+// Open begins to serve a table of endpoints, whose actions go to a journal.
+func (s *Server) Open(table []Endpoint, journal *Journal) {
+	mux := http.NewServeMux()
+	for _, e := range table {
+		turn := make(chan struct{}, 1)
+		mux.HandleFunc(e.Route, func(w http.ResponseWriter, req *http.Request) {
+			c := &call{w: w, req: req, endpoint: &e, turn: turn, users: s.users, journal: journal, log: s.log}
+			if err := e.Handler.serve(c); err != nil {
+				http.Error(w, err.Error(), statusOf(err))
+			}
+		})
+	}
+	s.routes.Store(mux)
+}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	// These keep other sites from loading an answer as a script or an image, in browsers that send no Sec-Fetch-Site.
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+	if !acceptsJSON(req.Header) {
+		s.protected.ServeHTTP(w, req)
+		return
+	}
+	converted := &jsonErrors{ResponseWriter: w}
+	s.protected.ServeHTTP(converted, req)
+	converted.finish()
+}
+
+// route answers /livez even before Open, because a restart by the kubelet would only delay the start further.
+func (s *Server) route(w http.ResponseWriter, req *http.Request) {
+	switch routes := s.routes.Load(); {
+	case routes != nil:
+		routes.ServeHTTP(w, req)
+	case req.URL.Path == "/livez":
+		Alive(w, req)
+	default:
+		http.Error(w, "this replica is opening its state, or waiting for the group's because its own is damaged: "+
+			"see its log", http.StatusServiceUnavailable)
+	}
+}
+
+// Alive answers a liveness probe.
+func Alive(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") }
+
+// call is one request of an endpoint.
+type call struct {
+	w        http.ResponseWriter
+	req      *http.Request
+	endpoint *Endpoint
+	turn     chan struct{} // full while a request of a Serial endpoint runs
+	users    Users
+	journal  *Journal
+	log      *slog.Logger
+}
+
+// decode reads a body in JSON. A web page cannot send this content type to another site without a CORS preflight, which
+// this server does not allow.
+func (c *call) decode(into any) error {
+	if kind, _, err := mime.ParseMediaType(c.req.Header.Get("Content-Type")); err != nil || kind != jsonType {
+		return Errorf(http.StatusUnsupportedMediaType, "the request needs Content-Type: %s", jsonType)
+	}
+	body := http.MaxBytesReader(c.w, c.req.Body, cmp.Or(c.endpoint.MaxBody, 1<<20))
+	if err := json.NewDecoder(body).Decode(into); err != nil {
+		return Errorf(http.StatusBadRequest, "decoding the request body: %w", err)
+	}
+	return nil
+}
+
+// inTurn calls f. If the endpoint is Serial, it first waits until no other request of the endpoint runs.
+func (c *call) inTurn(f func(context.Context) error) error {
+	ctx := c.req.Context()
+	if c.endpoint.Serial {
+		select {
+		case c.turn <- struct{}{}:
+			defer func() { <-c.turn }()
+		case <-ctx.Done():
+			return Errorf(http.StatusServiceUnavailable, "waiting for an earlier request: %w", ctx.Err())
+		}
+	}
+	return f(ctx)
+}
+
+// respondWith sends what f returns. The turn ends before that, so a client that reads slowly delays no other.
+func respondWith[A any](c *call, f func(context.Context) (A, error)) error {
+	var answer A
+	if err := c.inTurn(func(ctx context.Context) (err error) { answer, err = f(ctx); return err }); err != nil {
+		return err
+	}
+	if _, none := any(answer).(None); none {
+		c.w.WriteHeader(http.StatusNoContent)
+		return nil
+	}
+	body, err := json.Marshal(answer)
+	if err == nil {
+		writeJSON(c.w, append(body, '\n'))
+	}
+	return err
+}
+
+func writeJSON(w http.ResponseWriter, body []byte) {
+	w.Header().Set("Content-Type", jsonType)
+	_, _ = w.Write(body)
+}
