@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // remindEvery is how often a replica repeats in its log that its address does not work.
@@ -23,7 +25,7 @@ func (g *Group) checkAddress(ctx context.Context) error {
 	if err := g.cfg.Certs.Leaf().VerifyHostname(host); err != nil {
 		return fmt.Errorf("%w: peers connect to %s: %v: issue the certificate for that name", ErrCertificate, host, err)
 	}
-	if reason := mismatch(g.cfg.Certs.Leaf(), g.id); reason != "" {
+	if reason := peer.Mismatch(g.cfg.Certs.Leaf(), g.id); reason != "" {
 		return fmt.Errorf("%w: %s: give this replica its own certificate", ErrCertificate, reason)
 	}
 	return g.awaitName(ctx, host)
@@ -60,7 +62,7 @@ func (g *Group) awaitName(ctx context.Context, host string) error {
 // no reason to stop: DNS may still hold the address of the previous pod, which another one may have by now.
 func (g *Group) watchAddress(ctx context.Context) {
 	for pause(ctx, 5*g.cfg.Heartbeat); ctx.Err() == nil && !g.ready.Load(); pause(ctx, remindEvery) {
-		call, cancel := context.WithTimeout(ctx, raftTimeout)
+		call, cancel := context.WithTimeout(ctx, peer.RaftTimeout)
 		h, err := g.requestHello(call, g.cfg.Advertise)
 		cancel()
 		switch {

@@ -6,11 +6,12 @@ import (
 	"net"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
 
 // nameless is a network on which no name resolves.
-type nameless struct{ tcp }
+type nameless struct{ peer.TCP }
 
 func (nameless) LookupHost(_ context.Context, host string) ([]string, error) {
 	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // A volume may be rolled back to an older state: somebody restores a snapshot of it, or the disk lied about a flush.
@@ -125,7 +126,7 @@ func (g *Group) introduce(id, address string) error {
 	if err != nil {
 		return err
 	}
-	out, err := g.calls.call(ctx, hostPort(address), id, callIntroduce, body)
+	out, err := g.calls.Call(ctx, peer.HostPort(address), id, callIntroduce, body)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // Replicas that applied the same entries have the same state. If two states differ, because a bit flipped or because a
@@ -104,7 +106,7 @@ func (g *Group) hashes(ctx context.Context, mine compared) (known []string, vote
 			continue
 		}
 		wait.Go(func() {
-			out, err := g.calls.call(ctx, hostPort(string(s.Address)), string(s.ID), callHash, body)
+			out, err := g.calls.Call(ctx, peer.HostPort(string(s.Address)), string(s.ID), callHash, body)
 			var theirs string
 			if err != nil || json.Unmarshal(out, &theirs) != nil || theirs == "" {
 				return

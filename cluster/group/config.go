@@ -12,7 +12,8 @@
 //   - Leadership is announced after a barrier, so that a new leader acts on everything that was committed before it.
 //   - A replica whose disk hangs or is full steps out of the group. Otherwise Raft would keep sending heartbeats, and a
 //     leader that cannot write would stay leader.
-//   - Timeouts grow while replicas are slow, and connections that fall silent are closed; see backoff, stream and link.
+//   - Timeouts grow while replicas are slow, and connections that fall silent are closed; see backoff, stream and
+//     package peer.
 package group
 
 import (
@@ -29,6 +30,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -36,19 +38,30 @@ import (
 
 // Errors that callers test for. The errors that wrap them say what to do.
 var (
-	ErrNoLeader = errors.New(
-		"the group has no leader: changes cannot be accepted until a majority of the replicas can reach each other")
-	ErrNotReached  = errors.New("the replica cannot be reached")
-	ErrTooLarge    = errors.New("the command is too large: split it")
-	ErrClosed      = errors.New("this replica is stopping")
+	ErrNoLeader    = peer.ErrNoLeader
+	ErrNotReached  = peer.ErrNotReached
+	ErrTooLarge    = peer.ErrTooLarge
+	ErrClosed      = peer.ErrClosed
 	ErrOtherGroup  = errors.New("the data directory belongs to another group")
 	ErrInUse       = errors.New("the data directory is in use by another process")
 	ErrNewer       = errors.New("the data directory was written by a newer version")
 	ErrDamaged     = errors.New("the data directory is incomplete")
 	ErrUnresolved  = errors.New("the address does not resolve")
-	ErrPortInUse   = errors.New("the port is in use")
+	ErrPortInUse   = peer.ErrPortInUse
 	ErrCertificate = errors.New("the certificate is not valid for this replica")
 	ErrSettings    = errors.New("invalid settings")
+)
+
+// Types of the connections between replicas.
+type (
+	// Network is how replicas find and reach each other. A simulation implements it in memory.
+	Network = peer.Network
+	// Handler answers a call from another replica, whose ID is from. It may run twice for one call.
+	Handler = peer.Handler
+	// CallRequest is a call to another replica.
+	CallRequest = peer.CallRequest
+	// CallAnswer is the answer to a call.
+	CallAnswer = peer.CallAnswer
 )
 
 // MaxEntry is the maximum size of an encoded command in bytes: one record of the maximum size and its envelope.
@@ -150,7 +163,7 @@ func (c Config) withDefaults() (Config, error) {
 		c.Recovery = func(pod string) string { return "run `fleetgate recover` on " + pod }
 	}
 	if c.Network == nil {
-		c.Network = tcp{}
+		c.Network = peer.TCP{}
 	}
 	setDefault(&c.Heartbeat, time.Second)
 	setDefault(&c.MaxHeartbeat, c.Heartbeat<<doublings)

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // Marker is a place outside the replicas, such as a ConfigMap, in which exactly one of them can create the group's ID.
@@ -118,7 +119,7 @@ func decide(self hello, peers []string, answers []hello, alone bool, taken strin
 	if taken != "" {
 		return orphaned(taken, self, peers, answers)
 	}
-	if !slices.Contains(peers, hostPort(self.Address)) {
+	if !slices.Contains(peers, peer.HostPort(self.Address)) {
 		return step{wait: "the replicas in --peers have not bootstrapped the group yet"}
 	}
 	return first(self, peers, answers)
@@ -169,11 +170,14 @@ func join(known []hello) step {
 // first bootstraps the group if all listed replicas are fresh and self is the first of them.
 func first(self hello, peers []string, answers []hello) step {
 	all := append([]hello{self}, answers...)
-	slices.SortFunc(all, func(a, b hello) int { return cmp.Compare(hostPort(a.Address), hostPort(b.Address)) })
+	slices.SortFunc(all, func(a, b hello) int {
+		return cmp.Compare(peer.HostPort(a.Address),
+			peer.HostPort(b.Address))
+	})
 	var there []string
 	var voters []server
 	for _, h := range all {
-		there = append(there, hostPort(h.Address))
+		there = append(there, peer.HostPort(h.Address))
 		voters = append(voters, server{h.ID, h.Address})
 	}
 	if !slices.Equal(there, peers) {
@@ -276,7 +280,7 @@ func checkResume(group string, others []string, answers []hello) (wait string, e
 // unanswered returns the peers that did not answer.
 func unanswered(peers []string, answers []hello) []string {
 	return slices.DeleteFunc(slices.Clone(peers), func(p string) bool {
-		return slices.ContainsFunc(answers, func(h hello) bool { return hostPort(h.Address) == p })
+		return slices.ContainsFunc(answers, func(h hello) bool { return peer.HostPort(h.Address) == p })
 	})
 }
 
@@ -370,7 +374,7 @@ func (g *Group) askToJoin(ctx context.Context, s step) error {
 	}
 	try, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	out, err := g.calls.call(try, hostPort(s.leader), "", callJoin, body)
+	out, err := g.calls.Call(try, peer.HostPort(s.leader), "", peer.CallJoin, body)
 	if err != nil {
 		return err
 	}
@@ -399,23 +403,23 @@ func (g *Group) pollPeers(ctx context.Context) (answers []hello, silent map[stri
 			peers = append(peers, known)
 		}
 	}
-	return g.calls.pollGroup(ctx, g.cfg, peers, func(h hello) bool { return h.ClusterID == g.membership().ClusterID })
+	return pollGroup(ctx, g.calls, g.cfg, peers, func(h hello) bool { return h.ClusterID == g.membership().ClusterID })
 }
 
 // announceLeader sends the address of this leader to the listed peers if the list does not contain it. A listed peer
 // that has lost its disk, or that must rejoin after a recovery on this replica, cannot find the group by itself.
 func (g *Group) announceLeader(ctx context.Context) {
 	if !slices.Contains(g.cfg.Peers, g.cfg.Advertise) {
-		g.calls.pollAll(ctx, g.cfg.Peers, g.cfg.Advertise)
+		pollAll(ctx, g.calls, g.cfg.Peers, g.cfg.Advertise)
 	}
 }
 
 // pollGroup requests a hello from peers, and then from the other members that they name. The list of peers does not
 // grow with the group, so the listed peers alone do not show whether a majority is alive. Members that a peer names are
 // ignored unless counts accepts that peer, which may be listed by mistake.
-func (c *caller) pollGroup(ctx context.Context, config Config, peers []string,
+func pollGroup(ctx context.Context, c *peer.Caller, config Config, peers []string,
 	counts func(hello) bool) (answers []hello, silent map[string]string) {
-	answers, silent = c.pollAll(ctx, peers, "")
+	answers, silent = pollAll(ctx, c, peers, "")
 	var more []string
 	for _, h := range answers {
 		for _, m := range h.Members {
@@ -427,15 +431,15 @@ func (c *caller) pollGroup(ctx context.Context, config Config, peers []string,
 	if len(more) == 0 {
 		return answers, silent
 	}
-	theirs, quiet := c.pollAll(ctx, more, "")
+	theirs, quiet := pollAll(ctx, c, more, "")
 	maps.Copy(silent, quiet)
 	return append(answers, theirs...), silent
 }
 
 // pollAll requests a hello from all peers concurrently. It returns the answers, and the reason for each peer that did
 // not answer. Unless leader is "", the peers remember it as the address of a leader that their list does not name.
-func (c *caller) pollAll(
-	ctx context.Context, peers []string, leader string,
+func pollAll(
+	ctx context.Context, c *peer.Caller, peers []string, leader string,
 ) (answers []hello, silent map[string]string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -444,7 +448,7 @@ func (c *caller) pollAll(
 	silent = map[string]string{}
 	for _, peer := range peers {
 		wait.Go(func() {
-			h, err := c.requestHello(ctx, peer, leader)
+			h, err := requestHello(ctx, c, peer, leader)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -574,7 +578,7 @@ func (g *Group) rejoin(ctx context.Context, leader string) {
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
-		_, err = g.calls.call(ctx, hostPort(leader), "", callJoin, body)
+		_, err = g.calls.Call(ctx, peer.HostPort(leader), "", peer.CallJoin, body)
 	}
 	if err != nil {
 		g.log.Debug("asking to rejoin the group", "leader", leader, "err", err)
@@ -601,11 +605,11 @@ func foreignGroup(mine string, peers int, answers []hello) string {
 }
 
 func (g *Group) requestHello(ctx context.Context, hostport string) (hello, error) {
-	return g.calls.requestHello(ctx, hostport, "")
+	return requestHello(ctx, g.calls, hostport, "")
 }
 
-func (c *caller) requestHello(ctx context.Context, hostport, leader string) (h hello, err error) {
-	out, err := c.call(ctx, hostport, "", callHello, []byte(leader))
+func requestHello(ctx context.Context, c *peer.Caller, hostport, leader string) (h hello, err error) {
+	out, err := c.Call(ctx, hostport, "", peer.CallHello, []byte(leader))
 	if err != nil {
 		return h, err
 	}
@@ -619,7 +623,7 @@ func (g *Group) hello() hello {
 		Last:    lastOf(g.raft), Votes: g.guard.member.Load(), Leaving: g.leaving.Load()}
 	h.Trouble, _ = g.trouble.Load().(diagnosis)
 	for _, s := range g.servers() {
-		h.Members = append(h.Members, hostPort(string(s.Address)))
+		h.Members = append(h.Members, peer.HostPort(string(s.Address)))
 		if s.Suffrage == raft.Voter {
 			h.Voters = append(h.Voters, string(s.ID))
 		}

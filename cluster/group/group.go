@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
@@ -33,8 +34,8 @@ type Group struct {
 	wal       *wal.WAL
 	raft      *raft.Raft
 	guard     *guard
-	endpoint  *endpoint
-	calls     *caller
+	endpoint  *peer.Port
+	calls     *peer.Caller
 	inFlight  *semaphore.Weighted // bytes queued for the log
 	verifying *semaphore.Weighted // see maxVerifying
 
@@ -139,12 +140,11 @@ func (g *Group) open(ctx context.Context) (err error) {
 	if err := g.recover(ctx, logs, stable); err != nil {
 		return err
 	}
-	listener, err := listen(g.cfg.Network, g.cfg.Listen)
-	if err != nil {
+	self := peer.Self{ID: g.id, Address: g.addr, Cluster: func() string { return g.membership().name() },
+		Certs: g.cfg.Certs, Network: g.cfg.Network, Log: g.log}
+	if g.endpoint, err = peer.Listen(self, g.cfg.Listen); err != nil {
 		return err
 	}
-	g.endpoint = newEndpoint(g.cfg.Network, listener, g.id, g.addr, g.cfg.Certs,
-		func() string { return g.membership().name() }, g.log)
 	return g.start(logs, stable)
 }
 
@@ -258,8 +258,8 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	g.notifier.logs = logs
 	g.guard = newGuard(g)
 	g.guard.member.Store(g.member.Joined && g.damaged == nil)
-	g.calls = newCaller(g.endpoint, g.log)
-	g.calls.handle(callIntroduce, g.handleIntroduce)
+	g.calls = peer.NewCaller(g.endpoint)
+	g.calls.Handle(callIntroduce, g.handleIntroduce)
 	notices := make(chan bool, 16)                                     // Raft blocks when it is full
 	begins := g.cfg.Marker != nil || g.cfg.Advertise == g.cfg.Peers[0] // it may bootstrap the group; see decide
 	settings := g.cfg.raftConfig(g.id, !past && begins)
@@ -276,15 +276,15 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	}))
-	g.calls.handle(callHello, g.handleHello)
-	g.calls.handle(callJoin, g.handleJoin)
-	g.calls.handle(callHash, g.handleHash)
-	g.calls.handle(callLeave, g.handleLeave)
-	g.calls.handle(callRemove, g.handleRemove)
-	g.calls.handle(callPropose, g.handlePropose)
-	g.calls.handle(callLevel, g.handleLevel)
-	g.calls.handle(callCommit, g.handleCommitIndex)
-	g.calls.handle(callBackoff, g.handleBackoff)
+	g.calls.Handle(peer.CallHello, g.handleHello)
+	g.calls.Handle(peer.CallJoin, g.handleJoin)
+	g.calls.Handle(callHash, g.handleHash)
+	g.calls.Handle(callLeave, g.handleLeave)
+	g.calls.Handle(callRemove, g.handleRemove)
+	g.calls.Handle(callPropose, g.handlePropose)
+	g.calls.Handle(callLevel, g.handleLevel)
+	g.calls.Handle(callCommit, g.handleCommitIndex)
+	g.calls.Handle(callBackoff, g.handleBackoff)
 	g.work.Go(func() { g.watchLeader(seen) })
 	g.work.Go(func() { g.watchTimeouts(g.ctx) })
 	g.work.Go(func() { g.watchAddress(g.ctx) })
@@ -373,13 +373,13 @@ func (g *Group) shutdownOnce(gently bool) error {
 		errs = append(errs, g.raft.Shutdown().Error())
 	}
 	if g.endpoint != nil {
-		errs = append(errs, g.endpoint.close())
+		errs = append(errs, g.endpoint.Close())
 	}
 	if g.guard != nil {
 		errs = append(errs, g.guard.Close())
 	}
 	if g.calls != nil {
-		g.calls.close()
+		g.calls.Close()
 	}
 	g.work.Wait()
 	if g.wal != nil {

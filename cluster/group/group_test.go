@@ -2,7 +2,6 @@ package group
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
 
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
@@ -740,7 +740,7 @@ func TestCalls(t *testing.T) {
 		})
 	}
 	l.Handle("refuse", func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("not today") })
-	l.Handle("much", func(context.Context, string, []byte) ([]byte, error) { return make([]byte, maxBody+1), nil })
+	l.Handle("much", func(context.Context, string, []byte) ([]byte, error) { return make([]byte, peer.MaxBody+1), nil })
 	ctx := within(t, 4*time.Minute)
 	var out []byte
 	var err error
@@ -761,7 +761,7 @@ func TestCalls(t *testing.T) {
 	if _, err := call("refuse"); err == nil || !strings.Contains(err.Error(), "not today") {
 		t.Errorf("got %v", err)
 	}
-	if out, err := call("much"); err != nil || len(out) != maxBody+1 {
+	if out, err := call("much"); err != nil || len(out) != peer.MaxBody+1 {
 		t.Errorf("of a large answer got %d bytes, %v", len(out), err)
 	}
 	if _, err := call("nonsense"); err == nil || !strings.Contains(err.Error(), "same version") {
@@ -885,54 +885,6 @@ func certFor(t *testing.T, pod string, hosts ...string) *pki.Source {
 		t.Fatal(err)
 	}
 	return s
-}
-
-func TestHandshakeRejects(t *testing.T) {
-	n := nodes(t, 1)[0]
-	n.start()
-	leader(t, n)
-	good := handshakeRequest{Cluster: n.ClusterID(), From: n.id, To: n.addr}
-	for _, c := range []struct {
-		name string
-		edit func(*handshakeRequest)
-		says string
-	}{
-		{"nothing wrong", func(*handshakeRequest) {}, ""},
-		{"another group", func(g *handshakeRequest) { g.Cluster = "another" }, "belongs to group"},
-		{"another incarnation", func(g *handshakeRequest) { g.To = n.cfg.Advertise + "#00000000" },
-			"the disk was replaced"},
-		{"certificate of another replica", func(g *handshakeRequest) { g.From = "fleetgate-7-00000000" },
-			"the certificate is for"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			conn, err := n.endpoint.dial(within(t, time.Minute), n.cfg.Advertise, protocolRaft)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
-			g, reason := good, ""
-			c.edit(&g)
-			if err := errors.Join(writeFrame(conn, g), readFrame(conn, &reason)); err != nil {
-				t.Fatal(err)
-			}
-			if (reason == "") != (c.says == "") || !strings.Contains(reason, c.says) {
-				t.Errorf("answered %q, want %q", reason, c.says)
-			}
-		})
-	}
-	t.Run("proxies' authority", func(t *testing.T) {
-		config := certFor(t, "proxy", "localhost").ClientConfig("127.0.0.1", protocolRaft)
-		config.InsecureSkipVerify = true
-		conn, err := tls.Dial("tcp", n.cfg.Advertise, config)
-		if err == nil {
-			defer conn.Close()
-			var reason string
-			err = errors.Join(writeFrame(conn, good), readFrame(conn, &reason))
-		}
-		if err == nil || !strings.Contains(err.Error(), "certificate") && !strings.Contains(err.Error(), "reset") {
-			t.Errorf("got %v, want the TLS handshake to fail", err)
-		}
-	})
 }
 
 func TestTransferLeadershipTo(t *testing.T) {

@@ -7,8 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/hashicorp/raft"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
+	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
 // Signal wakes all goroutines that wait for a change. Its zero value is ready for use.
@@ -44,7 +46,7 @@ func (g *Group) Leader() (id, addr string) {
 		// Raft may hang in a write, unaware that it has lost leadership
 		return "", ""
 	}
-	return string(i), hostPort(string(a))
+	return string(i), peer.HostPort(string(a))
 }
 
 // Term returns the current term. It differs between two leaderships, even if the same replica is elected again.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // Leave gives up this replica's vote before the replica stops and does not return soon. It returns once the group no
@@ -22,7 +24,7 @@ func (g *Group) Leave(ctx context.Context) error {
 		if leader == "" || leader == g.id {
 			continue
 		}
-		if _, err := g.calls.call(ctx, at, leader, callLeave, nil); err != nil {
+		if _, err := g.calls.Call(ctx, at, leader, callLeave, nil); err != nil {
 			g.log.Debug("leaving the group: the leader does not answer", "err", err)
 			continue
 		}
@@ -79,10 +81,9 @@ func (c Config) remove(ctx context.Context, name string) error {
 	}
 	at := newest(known)[0]
 	group := membership{ClusterID: at.ClusterID, Generation: at.Generation}.name()
-	client := newClient(&endpoint{id: c.Pod + "-00000000", network: c.Network, certs: c.Certs, log: c.Logger,
-		cluster: func() string { return group }})
-	defer client.disconnect()
-	_, err := client.call(ctx, hostPort(at.Leader), "", callRemove, []byte(name))
+	client := c.client(group)
+	defer client.Disconnect()
+	_, err := client.Call(ctx, peer.HostPort(at.Leader), "", callRemove, []byte(name))
 	return err
 }
 
@@ -109,7 +110,7 @@ func removable(all []memberStatus, name string) (ids []string, err error) {
 	var known []string
 	for _, s := range all {
 		known = append(known, s.server.ID)
-		if s.server.ID != name && podOf(s.server.ID) != name {
+		if s.server.ID != name && peer.PodOf(s.server.ID) != name {
 			continue
 		}
 		if s.alive {

@@ -64,14 +64,3 @@ func (g *Group) RaiseLevel(ctx context.Context) error {
 	}
 	return err
 }
-
-const firstReleaseAdvice = "another replica seems to run release ff09fa4, which cannot share a group with later " +
-	"ones, so a rolling update does not get past this replica. Restart all replicas at once with the new image; " +
-	"volumes stay, and proxies keep serving: kubectl -n fleetgate-system delete statefulset fleetgate " +
-	"--cascade=foreground, then apply the new manifests again"
-
-// speaksFirstRelease reports whether a connection for calls failed because the peer does not know their protocol.
-// crypto/tls does not export the type of the alerts that it receives.
-func speaksFirstRelease(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "tls: no application protocol")
-}

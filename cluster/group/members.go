@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
@@ -27,7 +28,7 @@ func (g *Group) Members() []Member {
 	_, leader := g.raft.LeaderWithID()
 	var out []Member
 	for _, s := range g.servers() {
-		out = append(out, Member{ID: string(s.ID), Address: hostPort(string(s.Address)),
+		out = append(out, Member{ID: string(s.ID), Address: peer.HostPort(string(s.Address)),
 			Voter:  s.Suffrage == raft.Voter,
 			Leader: s.ID == leader})
 	}
@@ -70,7 +71,8 @@ type change struct{ promote, remove string }
 func plan(all []memberStatus) change {
 	succeeded := func(old memberStatus) bool {
 		return slices.ContainsFunc(all, func(s memberStatus) bool {
-			return s.alive && s.server.ID != old.server.ID && hostPort(s.server.Address) == hostPort(old.server.Address)
+			return s.alive && s.server.ID != old.server.ID &&
+				peer.HostPort(s.server.Address) == peer.HostPort(old.server.Address)
 		})
 	}
 	for _, s := range all {
@@ -156,8 +158,8 @@ func (g *Group) correctAddress() error {
 func (g *Group) needsMaintenance() bool {
 	places := map[string]bool{}
 	for _, s := range g.servers() {
-		at := hostPort(string(s.Address))
-		if s.Suffrage != raft.Voter || places[at] || g.cfg.ScaledAway(podOf(string(s.ID))) {
+		at := peer.HostPort(string(s.Address))
+		if s.Suffrage != raft.Voter || places[at] || g.cfg.ScaledAway(peer.PodOf(string(s.ID))) {
 			return true
 		}
 		places[at] = true
@@ -179,9 +181,9 @@ func (g *Group) memberStatuses(ctx context.Context, settled uint64) []memberStat
 			continue
 		}
 		wait.Go(func() {
-			h, err := g.requestHello(ctx, hostPort(st.server.Address))
+			h, err := g.requestHello(ctx, peer.HostPort(st.server.Address))
 			if err != nil {
-				out[i].departed = g.cfg.ScaledAway(podOf(st.server.ID))
+				out[i].departed = g.cfg.ScaledAway(peer.PodOf(st.server.ID))
 				return
 			}
 			st.alive = h.ID == st.server.ID
@@ -269,13 +271,13 @@ func (g *Group) handleJoin(ctx context.Context, from string, body []byte) ([]byt
 func (g *Group) checkReachable(ctx context.Context, s server) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	h, err := g.requestHello(ctx, hostPort(s.Address))
+	h, err := g.requestHello(ctx, peer.HostPort(s.Address))
 	if err != nil {
-		return fmt.Errorf("join: the leader cannot reach %s: %w", hostPort(s.Address), err)
+		return fmt.Errorf("join: the leader cannot reach %s: %w", peer.HostPort(s.Address), err)
 	}
 	if h.ID != s.ID {
 		return fmt.Errorf("join: %s sent the request, but the replica at %s is %s: stop one of the two", s.ID,
-			hostPort(s.Address),
+			peer.HostPort(s.Address),
 			h.ID)
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 )
 
 func TestMessagesOfReleases(t *testing.T) {
-	for name, v := range map[string]any{"handshake": new(handshakeRequest), "hello": new(hello), "join": new(server),
+	for name, v := range map[string]any{"hello": new(hello), "join": new(server),
 		"invitation": new(invitation), "hash": new(compared), "membership": new(membership),
 		"configuration": new(configuration),
 		// These two travel as gob, which matches fields by name as JSON does.

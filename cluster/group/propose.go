@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/hashicorp/raft"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
+	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
 const (
@@ -167,9 +169,7 @@ func asSentinel(err error) error {
 // Call calls the replica with the given ID. A call to this replica is answered locally.
 func (g *Group) Call(ctx context.Context, replica, name string, body []byte) ([]byte, error) {
 	if replica == g.id {
-		g.calls.mu.RLock()
-		h := g.calls.handlers[name]
-		g.calls.mu.RUnlock()
+		h := g.calls.Handler(name)
 		if h == nil {
 			return nil, fmt.Errorf("%s has no handler for call %q", g.id, name)
 		}
@@ -177,7 +177,7 @@ func (g *Group) Call(ctx context.Context, replica, name string, body []byte) ([]
 	}
 	for _, s := range g.servers() {
 		if string(s.ID) == replica {
-			return g.calls.call(ctx, hostPort(string(s.Address)), replica, name, body)
+			return g.calls.Call(ctx, peer.HostPort(string(s.Address)), replica, name, body)
 		}
 	}
 	return nil, fmt.Errorf("call %s: %w: %s is not a member of the group", name, ErrNotReached, replica)
@@ -218,7 +218,7 @@ func (g *Group) awaitSuccessor(ctx context.Context, leader string) {
 }
 
 // Handle registers h for the calls with the given name.
-func (g *Group) Handle(name string, h Handler) { g.calls.handle(name, h) }
+func (g *Group) Handle(name string, h Handler) { g.calls.Handle(name, h) }
 
 // committed is like CommitIndex, but may be called while Raft starts.
 func (g *Group) committed() uint64 {

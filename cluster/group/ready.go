@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // Ready returns nil once this replica has a vote and has applied everything that was committed when it started. Before
@@ -114,11 +116,11 @@ func diagnose(self hello, answers []hello, recovery func(pod string) string) dia
 	voters, all := best.Voters, append([]hello{self}, answers...)
 	var gone, silent []string
 	for _, id := range voters {
-		i := slices.IndexFunc(all, func(h hello) bool { return podOf(h.ID) == podOf(id) })
+		i := slices.IndexFunc(all, func(h hello) bool { return peer.PodOf(h.ID) == peer.PodOf(id) })
 		if i < 0 {
-			silent = append(silent, podOf(id))
+			silent = append(silent, peer.PodOf(id))
 		} else if all[i].ID != id {
-			gone = append(gone, podOf(id))
+			gone = append(gone, peer.PodOf(id))
 		}
 	}
 	slices.Sort(gone)
@@ -126,12 +128,12 @@ func diagnose(self hello, answers []hello, recovery func(pod string) string) dia
 	if len(voters)-len(gone) < majority(len(voters)) {
 		return diagnosis{Lost: true, Text: fmt.Sprintf("%d of %d voters lost their disks (%s), so no leader can "+
 			"ever be elected. If these disks cannot be brought back: %s",
-			len(gone), len(voters), strings.Join(gone, ", "), recovery(podOf(best.ID)))}
+			len(gone), len(voters), strings.Join(gone, ", "), recovery(peer.PodOf(best.ID)))}
 	}
 	if len(silent) > 0 {
 		return diagnosis{
 			Text: fmt.Sprintf("%d of %d voters do not answer: start %s. If their disks are lost for good: %s",
-				len(silent), len(voters), strings.Join(silent, ", "), recovery(podOf(best.ID)))}
+				len(silent), len(voters), strings.Join(silent, ", "), recovery(peer.PodOf(best.ID)))}
 	}
 	return diagnosis{Text: "an election is in progress"}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // A group that lost a majority of its disks can never elect a leader again. An operator then chooses one replica to
@@ -71,20 +72,20 @@ func PlanRecovery(ctx context.Context, c Config) (Recovery, error) {
 func planRecovery(c Config, answers []hello, silent map[string]string) (Recovery, error) {
 	r := Recovery{Pod: c.Pod}
 	var self hello
-	if i := slices.IndexFunc(answers, func(h hello) bool { return hostPort(h.Address) == c.Advertise }); i >= 0 {
+	if i := slices.IndexFunc(answers, func(h hello) bool { return peer.HostPort(h.Address) == c.Advertise }); i >= 0 {
 		self = answers[i]
 	}
 	r.Index = self.Last.Index
 	for _, h := range answers {
 		if h.Leader != "" {
-			return r, fmt.Errorf("the group has a leader, %s: there is nothing to recover", hostPort(h.Leader))
+			return r, fmt.Errorf("the group has a leader, %s: there is nothing to recover", peer.HostPort(h.Leader))
 		}
 		if self.Last.olderThan(h.Last) {
 			return r, fmt.Errorf("%s has newer state (index %d, this replica has %d): recover the group there",
-				podOf(h.ID), h.Last.Index, self.Last.Index)
+				peer.PodOf(h.ID), h.Last.Index, self.Last.Index)
 		}
 		if h.ID != self.ID {
-			r.Members = append(r.Members, podOf(h.ID))
+			r.Members = append(r.Members, peer.PodOf(h.ID))
 		}
 	}
 	for peer := range silent {
@@ -105,7 +106,8 @@ func (g *Group) recover(ctx context.Context, logs raft.LogStore, stable raft.Sta
 	}
 	answers, _ := survey(ctx, g.cfg, g.cfg.others())
 	if i := slices.IndexFunc(answers, func(h hello) bool { return h.Leader != "" }); i >= 0 {
-		g.log.Error("the recovery request is ignored: the group has a leader", "leader", hostPort(answers[i].Leader))
+		g.log.Error("the recovery request is ignored: the group has a leader", "leader",
+			peer.HostPort(answers[i].Leader))
 		return os.Remove(recoveryPath(g.cfg.Dir))
 	}
 	m, err := g.recovered(ctx, answers)
@@ -202,7 +204,7 @@ func AwaitRecovery(ctx context.Context, c Config) error {
 	for ; ctx.Err() == nil; pause(ctx, time.Second/2) {
 		answers, _ := survey(ctx, c, []string{c.Advertise})
 		if slices.ContainsFunc(answers, func(h hello) bool {
-			return hostPort(h.Address) == c.Advertise &&
+			return peer.HostPort(h.Address) == c.Advertise &&
 				h.Leader != ""
 		}) {
 			return nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // A replica whose state is damaged, or differs from the group's, gets a sound copy without an operator:
@@ -145,13 +146,17 @@ func (c Config) stateDirs() []string {
 	return []string{c.StoreDir, c.Dir}
 }
 
+// client returns a caller for a process that is no member of a group. It names that group, or "" for none.
+func (c Config) client(group string) *peer.Caller {
+	return peer.NewClient(peer.Self{ID: c.Pod + "-00000000", Cluster: func() string { return group },
+		Certs: c.Certs, Network: c.Network, Log: c.Logger})
+}
+
 // survey requests a hello from peers, and from the members that they name, without being part of the group.
 func survey(ctx context.Context, c Config, peers []string) (answers []hello, silent map[string]string) {
-	e := &endpoint{id: c.Pod + "-00000000", network: c.Network, certs: c.Certs, log: c.Logger,
-		cluster: func() string { return "" }}
-	client := newClient(e)
-	defer client.disconnect()
-	return client.pollGroup(ctx, c, peers, func(hello) bool { return true })
+	client := c.client("")
+	defer client.Disconnect()
+	return pollGroup(ctx, client, c, peers, func(hello) bool { return true })
 }
 
 // dispensable reports whether the group has a leader and a majority of answering voters without the given pod.
@@ -164,7 +169,7 @@ func dispensable(pod string, answers []hello) bool {
 	living := map[string]bool{}
 	for _, h := range answers {
 		if h.ClusterID == group.ClusterID && h.Generation == group.Generation && h.Votes &&
-			slices.Contains(group.Voters, h.ID) && podOf(h.ID) != pod {
+			slices.Contains(group.Voters, h.ID) && peer.PodOf(h.ID) != pod {
 			living[h.ID] = true
 		}
 	}

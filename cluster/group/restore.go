@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
@@ -73,7 +74,7 @@ func CheckRestore(ctx context.Context, c Config) error {
 func checkEmpty(answers []hello) error {
 	for _, h := range answers {
 		if last := max(h.Applied, h.Last.Index); last > 0 {
-			return fmt.Errorf("%w: %s has the state of group %s, up to index %d", ErrHasState, podOf(h.ID),
+			return fmt.Errorf("%w: %s has the state of group %s, up to index %d", ErrHasState, peer.PodOf(h.ID),
 				h.ClusterID, last)
 		}
 	}

@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-)
 
-// raftTimeout is how long a connection for Raft's messages may make no progress.
-const raftTimeout = 10 * time.Second
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
+)
 
 // errStale means that a message was not sent, because its connection was given up while it was idle.
 var errStale = errors.New("the connection was closed while it was idle")
@@ -48,7 +47,7 @@ func newStream(l net.Listener, dial func(address string) (net.Conn, error)) *str
 // transport returns Raft's transport over this stream layer.
 func (s *stream) transport(log *slog.Logger) *raft.NetworkTransport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: s, MaxPool: 3, Timeout: raftTimeout, Logger: bridge(log), MsgpackUseNewTimeFormat: true,
+		Stream: s, MaxPool: 3, Timeout: peer.RaftTimeout, Logger: bridge(log), MsgpackUseNewTimeFormat: true,
 		// Raft's pipeline deadlocks if a follower rejects an entry while two more are in flight: replication to that
 		// follower stops forever, heartbeats continue, and Shutdown never returns. With one request at a time there is
 		// no pipeline, and concurrent proposals share a request anyway.
@@ -113,7 +112,7 @@ func (s *stream) disconnect() {
 }
 
 func (p *peerConns) closeIfSilent() {
-	if time.Since(p.heard) > raftTimeout {
+	if time.Since(p.heard) > peer.RaftTimeout {
 		p.closeAll()
 	}
 }
@@ -155,15 +154,15 @@ func (c *outbound) Write(b []byte) (written int, err error) {
 		return 0, errStale
 	}
 	c.begins = false
-	for piece := range slices.Chunk(b, writePiece) {
-		_ = c.SetWriteDeadline(time.Now().Add(raftTimeout)) // if this fails, so does the write
+	for piece := range slices.Chunk(b, peer.WritePiece) {
+		_ = c.SetWriteDeadline(time.Now().Add(peer.RaftTimeout)) // if this fails, so does the write
 		n, err := c.Conn.Write(piece)
 		if written += n; err != nil {
 			c.fail()
 			return written, err
 		}
 	}
-	if soonest := time.Now().Add(raftTimeout); c.deadline.Before(soonest) {
+	if soonest := time.Now().Add(peer.RaftTimeout); c.deadline.Before(soonest) {
 		c.deadline = soonest
 	}
 	return written, nil
@@ -220,7 +219,7 @@ type inbound struct {
 func (c *inbound) Read(b []byte) (int, error) {
 	var deadline time.Time
 	if c.inRequest {
-		deadline = time.Now().Add(raftTimeout)
+		deadline = time.Now().Add(peer.RaftTimeout)
 	}
 	_ = c.SetReadDeadline(deadline) // if this fails, so does the read
 	n, err := c.Conn.Read(b)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
 // wire connects two of Raft's transports in memory.
@@ -23,13 +25,13 @@ type wire struct {
 
 // newWire returns a wire whose follower takes restore to restore a snapshot.
 func newWire(t *testing.T, restore time.Duration) *wire {
-	w, log, accepted := &wire{received: make(chan error, 1)}, slog.New(slog.DiscardHandler), newQueue("follower")
-	s := newStream(newQueue("leader"), func(string) (net.Conn, error) {
+	w, log, accepted := &wire{received: make(chan error, 1)}, slog.New(slog.DiscardHandler), peer.NewQueue("follower")
+	s := newStream(peer.NewQueue("leader"), func(string) (net.Conn, error) {
 		ours, near := net.Pipe()
 		far, theirs := net.Pipe()
 		go w.carry(t, far, near, w.losses.Load())
 		go w.carry(t, near, far, w.losses.Load())
-		accepted.put(theirs)
+		accepted.Put(theirs)
 		return ours, nil
 	})
 	w.leader, w.follower = s.transport(log), newStream(accepted, nil).transport(log)
@@ -95,7 +97,7 @@ func TestSilenceDuringASnapshotEndsItOnBothSides(t *testing.T) {
 		w, began := newWire(t, 0), time.Now()
 		w.pace = 10 * time.Millisecond
 		time.AfterFunc(time.Second, func() { w.losses.Add(1) })
-		if err := w.sendSnapshot(); err == nil || time.Since(began) > 2*raftTimeout {
+		if err := w.sendSnapshot(); err == nil || time.Since(began) > 2*peer.RaftTimeout {
 			t.Errorf("the sender got %v after %s", err, time.Since(began))
 		}
 		select {
@@ -103,7 +105,7 @@ func TestSilenceDuringASnapshotEndsItOnBothSides(t *testing.T) {
 			if err == nil {
 				t.Error("the receiver took a part for the whole")
 			}
-		case <-time.After(raftTimeout):
+		case <-time.After(peer.RaftTimeout):
 			t.Error("the receiver still waits, and does not vote meanwhile")
 		}
 	})
@@ -115,7 +117,7 @@ func TestLeaderWaitsForARestoreWhileTheFollowerAnswers(t *testing.T) {
 		go w.sendHeartbeats()
 		time.AfterFunc(time.Minute, func() { w.losses.Add(1) })
 		err := w.sendSnapshot()
-		if took := time.Since(began); err == nil || took < time.Minute || took > time.Minute+2*raftTimeout {
+		if took := time.Since(began); err == nil || took < time.Minute || took > time.Minute+2*peer.RaftTimeout {
 			t.Errorf("the follower was lost after a minute, and the sender got %v after %s", err, took)
 		}
 	})

@@ -1,4 +1,4 @@
-package group
+package peer
 
 import (
 	"context"
@@ -11,13 +11,13 @@ import (
 // forgetful is a network on which the connections that exist can lose all further packets, as when the machine at the
 // other end is lost and its replica comes back at another address.
 type forgetful struct {
-	tcp
+	TCP
 	losses atomic.Int64
 	blocks bool // writes wait, because the socket is full
 }
 
 func (f *forgetful) Dial(ctx context.Context, address string) (net.Conn, error) {
-	c, err := f.tcp.Dial(ctx, address)
+	c, err := f.TCP.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
@@ -54,16 +54,16 @@ func TestShortCallsFindASilentLink(t *testing.T) {
 	for name, blocks := range map[string]bool{"packets are lost": false, "the socket is full": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := nodes(t, 1)[0]
-			n.start()
+			p, address := newPort(t)
 			network := &forgetful{blocks: blocks}
-			c := newClient(&endpoint{id: n.id, certs: n.cfg.Certs, log: n.cfg.Logger, network: network,
-				cluster: func() string { return "" }})
-			defer c.disconnect()
+			self := p.Self
+			self.Network = network
+			c := NewClient(self)
+			defer c.Disconnect()
 			answers := func() bool {
 				ctx, cancel := context.WithTimeout(t.Context(), silence/4)
 				defer cancel()
-				_, err := c.call(ctx, n.cfg.Advertise, "", callHello, nil)
+				_, err := c.Call(ctx, address, "", CallHello, nil)
 				return err == nil
 			}
 			eventually(t, "an answer", answers)
@@ -71,5 +71,15 @@ func TestShortCallsFindASilentLink(t *testing.T) {
 			defer time.AfterFunc(5*time.Minute, func() { panic("a call ignores its deadline") }).Stop()
 			eventually(t, "an answer over another connection", answers)
 		})
+	}
+}
+
+// eventually polls a condition that has no event to wait for.
+func eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("there was never %s", what)
+		}
 	}
 }

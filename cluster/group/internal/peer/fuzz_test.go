@@ -1,4 +1,4 @@
-package group
+package peer
 
 import (
 	"bytes"
@@ -19,15 +19,15 @@ func FuzzGreeting(f *testing.F) {
 		f.Add(b.Bytes())
 	}
 	f.Add([]byte{0xff, 0xff})
-	e := &endpoint{id: "b-2", addr: "b:1#2", cluster: func() string { return "g" }}
+	e := &Port{Self: Self{ID: "b-2", Address: "b:1#2", Cluster: func() string { return "g" }}}
 	cert := &x509.Certificate{URIs: []*url.URL{{Scheme: "spiffe", Host: "fleetgate", Path: "/replica/a"}}}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var g handshakeRequest
 		if err := readFrame(bytes.NewReader(data), &g); err != nil {
 			return
 		}
-		if reason := e.rejectReason(g, cert); reason == "" && (g.Cluster != "g" || g.To != e.addr || g.From != "" &&
-			podOf(g.From) != "a") {
+		if reason := e.rejectReason(g, cert); reason == "" && (g.Cluster != "g" || g.To != e.Address || g.From != "" &&
+			PodOf(g.From) != "a") {
 			t.Errorf("let through: %+v", g)
 		}
 	})

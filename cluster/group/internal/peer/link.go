@@ -1,4 +1,4 @@
-package group
+package peer
 
 import (
 	"context"
@@ -91,13 +91,13 @@ func (c counted) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// writePiece is the size in bytes of the pieces in which a long request is written.
-const writePiece = 64 << 10
+// WritePiece is the size in bytes of the pieces in which a long request is written.
+const WritePiece = 64 << 10
 
 // Write implements net.Conn. A long request that advances is a sign of life too, since nothing is answered meanwhile. A
 // short one is not: the socket takes it in any case.
 func (c counted) Write(b []byte) (written int, err error) {
-	for piece := range slices.Chunk(b, writePiece) {
+	for piece := range slices.Chunk(b, WritePiece) {
 		if written > 0 {
 			c.progress.Add(1)
 		}

@@ -1,4 +1,4 @@
-package group
+package peer
 
 import (
 	"context"
@@ -6,9 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/rpc"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"time"
 
@@ -42,28 +42,27 @@ const (
 	errorOther    = "other"
 )
 
-// maxBody bounds the body of a call in bytes, and maxAnswer that of its answer. One answer may hold what the leader
+// MaxBody bounds the body of a call in bytes, and maxAnswer that of its answer. One answer may hold what the leader
 // knows about a hundred thousand routes.
 const (
-	maxBody   = 16 << 20
+	MaxBody   = 16 << 20
 	maxAnswer = 256 << 20
 )
 
 // Calls that a replica makes before it is a member.
 const (
-	callHello = "group/hello"
-	callJoin  = "group/join"
+	CallHello = "group/hello"
+	CallJoin  = "group/join"
 )
 
 // kinds are the errors that callers can still test for after a call.
 var kinds = map[string]error{"no-leader": ErrNoLeader, "too-large": ErrTooLarge, "closed": ErrClosed,
 	"level": store.ErrLevel}
 
-// caller makes calls to other replicas and answers theirs, on the peer port. A call over HTTP/2 costs six times as
+// Caller makes calls to other replicas and answers theirs, on the peer port. A call over HTTP/2 costs six times as
 // much CPU as one of net/rpc, and replicas call each other all the time.
-type caller struct {
-	e    *endpoint
-	log  *slog.Logger
+type Caller struct {
+	self Self
 	ctx  context.Context // of handlers
 	stop context.CancelFunc
 	work sync.WaitGroup // connections of other replicas, with their handlers
@@ -75,21 +74,21 @@ type caller struct {
 	links    map[string]*link // by host:port
 }
 
-// newClient returns a caller that answers no calls.
-func newClient(e *endpoint) *caller {
-	c := &caller{e: e, log: e.log, handlers: map[string]Handler{}, links: map[string]*link{},
+// NewClient returns a Caller that answers no calls.
+func NewClient(self Self) *Caller {
+	c := &Caller{self: self, handlers: map[string]Handler{}, links: map[string]*link{},
 		firstRelease: rate.Sometimes{Interval: 30 * time.Second}}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c
 }
 
-func newCaller(e *endpoint, log *slog.Logger) *caller {
-	c := newClient(e)
-	c.log = log
+// NewCaller returns a Caller that answers the calls which arrive at a port.
+func NewCaller(p *Port) *Caller {
+	c := NewClient(p.Self)
 	c.work.Go(func() {
 		for {
-			conn, err := e.rpc.Accept()
-			if err != nil { // the endpoint is closed
+			conn, err := p.rpc.Accept()
+			if err != nil { // the port is closed
 				return
 			}
 			c.work.Go(func() { c.serve(conn.(*tls.Conn)) })
@@ -98,17 +97,25 @@ func newCaller(e *endpoint, log *slog.Logger) *caller {
 	return c
 }
 
-func (c *caller) handle(name string, h Handler) {
+// Handler returns the handler of the calls with a name, or nil.
+func (c *Caller) Handler(name string) Handler {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.handlers[name]
+}
+
+// Handle registers h for the calls with a name.
+func (c *Caller) Handle(name string, h Handler) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.handlers[name] = h
 }
 
 // serve answers the calls of one connection until it is closed, and waits for their handlers.
-func (c *caller) serve(conn *tls.Conn) {
+func (c *Caller) serve(conn *tls.Conn) {
 	s := rpc.NewServer()
 	if err := s.RegisterName(serviceName, &service{c: c, conn: conn}); err != nil {
-		c.log.Error("calls of other replicas are not answered: report this", "err", err)
+		c.self.Log.Error("calls of other replicas are not answered: report this", "err", err)
 		return
 	}
 	s.ServeConn(conn)
@@ -118,7 +125,7 @@ const serviceName = "Replica"
 
 // service is what a connected replica can call. net/rpc requires its methods, and their types, to be exported.
 type service struct {
-	c    *caller
+	c    *Caller
 	conn *tls.Conn
 }
 
@@ -128,7 +135,7 @@ func (s *service) Ping(bool, *bool) error { return nil }
 // Call runs the handler of a call.
 func (s *service) Call(r CallRequest, a *CallAnswer) error {
 	if reason := s.c.rejectReason(r, s.conn.ConnectionState().PeerCertificates[0]); reason != "" {
-		s.c.log.Warn("rejected a call of another replica", "call", r.Name, "from", r.From, "at",
+		s.c.self.Log.Warn("rejected a call of another replica", "call", r.Name, "from", r.From, "at",
 			s.conn.RemoteAddr().String(), "reason", reason)
 		a.Error, a.Body = errorRejected, []byte(reason)
 		return nil
@@ -144,12 +151,10 @@ func (s *service) Call(r CallRequest, a *CallAnswer) error {
 }
 
 // answer runs the handler of a call. A panic fails that call alone.
-func (c *caller) answer(r CallRequest) (out []byte, err error) {
-	c.mu.RLock()
-	h := c.handlers[r.Name]
-	c.mu.RUnlock()
+func (c *Caller) answer(r CallRequest) (out []byte, err error) {
+	h := c.Handler(r.Name)
 	if h == nil {
-		return nil, fmt.Errorf("%s has no handler for call %q: run the same version on all replicas", c.e.id, r.Name)
+		return nil, fmt.Errorf("%s has no handler for call %q: run the same version on all replicas", c.self.ID, r.Name)
 	}
 	if c.ctx.Err() != nil {
 		return nil, ErrClosed
@@ -162,9 +167,9 @@ func (c *caller) answer(r CallRequest) (out []byte, err error) {
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			c.log.Error("answering a call failed: report this", "call", r.Name, "panic", p, "stack",
+			c.self.Log.Error("answering a call failed: report this", "call", r.Name, "panic", p, "stack",
 				string(debug.Stack()))
-			err = fmt.Errorf("%s failed to answer call %q: see its log", c.e.id, r.Name)
+			err = fmt.Errorf("%s failed to answer call %q: see its log", c.self.ID, r.Name)
 		}
 	}()
 	return h(ctx, r.From, r.Body)
@@ -181,27 +186,27 @@ func kindOf(err error) string {
 }
 
 // rejectReason returns the reason to reject a call, "" if there is none.
-func (c *caller) rejectReason(r CallRequest, cert *x509.Certificate) string {
-	if r.To != "" && r.To != c.e.id {
-		return fmt.Sprintf("the call is for replica %s, but this is replica %s", r.To, c.e.id)
+func (c *Caller) rejectReason(r CallRequest, cert *x509.Certificate) string {
+	if r.To != "" && r.To != c.self.ID {
+		return fmt.Sprintf("the call is for replica %s, but this is replica %s", r.To, c.self.ID)
 	}
-	theirs, mine := r.Cluster, c.e.cluster()
+	theirs, mine := r.Cluster, c.self.Cluster()
 	stranger := theirs == "" || mine == ""
 	switch {
-	case !stranger && theirs != mine && r.Name != callHello: // hello must tell a replica that it is misplaced
-		return fmt.Sprintf("%s belongs to group %s, but %s belongs to group %s", c.e.id, mine, r.From, theirs)
-	case stranger && r.Name != callHello && r.Name != callJoin:
+	case !stranger && theirs != mine && r.Name != CallHello: // hello must tell a replica that it is misplaced
+		return fmt.Sprintf("%s belongs to group %s, but %s belongs to group %s", c.self.ID, mine, r.From, theirs)
+	case stranger && r.Name != CallHello && r.Name != CallJoin:
 		return "a replica that belongs to no group can only request to join one"
 	}
-	return mismatch(cert, r.From)
+	return Mismatch(cert, r.From)
 }
 
-// call calls the replica at hostport. Unless to is "", the replica must have that ID.
-func (c *caller) call(ctx context.Context, hostport, to, name string, body []byte) ([]byte, error) {
-	if len(body) > maxBody {
-		return nil, fmt.Errorf("call %s to %s: %d bytes: the limit is %d", name, hostport, len(body), maxBody)
+// Call calls the replica at hostport. Unless to is "", the replica must have that ID.
+func (c *Caller) Call(ctx context.Context, hostport, to, name string, body []byte) ([]byte, error) {
+	if len(body) > MaxBody {
+		return nil, fmt.Errorf("call %s to %s: %d bytes: the limit is %d", name, hostport, len(body), MaxBody)
 	}
-	r := CallRequest{Name: name, Cluster: c.e.cluster(), From: c.e.id, To: to, Body: body}
+	r := CallRequest{Name: name, Cluster: c.self.Cluster(), From: c.self.ID, To: to, Body: body}
 	if deadline, ok := ctx.Deadline(); ok {
 		r.Timeout = max(time.Until(deadline), 1)
 	}
@@ -221,7 +226,7 @@ func (c *caller) call(ctx context.Context, hostport, to, name string, body []byt
 
 // exchange sends a request and returns the answer. If an existing connection turns out to be closed, because the
 // replica has restarted, the request is sent over another one.
-func (c *caller) exchange(ctx context.Context, hostport string, r CallRequest) (a CallAnswer, err error) {
+func (c *Caller) exchange(ctx context.Context, hostport string, r CallRequest) (a CallAnswer, err error) {
 	for {
 		l, isNew := c.link(hostport)
 		select {
@@ -243,7 +248,7 @@ func (c *caller) exchange(ctx context.Context, hostport string, r CallRequest) (
 }
 
 // link returns the connection to a replica, and whether it did not exist yet.
-func (c *caller) link(hostport string) (l *link, isNew bool) {
+func (c *Caller) link(hostport string) (l *link, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if l = c.links[hostport]; l != nil {
@@ -256,13 +261,13 @@ func (c *caller) link(hostport string) (l *link, isNew bool) {
 }
 
 // dial connects. It does not depend on the call that needs the connection first, because others wait for it too.
-func (c *caller) dial(l *link, hostport string) {
+func (c *Caller) dial(l *link, hostport string) {
 	defer close(l.dialed)
 	ctx, cancel := context.WithTimeout(c.ctx, 2*silence)
 	defer cancel()
-	conn, err := c.e.dial(ctx, hostport, protocolRPC)
+	conn, err := c.self.dial(ctx, hostport, protocolRPC)
 	if speaksFirstRelease(err) {
-		c.firstRelease.Do(func() { c.log.Error(firstReleaseAdvice, "replica", hostport) })
+		c.firstRelease.Do(func() { c.self.Log.Error(firstReleaseAdvice, "replica", hostport) })
 	}
 	if l.err = err; err == nil {
 		l.conn, l.client = conn.NetConn(), rpc.NewClient(counted{conn, &l.progress})
@@ -270,7 +275,7 @@ func (c *caller) dial(l *link, hostport string) {
 }
 
 // drop closes a connection that has failed.
-func (c *caller) drop(hostport string, l *link) {
+func (c *Caller) drop(hostport string, l *link) {
 	c.mu.Lock()
 	if c.links[hostport] == l {
 		delete(c.links, hostport)
@@ -279,8 +284,8 @@ func (c *caller) drop(hostport string, l *link) {
 	l.close()
 }
 
-// disconnect closes all connections to other replicas.
-func (c *caller) disconnect() {
+// Disconnect closes all connections to other replicas.
+func (c *Caller) Disconnect() {
 	c.stop()
 	c.mu.Lock()
 	links := c.links
@@ -291,8 +296,19 @@ func (c *caller) disconnect() {
 	}
 }
 
-// close aborts open calls in both directions and waits for their handlers. The endpoint must be closed first.
-func (c *caller) close() {
-	c.disconnect()
+// Close aborts open calls in both directions and waits for their handlers. The port must be closed first.
+func (c *Caller) Close() {
+	c.Disconnect()
 	c.work.Wait()
+}
+
+const firstReleaseAdvice = "another replica seems to run release ff09fa4, which cannot share a group with later " +
+	"ones, so a rolling update does not get past this replica. Restart all replicas at once with the new image; " +
+	"volumes stay, and proxies keep serving: kubectl -n fleetgate-system delete statefulset fleetgate " +
+	"--cascade=foreground, then apply the new manifests again"
+
+// speaksFirstRelease reports whether a connection for calls failed because the peer does not know their protocol.
+// crypto/tls does not export the type of the alerts that it receives.
+func speaksFirstRelease(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "tls: no application protocol")
 }

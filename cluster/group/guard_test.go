@@ -29,7 +29,7 @@ func TestStoppingWaitsForHandlers(t *testing.T) {
 	n.start()
 	leader(t, n)
 	begun, done := make(chan struct{}), atomic.Bool{}
-	n.calls.handle("test/slow", func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	n.calls.Handle("test/slow", func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 		close(begun)
 		<-ctx.Done()
 		time.Sleep(quick) // its last work takes a while
@@ -37,7 +37,7 @@ func TestStoppingWaitsForHandlers(t *testing.T) {
 		return nil, nil
 	})
 	calls := n.calls
-	go func() { _, _ = calls.call(within(t, time.Minute), n.cfg.Advertise, "", "test/slow", nil) }()
+	go func() { _, _ = calls.Call(within(t, time.Minute), n.cfg.Advertise, "", "test/slow", nil) }()
 	<-begun
 	n.kill()
 	if !done.Load() {

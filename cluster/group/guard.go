@@ -1,0 +1,197 @@
+package group
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/raft"
+)
+
+// guard wraps Raft's transport. It answers no vote requests while this replica lacks the state of a member. Without
+// this check, a voter with a wiped disk granted votes, and an acknowledged write was lost in ten out of ten trials.
+type guard struct {
+	*raft.NetworkTransport
+	out    chan raft.RPC
+	done   chan struct{}
+	once   sync.Once
+	work   sync.WaitGroup
+	member atomic.Bool // vote requests are answered only if this is set
+
+	stream    *stream
+	backoff   *backoff
+	notifier  *notifier
+	introduce func(id, address string) error // called before a vote is requested or granted; see boots
+	fit       func() bool                    // reports whether this replica may lead; see Group.Unfit
+	raft      atomic.Pointer[raft.Raft]      // uses this transport; nil until it has started
+}
+
+func newGuard(of *Group) *guard {
+	s := newStream(of.endpoint.Raft(), func(to string) (net.Conn, error) { return of.endpoint.DialRaft(of.ctx, to) })
+	g := &guard{NetworkTransport: s.transport(of.log), stream: s, backoff: of.backoff, notifier: of.notifier,
+		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
+		fit: func() bool { return of.Unfit() == nil }}
+	g.work.Go(g.pass)
+	return g
+}
+
+// RequestVote implements raft.Transport.
+func (g *guard) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest,
+	resp *raft.RequestVoteResponse) error {
+	if err := g.checkVoteRequest(id, to); err != nil {
+		return err
+	}
+	return g.sendTimed(to, func() error { return g.NetworkTransport.RequestVote(id, to, args, resp) })
+}
+
+// RequestPreVote implements raft.WithPreVote.
+func (g *guard) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest,
+	resp *raft.RequestPreVoteResponse) error {
+	if err := g.checkVoteRequest(id, to); err != nil {
+		return err
+	}
+	return g.sendTimed(to, func() error { return g.NetworkTransport.RequestPreVote(id, to, args, resp) })
+}
+
+// TimeoutNow implements raft.Transport.
+func (g *guard) TimeoutNow(id raft.ServerID, to raft.ServerAddress, args *raft.TimeoutNowRequest,
+	resp *raft.TimeoutNowResponse) error {
+	return g.send(to, func() error { return g.NetworkTransport.TimeoutNow(id, to, args, resp) })
+}
+
+func (g *guard) send(to raft.ServerAddress, exchange func() error) error {
+	_, err := g.stream.send(to, exchange)
+	return err
+}
+
+// sendTimed sends a message whose answer Raft's timeouts must wait for.
+func (g *guard) sendTimed(to raft.ServerAddress, exchange func() error) error {
+	took, err := g.stream.send(to, exchange)
+	g.backoff.observe(took)
+	return err
+}
+
+// checkVoteRequest returns the reason why this replica must not ask a peer for its vote, nil if it may.
+func (g *guard) checkVoteRequest(id raft.ServerID, to raft.ServerAddress) error {
+	if !g.member.Load() {
+		return errNoMember
+	}
+	if !g.fit() {
+		return errUnfit
+	}
+	return g.introduce(string(id), string(to))
+}
+
+// errNoMember must not contain "unexpected command", because Raft counts an answer with these words as a granted
+// pre-vote.
+var errNoMember = errors.New("this replica is not a member of the group yet, or its state is being replaced")
+
+func (g *guard) pass() {
+	for {
+		select {
+		case rpc := <-g.NetworkTransport.Consumer():
+			if candidate := candidateOf(rpc.Command); candidate != nil {
+				g.work.Go(func() { g.passVote(rpc, candidate) }) // an introduction may take a while
+				continue
+			}
+			if _, ok := rpc.Command.(*raft.TimeoutNowRequest); ok && !g.fit() {
+				rpc.Respond(nil, errUnfit) // the old leader must choose another successor
+				continue
+			}
+			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+				a.LeaderCommitIndex = min(a.LeaderCommitIndex, lastCovered(a))
+			}
+			g.forward(rpc)
+		case <-g.done:
+			return
+		}
+	}
+}
+
+// lastCovered returns the index of the last entry that a leader's message shows to be the same in both logs. A follower
+// must commit nothing after it (Raft paper, figure 2, AppendEntries, step 5): the rest of its log may be entries of a
+// former leader that never reached a majority. hashicorp/raft commits up to the end of the follower's log instead.
+func lastCovered(a *raft.AppendEntriesRequest) uint64 {
+	if n := len(a.Entries); n > 0 {
+		return a.Entries[n-1].Index
+	}
+	return a.PrevLogEntry
+}
+
+func (g *guard) forward(rpc raft.RPC) {
+	select {
+	case g.out <- rpc:
+	case <-g.done:
+	}
+}
+
+// passVote lets Raft answer a candidate if this replica may vote and the candidate has accepted its boot IDs.
+func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
+	err := errNoMember
+	if g.member.Load() {
+		err = g.introduce(string(candidate.ID), string(candidate.Addr))
+	}
+	if err != nil {
+		rpc.Respond(nil, fmt.Errorf("no vote: %w", err))
+		return
+	}
+	if r := g.raft.Load(); r != nil && lastOf(r).olderThan(logOf(rpc.Command)) {
+		candidate.ID = voterFor(candidate.ID, r.GetConfiguration().Configuration())
+	}
+	g.forward(rpc)
+}
+
+// voterFor returns the ID to put into the vote request of a candidate whose log is newer than this replica's. That is
+// the candidate's own ID if this replica knows it as a voter, and otherwise the ID of any voter, so that Raft does not
+// reject the request.
+//
+// Raft rejects a candidate that is not a voter in the newest configuration of its own log. But the candidate may have
+// become a voter through an entry that this replica lacks because it was down. If the other replicas with that entry
+// are lost, a rejection leaves the group without a leader forever, although a majority is alive. The Raft paper lets a
+// server vote for a candidate outside its configuration. The vote itself is recorded under the candidate's address.
+func voterFor(candidate []byte, c raft.Configuration) []byte {
+	known := ""
+	for _, s := range c.Servers {
+		if s.Suffrage == raft.Voter && (known == "" || string(s.ID) == string(candidate)) {
+			known = string(s.ID)
+		}
+	}
+	if known == "" {
+		return candidate
+	}
+	return []byte(known)
+}
+
+// candidateOf returns the header of a vote request, nil for other messages.
+func candidateOf(command any) *raft.RPCHeader {
+	switch c := command.(type) {
+	case *raft.RequestVoteRequest:
+		return &c.RPCHeader
+	case *raft.RequestPreVoteRequest:
+		return &c.RPCHeader
+	}
+	return nil
+}
+
+// logOf returns the position of the newest entry in a candidate's log.
+func logOf(command any) position {
+	switch c := command.(type) {
+	case *raft.RequestVoteRequest:
+		return position{c.LastLogTerm, c.LastLogIndex}
+	case *raft.RequestPreVoteRequest:
+		return position{c.LastLogTerm, c.LastLogIndex}
+	}
+	return position{}
+}
+
+// Consumer implements raft.Transport.
+func (g *guard) Consumer() <-chan raft.RPC { return g.out }
+
+// Close implements raft.WithClose.
+func (g *guard) Close() error {
+	g.once.Do(func() { close(g.done) })
+	g.work.Wait()
+	return g.NetworkTransport.Close()
+}

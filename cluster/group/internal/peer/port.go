@@ -1,0 +1,332 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/handshake"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+)
+
+// Application protocols (ALPN) of the peer port.
+const (
+	protocolRaft = "fleetgate-raft"
+	protocolRPC  = "fleetgate-rpc"
+)
+
+// RaftTimeout is how long a connection for Raft's messages may make no progress.
+const RaftTimeout = 10 * time.Second
+
+// handshakeRequest is the first message of a Raft connection. It names the replica that dials, and the one that it
+// expects.
+type handshakeRequest struct {
+	Cluster string `json:"cluster"`
+	From    string `json:"from"` // replica id
+	To      string `json:"to"`   // address with incarnation
+}
+
+// Self describes this replica to the others.
+type Self struct {
+	ID      string
+	Address string        // host:port#incarnation; "" = it does not listen
+	Cluster func() string // the name of its group, "" while none is known
+	Certs   *pki.Source
+	Network Network
+	Log     *slog.Logger
+}
+
+// Port is the peer port: one listener with mutual TLS 1.3 under the peers' authority. ALPN separates Raft from calls.
+type Port struct {
+	Self
+	listener net.Listener
+	raft     *Queue
+	rpc      *Queue
+
+	mu         sync.Mutex
+	conns      map[net.Conn]bool // accepted, open
+	handshakes handshake.Limiter
+	closed     bool
+	work       sync.WaitGroup
+}
+
+// Listen opens the peer port at host:port.
+func Listen(self Self, address string) (*Port, error) {
+	l, err := self.Network.Listen(address)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return nil, fmt.Errorf("listening for peers on %s: %w: stop the process that uses the port, or choose "+
+			"another port", address, ErrPortInUse)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("listening for peers on %s: %w: choose an address of this machine", address, err)
+	}
+	p := &Port{Self: self, listener: l, conns: map[net.Conn]bool{}}
+	p.raft, p.rpc = NewQueue(self.Address), NewQueue(self.Address)
+	p.work.Go(p.accept)
+	return p, nil
+}
+
+// Raft returns the listener of the Raft connections that have passed the handshake.
+func (p *Port) Raft() net.Listener { return p.raft }
+
+func (p *Port) accept() {
+	for {
+		raw, err := p.listener.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			p.Log.Warn("cannot accept a connection of another replica", "err", err)
+			time.Sleep(50 * time.Millisecond) // most likely out of file descriptors: do not spin
+			continue
+		}
+		c := &tracked{Conn: raw, gone: p.untrackConn}
+		if !p.trackConn(c) {
+			_ = c.Close()
+			return
+		}
+		p.work.Go(func() { p.admit(c) })
+	}
+}
+
+func (p *Port) trackConn(c net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return false
+	}
+	p.conns[c] = true
+	return true
+}
+
+func (p *Port) untrackConn(c net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.conns, c)
+}
+
+// admit performs the TLS handshake and, for Raft, answers the handshakeRequest.
+func (p *Port) admit(raw net.Conn) {
+	c := tls.Server(raw, p.Certs.ServerConfig(protocolRaft, protocolRPC))
+	end := p.handshakes.Begin(raw)
+	err := p.handshake(c)
+	end()
+	if err != nil {
+		p.Log.Warn("rejected a connection of another replica", "from", raw.RemoteAddr().String(), "err", err)
+		_ = c.Close()
+		return
+	}
+	to := p.rpc
+	if c.ConnectionState().NegotiatedProtocol == protocolRaft {
+		to = p.raft
+	}
+	if !to.Put(c) {
+		_ = c.Close()
+	}
+}
+
+func (p *Port) handshake(c *tls.Conn) error {
+	if err := c.SetDeadline(time.Now().Add(handshake.Timeout)); err != nil {
+		return err
+	}
+	if err := c.Handshake(); err != nil {
+		return fmt.Errorf("TLS: %w", err)
+	}
+	if c.ConnectionState().NegotiatedProtocol == protocolRaft {
+		var g handshakeRequest
+		if err := readFrame(c, &g); err != nil {
+			return fmt.Errorf("reading the handshake: %w", err)
+		}
+		reason := p.rejectReason(g, c.ConnectionState().PeerCertificates[0])
+		if err := writeFrame(c, reason); err != nil {
+			return fmt.Errorf("answering the handshake: %w", err)
+		}
+		if reason != "" {
+			return errors.New(reason)
+		}
+	}
+	return c.SetDeadline(time.Time{})
+}
+
+// rejectReason returns the reason to reject a handshakeRequest, "" if there is none.
+func (p *Port) rejectReason(g handshakeRequest, cert *x509.Certificate) string {
+	mine := p.Cluster()
+	switch {
+	case mine == "":
+		return fmt.Sprintf("%s is not a member of a group yet", p.ID)
+	case g.Cluster != mine:
+		return fmt.Sprintf("%s belongs to group %s, but %s belongs to group %q", p.ID, mine, g.From, g.Cluster)
+	case g.To != p.Address:
+		return fmt.Sprintf("the connection is for %s, but this is %s: the disk was replaced", g.To, p.Address)
+	}
+	return Mismatch(cert, g.From)
+}
+
+// Mismatch returns the reason why a certificate is not valid for a replica, "" if it is valid. A certificate that names
+// no replica is valid for any, because the peers' authority signs for replicas only. One that names something else,
+// such as a proxy, is valid for none.
+func Mismatch(cert *x509.Certificate, id string) string {
+	for _, u := range cert.URIs {
+		pod, isReplica := strings.CutPrefix(u.String(), pki.ReplicaURI(""))
+		if u.Scheme != "spiffe" {
+			continue
+		}
+		if !isReplica || id != "" && pod != PodOf(id) {
+			return fmt.Sprintf("the certificate is for %s, not for replica %s", u, id)
+		}
+	}
+	return ""
+}
+
+// PodOf returns a replica ID without its incarnation.
+func PodOf(id string) string {
+	if i := strings.LastIndexByte(id, '-'); i >= 0 {
+		return id[:i]
+	}
+	return id
+}
+
+// HostPort returns an address without its incarnation.
+func HostPort(address string) string {
+	hostport, _, _ := strings.Cut(address, "#")
+	return hostport
+}
+
+// dial opens a TLS connection to a replica's peer port.
+func (s *Self) dial(ctx context.Context, hostport, protocol string) (*tls.Conn, error) {
+	host, _, err := net.SplitHostPort(hostport)
+	if err != nil {
+		return nil, fmt.Errorf("address %q: %w", hostport, err)
+	}
+	raw, err := s.Network.Dial(ctx, hostport)
+	if err != nil {
+		return nil, err
+	}
+	conn := tls.Client(raw, s.Certs.ClientConfig(host, protocol))
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return nil, errors.Join(err, raw.Close())
+	}
+	if got := conn.ConnectionState().NegotiatedProtocol; got != protocol {
+		return nil, errors.Join(fmt.Errorf("%s does not speak %s (it offers %q): it is not the peer port of a replica",
+			hostport, protocol, got), conn.Close())
+	}
+	return conn, nil
+}
+
+// DialRaft opens a Raft connection to the replica at host:port#incarnation.
+func (p *Port) DialRaft(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, RaftTimeout)
+	defer cancel()
+	c, err := p.dial(ctx, HostPort(address), protocolRaft)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.requestHandshake(c, address); err != nil {
+		return nil, errors.Join(fmt.Errorf("handshake with %s: %w", address, err), c.Close())
+	}
+	return c, nil
+}
+
+func (p *Port) requestHandshake(c *tls.Conn, address string) error {
+	if err := c.SetDeadline(time.Now().Add(RaftTimeout)); err != nil {
+		return err
+	}
+	if err := writeFrame(c, handshakeRequest{Cluster: p.Cluster(), From: p.ID, To: address}); err != nil {
+		return err
+	}
+	var reason string
+	if err := readFrame(c, &reason); err != nil {
+		return err
+	}
+	if reason != "" {
+		return errors.New(reason)
+	}
+	return c.SetDeadline(time.Time{})
+}
+
+// Close stops listening and closes every accepted connection.
+func (p *Port) Close() error {
+	err := p.listener.Close()
+	p.mu.Lock()
+	p.closed = true
+	var open []net.Conn
+	for c := range p.conns {
+		open = append(open, c)
+	}
+	p.mu.Unlock()
+	for _, c := range open {
+		_ = c.Close()
+	}
+	_ = p.raft.Close()
+	_ = p.rpc.Close()
+	p.work.Wait()
+	return err
+}
+
+// tracked is an accepted connection that reports when it is closed.
+type tracked struct {
+	net.Conn
+	once sync.Once
+	gone func(net.Conn)
+}
+
+func (t *tracked) Close() error {
+	t.once.Do(func() { t.gone(t) })
+	return t.Conn.Close()
+}
+
+// Queue is a net.Listener of admitted connections.
+type Queue struct {
+	conns chan net.Conn
+	done  chan struct{}
+	once  sync.Once
+	addr  namedAddr
+}
+
+// NewQueue returns an empty Queue whose Addr is addr.
+func NewQueue(addr string) *Queue {
+	return &Queue{conns: make(chan net.Conn), done: make(chan struct{}), addr: namedAddr(addr)}
+}
+
+// Put waits until a connection is accepted. It returns false if the queue is closed first.
+func (q *Queue) Put(c net.Conn) bool {
+	select {
+	case q.conns <- c:
+		return true
+	case <-q.done:
+		return false
+	}
+}
+
+// Accept implements net.Listener.
+func (q *Queue) Accept() (net.Conn, error) {
+	select {
+	case c := <-q.conns:
+		return c, nil
+	case <-q.done:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener.
+func (q *Queue) Close() error {
+	q.once.Do(func() { close(q.done) })
+	return nil
+}
+
+// Addr implements net.Listener.
+func (q *Queue) Addr() net.Addr { return q.addr }
+
+// namedAddr is an address that keeps its DNS name. An IP address would outlive its pod in the log.
+type namedAddr string
+
+func (namedAddr) Network() string  { return "tcp" }
+func (n namedAddr) String() string { return string(n) }
