@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -327,17 +328,16 @@ const (
 
 // keepRunning runs controllers for a shard until ctx ends, which happens when this session loses the shard.
 func (m *Manager) keepRunning(ctx context.Context, r *running, c *cache) {
-	pause := retryPause
+	backoff := retry.Backoff{First: retryPause, Longest: maxRetryPause}
 	for ctl := r.ctl; ; ctl = m.restart(r, ctl) {
 		err := m.runOnce(ctx, ctl, c)
 		if ctx.Err() != nil {
 			return
 		}
 		m.failed(r, err)
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, backoff.Next()) {
 			return
 		}
-		pause = min(2*pause, maxRetryPause)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/xds"
@@ -70,19 +71,19 @@ func (f *Follower) Connected() bool { return f.fed.Load() }
 
 // Run follows any replica of the group until ctx ends.
 func (f *Follower) Run(ctx context.Context) error {
-	for pause := minPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	backoff := retry.Backoff{First: minPause, Longest: maxPause}
+	for first := true; ctx.Err() == nil; first = false {
 		err := f.follow(ctx)
 		if ctx.Err() != nil {
 			break
 		}
 		f.trouble.Store(&err)
-		if f.fed.Swap(false) {
-			pause = minPause
-		}
 		level := slog.LevelDebug // the group may be unreachable for weeks
-		if pause == minPause {
+		if f.fed.Swap(false) || first {
 			level = slog.LevelWarn
+			backoff.Reset()
 		}
+		pause := backoff.Next()
 		f.Log.Log(ctx, level, "this edge replica receives no changes from the group, and serves proxies from its disk",
 			"retry in", pause.String(), "err", err)
 		select {

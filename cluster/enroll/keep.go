@@ -17,6 +17,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/retry"
 )
 
 // Names of the files in a generation, and of the link to the current generation.
@@ -72,7 +73,8 @@ func (k *Renewer) Start(ctx context.Context) error {
 // the handshake of a client whose certificate has expired, or was not signed by the replica's authority, whereas a
 // token needs no certificate.
 func (k *Renewer) get(ctx context.Context, have *tls.Certificate) error {
-	for pause := time.Second / 4; ; pause = min(2*pause, k.Poll) {
+	backoff := retry.Backoff{First: time.Second / 4, Longest: k.Poll}
+	for {
 		if have != nil && (k.expired(have.Leaf) || k.untrusted(have.Leaf)) {
 			have = nil
 		}
@@ -83,6 +85,7 @@ func (k *Renewer) get(ctx context.Context, have *tls.Certificate) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
+		pause := backoff.Next()
 		k.Log.Warn("getting a new certificate failed, retrying", "in", pause, "err", err)
 		select {
 		case <-ctx.Done():

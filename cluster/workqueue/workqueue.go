@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/util/workqueue"
+
+	"github.com/fleetgate/fleetgate/cluster/retry"
 )
 
 // The backoff after the first failure, and the longest backoff.
@@ -30,7 +32,7 @@ type Attempt struct {
 // failure is the result of the last attempt, if it failed.
 type failure struct {
 	problem string
-	pause   time.Duration
+	backoff retry.Backoff
 	next    time.Time
 }
 
@@ -58,23 +60,40 @@ func (q *Queue) Add(namespace, name string) {
 	}
 }
 
-// Work calls reconcile for each object that is due, for several of them concurrently, until ctx ends.
+// Work calls reconcile for each object that is due, until ctx ends. It reconciles several objects concurrently, but
+// never one object twice at a time. A slow object delays no other.
 func (q *Queue) Work(ctx context.Context, reconcile func(ID)) {
-	retry := time.NewTicker(shortest)
-	defer retry.Stop()
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	due := workqueue.NewTyped[ID]()
+	defer due.ShutDown()
+	for range parallel {
+		workers.Go(func() { q.work(ctx, due, reconcile) })
+	}
+	tick := time.NewTicker(shortest)
+	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-q.wake:
-		case <-retry.C:
+		case <-tick.C:
 		}
-		var group errgroup.Group
-		group.SetLimit(parallel)
 		for _, id := range q.Due() {
-			group.Go(func() error { q.guarded(id, reconcile); return nil })
+			due.Add(id)
 		}
-		_ = group.Wait() // the functions return no errors
+	}
+}
+
+// work reconciles one object after the other, until due is shut down.
+func (q *Queue) work(ctx context.Context, due workqueue.TypedInterface[ID], reconcile func(ID)) {
+	for id, over := due.Get(); !over; id, over = due.Get() {
+		if ctx.Err() != nil || q.InBackoff(Attempt{Of: id}) { // it became due during an attempt that then failed
+			q.Add(id[0], id[1])
+		} else {
+			q.guarded(id, reconcile)
+		}
+		due.Done(id)
 	}
 }
 
@@ -129,8 +148,12 @@ func (q *Queue) Record(a Attempt, err error) (news bool) {
 		delete(q.failures, a)
 		return failed
 	}
-	pause := min(max(2*old.pause, shortest), Longest)
-	q.failures[a] = failure{err.Error(), pause, time.Now().Add(pause)}
+	backoff := old.backoff
+	if !failed {
+		backoff = retry.Backoff{First: shortest, Longest: Longest}
+	}
+	next := time.Now().Add(backoff.Next())
+	q.failures[a] = failure{err.Error(), backoff, next}
 	return old.problem != err.Error()
 }
 

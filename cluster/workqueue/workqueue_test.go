@@ -2,6 +2,7 @@ package workqueue
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -32,6 +33,48 @@ func TestAPanicIsAFailureOfOneObject(t *testing.T) {
 		<-ended
 		if looks[bad] != 3 || looks[good] != 1 {
 			t.Errorf("reconciled %v, want the bad object three times and the good one once", looks)
+		}
+	})
+}
+
+// TestASlowObjectDelaysNoOther: a request to an API server may hang until its timeout.
+func TestASlowObjectDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, begun, hangs := NewQueue(), make(chan string, 10), make(chan struct{})
+		go q.Work(t.Context(), func(id ID) {
+			if begun <- id[1]; id[1] == "slow" {
+				<-hangs
+			}
+		})
+		for _, name := range []string{"slow", "slow", "quick"} {
+			q.Add("n", name)
+			synctest.Wait()
+		}
+		if len(begun) != 2 || <-begun != "slow" || <-begun != "quick" {
+			t.Error("while an attempt hangs, other objects must be reconciled, and its own must not")
+		}
+		close(hangs)
+		if synctest.Wait(); len(begun) != 1 {
+			t.Errorf("a change during an attempt causes %d more, want one", len(begun))
+		}
+	})
+}
+
+// TestAChangeDuringAFailingAttemptWaitsForTheBackoff: otherwise an object that keeps changing would have none.
+func TestAChangeDuringAFailingAttemptWaitsForTheBackoff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, results := NewQueue(), make(chan error)
+		defer close(results)
+		go q.Work(t.Context(), func(id ID) { q.Record(Attempt{Of: id}, <-results) })
+		for range 2 {
+			q.Add("n", "a")
+			synctest.Wait()
+		}
+		results <- errors.New("refused")
+		failed := time.Now()
+		results <- nil
+		if paused := time.Since(failed); paused < shortest*3/4 || paused > 2*shortest {
+			t.Errorf("the next attempt began after %v", paused)
 		}
 	})
 }

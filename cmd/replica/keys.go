@@ -17,6 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -180,11 +181,13 @@ func (c *Config) fetchKeys(ctx context.Context) (map[string][]byte, error) {
 		obtain = func() (map[string][]byte, error) { return c.requestKeys(ctx) }
 	}
 	log := c.logger(os.Stderr)
-	for pause := time.Second / 4; ; pause = min(2*pause, 10*time.Second) {
+	backoff := retry.Backoff{First: time.Second / 4, Longest: 10 * time.Second}
+	for {
 		keys, err := home.Secret(ctx, c.secretName(), obtain)
 		if err == nil {
 			return keys, nil
 		}
+		pause := backoff.Next()
 		log.Warn("cannot read the keys, retrying", "in", pause.String(), "err", err)
 		select {
 		case <-ctx.Done():

@@ -21,6 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/registration"
+	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
@@ -112,7 +113,8 @@ func (c *Config) locate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for pause := time.Second / 4; ; pause = min(2*pause, 5*time.Second) {
+	backoff := retry.Backoff{First: time.Second / 4, Longest: 5 * time.Second}
+	for {
 		address, err := c.findAddress(ctx, home)
 		if err == nil {
 			if err := atomicfile.Write(filepath.Join(c.KeysDir, addressFile), []byte(address), 0o600); err != nil {
@@ -120,6 +122,7 @@ func (c *Config) locate(ctx context.Context) error {
 			}
 			return c.readAddress()
 		}
+		pause := backoff.Next()
 		c.logger(os.Stderr).Warn("cannot determine the address for other clusters, retrying", "in", pause.String(),
 			"err", err)
 		if c.VoterIn == "" {

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/retry"
 )
 
 // Process is a program that a Supervisor keeps running until it is stopped.
@@ -75,14 +77,14 @@ func (s *Supervisor) Keep(ctx context.Context, p *Process) {
 	s.mu.Unlock()
 	go func() {
 		defer close(p.done)
-		pause := backoff{}
+		backoff := retry.Backoff{First: 100 * time.Millisecond, Longest: 5 * time.Second}
 		for ctx.Err() == nil {
 			began := time.Now()
 			err := s.once(ctx, p)
 			if ctx.Err() != nil {
 				return
 			}
-			wait := pause.next(time.Since(began))
+			wait := restartDelay(&backoff, time.Since(began))
 			s.say("%s exited (%v); restarting it in %s; its log is %s", p.Name, err, wait,
 				filepath.Join(p.Dir, p.Stderr))
 			select {
@@ -93,16 +95,12 @@ func (s *Supervisor) Keep(ctx context.Context, p *Process) {
 	}()
 }
 
-// backoff returns delays from 100 ms to 5 s. It resets after a process has run for 10 s.
-type backoff struct{ pause time.Duration }
-
-func (b *backoff) next(lived time.Duration) time.Duration {
-	if lived >= 10*time.Second || b.pause == 0 {
-		b.pause = 100 * time.Millisecond
-		return b.pause
+// restartDelay returns the delay before a process is restarted. The delays begin anew after it has run for 10 s.
+func restartDelay(b *retry.Backoff, lived time.Duration) time.Duration {
+	if lived >= 10*time.Second {
+		b.Reset()
 	}
-	b.pause = min(2*b.pause, 5*time.Second)
-	return b.pause
+	return b.Next()
 }
 
 // once runs p until it exits. When ctx ends, it sends SIGTERM, and after stopPatience SIGKILL.

@@ -11,17 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
+	"github.com/fleetgate/fleetgate/cluster/retry"
 )
 
-func TestBackoff(t *testing.T) {
-	var b backoff
-	var got []time.Duration
-	for _, lived := range []time.Duration{0, 0, 0, time.Minute, 0, 0, 0, 0, 0, 0, 0} {
-		got = append(got, b.next(lived)/time.Millisecond)
-	}
-	if d := cmp.Diff([]time.Duration{100, 200, 400, 100, 200, 400, 800, 1600, 3200, 5000, 5000}, got); d != "" {
-		t.Error(d)
+func TestDelaysBeginAnewAfterALongRun(t *testing.T) {
+	b := &retry.Backoff{First: time.Second, Longest: time.Minute}
+	restartDelay(b, 0)
+	if again, later := restartDelay(b, time.Second), restartDelay(b, time.Minute); again <= b.First || later > b.First {
+		t.Errorf("%v after a second crash, and %v after a long run", again, later)
 	}
 }
 
