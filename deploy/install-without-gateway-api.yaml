@@ -2079,6 +2079,25 @@ spec:
                     description: requests are what the node reserves for the container.
                     type: object
                 type: object
+              routeMetrics:
+                description: |-
+                  routeMetrics makes the Envoys count and time the requests of each HTTPRoute and GRPCRoute. Without it, they have
+                  metrics only for ports and backends. After a change, existing connections are closed once their drain time is
+                  over.
+                properties:
+                  disabled:
+                    description: disabled lets the EnvoyFleet of a Gateway switch
+                      off what that of its GatewayClass switches on.
+                    type: boolean
+                  limit:
+                    description: |-
+                      limit is the number of matches of rules for which one Envoy keeps metrics. The default is 1000. Only matches that
+                      have had a request within the last hour or two count.
+                    format: int32
+                    maximum: 100000
+                    minimum: 1
+                    type: integer
+                type: object
               scopedRoutes:
                 description: |-
                   scopedRoutes divides the routes of each HTTP listener by hostname: Auto (the default), On or Off. A changed route

@@ -90,6 +90,7 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 		out.Edge = v.edgeOfInvalid(g)
 	} else if string(text) != "{}" {
 		out.Parameters, out.AccessLog, out.Edge = string(text), accessLog(merged.AccessLog), edge(merged)
+		out.RouteMetrics = uint32(merged.RouteMetrics.Matches()) //nolint:gosec // validated
 		if v := value(merged.ScopedRoutes); v != v1alpha1.Auto {
 			out.ScopedRoutes = v
 		}
@@ -130,6 +131,9 @@ func (v *view) checkLevel(s v1alpha1.EnvoyFleetSpec) error {
 	}
 	if !v.c.cfg.Allows(format.Policies) {
 		names = append(names, s.ListenerFields()...)
+	}
+	if s.RouteMetrics != nil && !v.c.cfg.Allows(format.RouteMetrics) {
+		names = append(names, "spec.routeMetrics")
 	}
 	if names == nil {
 		return nil

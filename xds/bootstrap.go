@@ -109,6 +109,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 		"deferred_stat_options": object{"enable_deferred_creation_stats": true},
 		"cluster_manager":       object{"enable_deferred_cluster_creation": true}, // in each worker, at its first use
 	}
+	out["stats_eviction_interval"] = "3600s" // removes the metrics of routes that were idle for a whole interval
 	out["overload_manager"] = overloadManager(c)
 	if c.NameServer != 0 {
 		out["typed_dns_resolver_config"] = nameServers(c.Families, socket("127.0.0.1", c.NameServer))

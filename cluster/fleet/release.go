@@ -24,7 +24,7 @@ type Release struct {
 //
 // A revision must not add a flag to `proxy run`, because an EnvoyFleet may set an older image, which exits if it gets
 // an unknown flag. It passes new settings in environment variables instead.
-var revisions = []func(*corev1.PodTemplateSpec, Gateway){suitPlatforms, tellLocation}
+var revisions = []func(*corev1.PodTemplateSpec, Gateway){suitPlatforms, tellLocation, nameMetricsPort}
 
 // annotationRollout holds the mark of a workload, as JSON. It is not in the pod template, so it replaces no pod.
 const annotationRollout = "fleetgate.io/rollout"

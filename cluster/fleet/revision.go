@@ -41,6 +41,13 @@ func tellLocation(pod *corev1.PodTemplateSpec, _ Gateway) {
 		fieldEnv("POD_ZONE", "metadata.labels['"+corev1.LabelTopologyZone+"']"))
 }
 
+// nameMetricsPort is the third revision: a PodMonitor selects a port by its name.
+func nameMetricsPort(pod *corev1.PodTemplateSpec, _ Gateway) {
+	c := &pod.Spec.Containers[0]
+	c.Ports = append(c.Ports, corev1.ContainerPort{Name: "metrics", ContainerPort: HealthPort,
+		Protocol: corev1.ProtocolTCP})
+}
+
 // avoidOwnNodes spreads pods over nodes by anti-affinity instead of a spread constraint. The scheduler ignores all
 // soft constraints on a node that lacks the label of one, and nodes on bare metal often have no zone.
 func avoidOwnNodes(pod *corev1.PodTemplateSpec) {

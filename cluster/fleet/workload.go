@@ -30,7 +30,7 @@ const (
 	AuthorityPEM = IdentityDir + "/authority.pem" // the CA of the control plane's certificates
 )
 
-// HealthPort answers /ready and /live for the kubelet, and /stats/prometheus.
+// HealthPort answers /ready and /live for the kubelet, and /metrics and /stats/prometheus for Prometheus.
 const HealthPort = 19003
 
 const containerName = "proxy"

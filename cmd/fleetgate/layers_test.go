@@ -66,7 +66,9 @@ var internal = map[string][]string{
 	"cmd/replica/internal/propagation": {"cluster/status", "cluster/store", "cmd/api", "translate/record"},
 	"cmd/replica/internal/keyset":      {"cluster/pki", "cluster/seal"},
 	"cmd/proxy": {"cluster/atomicfile", "cluster/enroll", "cluster/pki", "cmd/internal/agent", "cmd/loopback",
-		"cmd/supervisor", "translate/address", "translate/envoy", "xds", "xds/resource"},
+		"cmd/internal/traffic", "cmd/supervisor", "translate/address", "translate/envoy", "xds", "xds/resource"},
+	"cmd/internal/traffic": {},
+
 	"cmd/client":     {"cmd/api"},
 	"cmd/loopback":   {},
 	"cmd/supervisor": {"cluster/retry"},

@@ -38,7 +38,7 @@ func newProxyRun(t terminal) *cobra.Command {
 	f.StringVar(&o.Token, "token", fleet.TokenFile, "file with the pod's token")
 	f.StringVar(&o.Envoy, "envoy", "envoy", "path of the Envoy binary")
 	f.StringVar(&o.HealthListen, "health-listen", fmt.Sprintf(":%d", fleet.HealthPort),
-		"host:port of /ready, /live and /stats/prometheus")
+		"host:port of /ready, /live, /metrics and /stats/prometheus")
 	f.StringVar(&o.Collector, "access-log-collector", "", "host:port of an OTLP/gRPC collector")
 	f.IntVar(&o.Concurrency, "concurrency", 2, "Envoy's worker threads")
 	f.IntVar(&o.Connections, "connection-limit", xds.DefaultConnections,

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -40,6 +41,7 @@ func (w *watch) handler() http.Handler {
 		r *http.Request) {
 		w.pass(out, r, "/stats/prometheus")
 	})
+	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy"))
 	return mux
 }
 

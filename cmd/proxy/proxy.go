@@ -42,7 +42,7 @@ type Options struct {
 	Concurrency  int    // number of Envoy's worker threads
 	Connections  int    // maximum number of concurrent client connections
 	Collector    string // host:port of an OTLP/gRPC collector for access logs, "" = none
-	HealthListen string // host:port of /ready, /live and /stats/prometheus
+	HealthListen string // host:port of /ready, /live, /metrics and /stats/prometheus
 	Admin        bool   // open Envoy's admin interface on adminPort
 
 	DrainDelay   time.Duration // time in which Envoy is unready but serves, before its listeners drain

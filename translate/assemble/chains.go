@@ -99,6 +99,9 @@ func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpCo
 	if err == nil && l.Protocol == protocolHTTPS && l.port.clients != nil {
 		err = edge.ForwardCertificate.Configure(m)
 	}
+	if i := g.record.Infrastructure; err == nil && i != nil && i.RouteMetrics > 0 {
+		m.AccessLog = append(m.AccessLog, envoy.RouteMetrics(i.RouteMetrics))
+	}
 	return m, err
 }
 

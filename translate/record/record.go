@@ -179,6 +179,8 @@ type Infrastructure struct {
 	Edge *Edge `json:",omitempty"`
 	// ScopedRoutes says whether the routes of each HTTP listener are divided by host: On, Off, "" = if there are many.
 	ScopedRoutes string `json:",omitempty"`
+	// RouteMetrics is the number of matches of routes for which each proxy keeps metrics, 0 = none.
+	RouteMetrics uint32 `json:",omitempty" level:"5"`
 }
 
 // Edge describes the proxies between the clients and a fleet, with the values of EnvoyFleet. It is already validated.

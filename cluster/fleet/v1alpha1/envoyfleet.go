@@ -112,6 +112,10 @@ type EnvoyFleetSpec struct {
 	Concurrency *int32 `json:"concurrency,omitempty"`
 	// accessLog configures the access log of all HTTP listeners.
 	AccessLog *AccessLog `json:"accessLog,omitempty"`
+	// routeMetrics makes the Envoys count and time the requests of each HTTPRoute and GRPCRoute. Without it, they have
+	// metrics only for ports and backends. After a change, existing connections are closed once their drain time is
+	// over.
+	RouteMetrics *RouteMetrics `json:"routeMetrics,omitempty"`
 	// clientIPDetection lists the trusted proxies in front of the Envoys, such as a load balancer. The client's address
 	// is taken from their X-Forwarded-For header, and their other X-Forwarded headers are kept. By default no proxy is
 	// trusted, and these headers are removed from all requests. After a change, existing connections are closed once

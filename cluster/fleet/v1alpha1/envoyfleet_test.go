@@ -70,6 +70,7 @@ func TestValidate(t *testing.T) {
 		{`{replicas: -1}`, "write 0 or more"},
 		{`{concurrency: 0}`, "write 1 to 1024"},
 		{`{admin: Yes please}`, "write On or Off"},
+		{`{routeMetrics: {limit: 0}}`, "write 1 to 100000"},
 		{`{scopedRoutes: Always}`, "write Auto, On or Off"},
 		{`{autoscaling: {minReplicas: 3, maxReplicas: 2}}`, "not below minReplicas"},
 		{`{autoscaling: {maxReplicas: 2, targetCPUUtilization: 0}}`, "percentage above 0"},

@@ -31,6 +31,7 @@ func Merge(base, over EnvoyFleetSpec) EnvoyFleetSpec {
 	take(&out.Placement, over.Placement)
 	take(&out.Concurrency, over.Concurrency)
 	take(&out.AccessLog, over.AccessLog)
+	take(&out.RouteMetrics, over.RouteMetrics)
 	take(&out.ClientIPDetection, over.ClientIPDetection)
 	take(&out.ProxyProtocol, over.ProxyProtocol)
 	take(&out.Path, over.Path)
@@ -90,7 +91,7 @@ func (s EnvoyFleetSpec) Validate() error {
 	}
 	errs = append(errs, s.Autoscaling.validate(), s.AccessLog.validate(), s.Drain.validate(), s.Service.validate(),
 		s.Allowed.validate(), s.ClientIPDetection.validate(), s.Path.validate(),
-		s.Headers.validate(), s.validatePlatform(), s.validateListeners())
+		s.Headers.validate(), s.validatePlatform(), s.validateListeners(), s.RouteMetrics.validate())
 	return errors.Join(errs...)
 }
 

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package traffic
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+func describe(name, help string, labels ...[]string) *prometheus.Desc {
+	return prometheus.NewDesc("fleetgate_"+name, help, slices.Concat(labels...), nil)
+}
+
+// family describes the metrics of a requests.
+type family struct{ count, duration, gauge *prometheus.Desc }
+
+var (
+	classLabel = []string{"code_class"}
+
+	ofPorts = family{
+		describe("gateway_requests_total", "Responses to clients, including Envoy's own.", portLabels, classLabel),
+		describe("gateway_request_duration_seconds", "Time from the first byte of a request to the end of its "+
+			"response.", portLabels),
+		describe("gateway_connections", "Open connections of clients.", portLabels),
+	}
+	ofBackends = family{
+		describe("backend_requests_total", "Responses of a backend, and Envoy's own if the backend failed.",
+			backendLabels, classLabel),
+		describe("backend_request_duration_seconds", "Time from the end of a request to the end of the backend's "+
+			"response.", backendLabels),
+		describe("backend_healthy_endpoints", "Endpoints of a backend that can take requests.", backendLabels),
+	}
+	omittedBackends = describe("backends_omitted", "Backends that have had requests, but exceed the limit of a scrape.")
+
+	routeRequests = describe("route_requests_total", "Requests of a route, including those that Envoy answered itself.",
+		matchLabels, backendLabels, []string{"code", "grpc_status"})
+	routeDuration = describe("route_request_duration_seconds", "Time from the first byte of a request to the end of "+
+		"its response.", matchLabels)
+	routeOverflow = describe("route_overflow_total", "Requests that a route's metric misses because of "+
+		"routeMetrics.limit.", []string{"metric"})
+
+	connected = describe("proxy_connected", "1 if Envoy is connected to a replica, else 0.")
+	memory    = describe("proxy_memory_bytes", "Memory that Envoy has allocated.")
+)
+
+// Describe implements prometheus.Collector. It describes nothing, since a snapshot has a registry to itself.
+func (*snapshot) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (s *snapshot) Collect(out chan<- prometheus.Metric) {
+	for p, r := range s.ports {
+		ofPorts.collect(out, r, p.labels())
+	}
+	for b, r := range s.backends {
+		ofBackends.collect(out, r, b.labels())
+	}
+	for o, n := range s.outcomes {
+		labels := slices.Concat(o.match.labels(), o.backend.labels(), []string{o.code, o.grpcStatus})
+		out <- counter(routeRequests, n, labels...)
+	}
+	for m, h := range s.durations {
+		out <- h.metric(routeDuration, m.labels())
+	}
+	if s.overflows != nil {
+		out <- counter(routeOverflow, s.overflows["counter"], "requests")
+		out <- counter(routeOverflow, s.overflows["histogram"], "duration")
+	}
+	out <- prometheus.MustNewConstMetric(omittedBackends, prometheus.GaugeValue, float64(s.omitted))
+	out <- gauge(connected, s.others["control_plane.connected_state"])
+	out <- gauge(memory, s.others["server.memory_allocated"])
+}
+
+// collect includes the classes without responses, because rate() misses the first increase of a new series.
+func (f family) collect(out chan<- prometheus.Metric, r *requests, labels []string) {
+	for i, n := range r.classes {
+		out <- counter(f.count, n, append(labels, strconv.Itoa(i+1)+"xx")...)
+	}
+	out <- r.duration.metric(f.duration, labels)
+	out <- gauge(f.gauge, r.gauge, labels...)
+}
+
+func counter(d *prometheus.Desc, n uint64, labels ...string) prometheus.Metric {
+	return prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), labels...)
+}
+
+func gauge(d *prometheus.Desc, n uint64, labels ...string) prometheus.Metric {
+	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(n), labels...)
+}
+
+func (h *histogram) metric(d *prometheus.Desc, labels []string) prometheus.Metric {
+	buckets := make(map[float64]uint64, len(bounds))
+	for i, bound := range bounds {
+		buckets[bound/1000] = h.below[i]
+	}
+	return prometheus.MustNewConstHistogram(d, h.count, h.milliseconds/1000, buckets, labels...)
+}

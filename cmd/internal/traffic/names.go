@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package traffic
+
+import "strings"
+
+// port identifies the HTTP or HTTPS listeners of one port, which share their statistics.
+type port struct{ protocol, number string }
+
+var portLabels = []string{"protocol", "port"}
+
+func (p port) labels() []string { return []string{p.protocol, p.number} }
+
+// backend identifies an Envoy cluster. The clusters of one port of a Service differ in their variant: in the protocol,
+// the default retry policy or the TrafficPolicies of the routes.
+type backend struct{ namespace, kind, name, port, variant string }
+
+var backendLabels = []string{"backend_namespace", "backend_kind", "backend", "backend_port", "variant"}
+
+func (b backend) labels() []string { return []string{b.namespace, b.kind, b.name, b.port, b.variant} }
+
+// backendOf parses the result of record.ClusterName. Of any other cluster, it returns only the name.
+func backendOf(cluster string) backend {
+	// Envoy replaces ":" with "_" in the names of statistics. No name of a Kubernetes object contains either.
+	parts := strings.SplitN(strings.ReplaceAll(cluster, "_", ":"), "/", 5)
+	if len(parts) < 5 {
+		return backend{name: cluster}
+	}
+	b := backend{namespace: parts[1], kind: "Service", name: parts[2], port: parts[3], variant: parts[4]}
+	if kind, name, ok := strings.Cut(b.name, ":"); ok {
+		b.kind, b.name = kind, name
+	}
+	return b
+}
+
+// match identifies an Envoy route: one match of one rule.
+type match struct{ namespace, kind, route, rule, match string }
+
+var matchLabels = []string{"route_namespace", "route_kind", "route", "rule", "match"}
+
+func (m match) labels() []string { return []string{m.namespace, m.kind, m.route, m.rule, m.match} }
+
+// matchOf parses a record.Match.Name. Of Fleetgate's own routes, it returns only the name.
+func matchOf(name string) match {
+	parts := strings.SplitN(name, "/", 5)
+	if len(parts) < 5 {
+		return match{route: name}
+	}
+	return match{kind: parts[0], namespace: parts[1], route: parts[2], rule: parts[3], match: parts[4]}
+}
+
+// outcome identifies the requests of a match that had the same backend and the same status.
+type outcome struct {
+	match            match
+	backend          backend
+	code, grpcStatus string
+}
