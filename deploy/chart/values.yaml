@@ -79,6 +79,23 @@ rateLimits:
   # Address ranges that may connect beside the Envoys that Fleetgate runs in this cluster. A LoadBalancer needs some.
   allowFrom: []
 
+# For the Prometheus Operator and Grafana: see deploy/docs/monitoring.md.
+monitoring:
+  # Scrape the replicas, and the Envoys of this cluster.
+  podMonitors:
+    enabled: false
+    labels: {} # by which your Prometheus selects PodMonitors
+    prometheusNamespace: monitoring # a NetworkPolicy admits it to the replicas
+    interval: "" # "" = that of Prometheus
+    backends: 1000 # the most that one scrape of an Envoy has
+    edge: false # also scrape edge replicas in this cluster
+  # ConfigMaps for Grafana's sidecar.
+  dashboards:
+    enabled: false
+    namespace: "" # "" = that of the installation
+    labels: {} # beside grafana_dashboard: "1", or another value for it
+    annotations: {}
+
 rights:
   # Namespaces in which it may read the Secrets and ConfigMaps that Gateways and policies refer to; [] = all.
   references: []

@@ -62,6 +62,10 @@ deploy/docs/local-kubernetes.md:
 deploy/docs/metrics.md:
   "## Scrape the replicas": TestPagesFromInstallToUninstall
 
+deploy/docs/monitoring.md:
+  "## Set it up": TestMeasureMonitoring
+  "### Member clusters": TestMeasureMonitoring
+
 deploy/docs/performance.md:
   "## Measure it yourself": "not run: studies take minutes to hours; the tests of cmd/loadtest run short ones"
 
