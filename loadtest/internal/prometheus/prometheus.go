@@ -5,6 +5,7 @@ package prometheus
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -18,6 +19,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
 // patience is how long Start and Await wait.
@@ -66,16 +68,39 @@ func repository(t testing.TB) string {
 
 // Server is a running Prometheus.
 type Server struct {
-	URL string // without a trailing slash
-	log string // the file of its output
+	URL    string // without a trailing slash
+	log    string // the file of its output
+	client *http.Client
 }
+
+// runner runs a command until it ends or ctx is cancelled.
+type runner func(ctx context.Context, cmd rig.Command) error
 
 // Start runs Prometheus with the text of a prometheus.yml until the test ends, and returns once it is ready. Files in
 // the configuration need absolute paths. Prometheus scrapes its first target about five seconds later.
 func Start(t testing.TB, config string) *Server {
 	t.Helper()
+	return start(t, config, &http.Transport{}, func(ctx context.Context, c rig.Command) error {
+		cmd := exec.CommandContext(ctx, c.Args[0], c.Args[1:]...)
+		cmd.Dir, cmd.Stdout, cmd.Stderr = c.Dir, c.Stdout, c.Stderr
+		return cmd.Run()
+	})
+}
+
+// StartIn is like Start, but runs Prometheus in the network of local clusters, where it reaches their pods.
+func StartIn(t testing.TB, r *rig.Rig, config string) *Server {
+	t.Helper()
+	return start(t, config, &http.Transport{DialContext: r.Dial}, func(ctx context.Context, c rig.Command) error {
+		_, err := r.Run(ctx, c)
+		return err
+	})
+}
+
+func start(t testing.TB, config string, transport *http.Transport, run runner) *Server {
+	t.Helper()
 	dir, address := t.TempDir(), freeport.Address(t)
-	s := &Server{URL: "http://" + address, log: filepath.Join(dir, "log")}
+	s := &Server{URL: "http://" + address, log: filepath.Join(dir, "log"),
+		client: &http.Client{Transport: transport, Timeout: patience}}
 	if err := os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -83,21 +108,24 @@ func Start(t testing.TB, config string) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = log.Close() }()
-	cmd := exec.Command(fetch(t, "prometheus", "2.34.0"), "--web.listen-address="+address)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	cmd := rig.Command{Args: []string{fetch(t, "prometheus", "2.34.0"), "--web.listen-address=" + address}, Dir: dir,
+		Stdout: log, Stderr: log}
 	ended := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(ended) }()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		<-ended
-	})
+	go func() {
+		defer close(ended)
+		_, _ = fmt.Fprintln(log, "ended:", run(t.Context(), cmd))
+		_ = log.Close()
+	}()
+	t.Cleanup(func() { <-ended })
+	s.awaitStart(t, ended)
+	return s
+}
+
+func (s *Server) awaitStart(t testing.TB, ended <-chan struct{}) {
+	t.Helper()
 	for deadline := time.After(patience); ; {
 		if _, err := s.Query("1"); err == nil {
-			return s
+			return
 		}
 		select {
 		case <-ended:
@@ -120,8 +148,7 @@ func (s *Server) Log() string {
 
 // Get decodes the field "data" of an answer of the HTTP API, such as that to "targets" or "alerts".
 func (s *Server) Get(path string, data any) error {
-	client := http.Client{Timeout: patience}
-	resp, err := client.Get(s.URL + "/api/v1/" + path)
+	resp, err := s.client.Get(s.URL + "/api/v1/" + path)
 	if err != nil {
 		return err
 	}
