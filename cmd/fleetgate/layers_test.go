@@ -16,7 +16,8 @@ const module = "github.com/fleetgate/fleetgate"
 // internal lists the packages of this module that each package imports. A package comes before the ones that it
 // imports, so the leaves are last.
 var internal = map[string][]string{
-	"cmd/fleetgate": {"cluster/atomicfile", "cluster/fleet", "cluster/group", "cluster/installation",
+	"cmd/fleetgate": {"cmd/internal/convert",
+		"cluster/atomicfile", "cluster/fleet", "cluster/group", "cluster/installation",
 		"cluster/kubeclient", "cluster/member", "cluster/pki", "cluster/registration", "cluster/scope",
 		"cluster/store", "cluster/suggest", "cmd/api", "cmd/client", "cmd/dev", "cmd/internal/backup",
 		"cmd/internal/escape", "cmd/internal/gitops", "cmd/proxy", "cmd/replica", "cmd/rollout", "cmd/table",
@@ -143,7 +144,9 @@ var internal = map[string][]string{
 
 	"cluster/fleet/v1alpha1/internal/crd": {"cluster/fleet/v1alpha1"},
 	"translate/credential":                {},
-	"cmd/internal/jsonpath":               {},
+
+	"cmd/internal/convert":  {"cluster/member/manifest", "cmd/internal/escape", "cmd/internal/gitops"},
+	"cmd/internal/jsonpath": {},
 }
 
 // confined lists dependencies that only their owners may import, and why.

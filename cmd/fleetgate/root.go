@@ -62,7 +62,7 @@ func newRootCommand(t terminal) *cobra.Command {
 		newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a), newProxyCommand(a),
 		newReplicaCommand(a), newShardCommand(a), newDeletionsCommand(a), newClusterCommand(a),
 		newUpgradeCommand(a), newKeysCommand(a), newBackupCommand(a), newRestoreCommand(a), newStoreCommand(t),
-		newRecoverCommand(t), newTranslateCommand(t), newVersionCommand(a),
+		newRecoverCommand(t), newConvertCommand(a), newTranslateCommand(t), newVersionCommand(a),
 	)
 	addGroupExamples(root)
 	addCompletions(root, a)

@@ -62,7 +62,7 @@ func (p *parser) run(data []byte) (out File) {
 			return broken(member.Problem{File: p.file, Document: p.document, Line: f.line, Message: f.message})
 		}
 	}
-	p.out.Foreign = len(p.out.Entries) == 0 && p.strays > 0 && p.strays == len(p.out.Problems)
+	p.out.Foreign = len(p.out.Entries)+len(p.out.Raw) == 0 && p.strays > 0 && p.strays == len(p.out.Problems)
 	slices.SortStableFunc(p.out.Problems, func(a, b member.Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), strings.Compare(a.Field, b.Field),
 			strings.Compare(a.Message, b.Message))
@@ -157,6 +157,8 @@ func (p *parser) parseNode(root *yaml.Node, list typeMeta) {
 	case t.isList() && items != nil:
 		p.parseItems(root, items, t)
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, t.kind):
+	case p.Raw:
+		p.keepRaw(root, t)
 	case (k != nil || strings.HasPrefix(t.kind, "ENC[")) && isEncrypted(root):
 		p.skipEncrypted(root, t)
 	case mistake != nil:

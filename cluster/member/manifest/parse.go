@@ -71,6 +71,7 @@ type File struct {
 	Broken  bool // the file cannot be read as a whole, so none of its objects is used
 	// RefusedAccess are those of Refused that are meant as AccessPolicies, even if their kind is misspelt.
 	RefusedAccess []member.Ref
+	Raw           []Raw // with Options.Raw, in place of Entries and Skipped
 }
 
 // Options say how a file is parsed.
@@ -80,6 +81,8 @@ type Options struct {
 	Override  bool     // Namespace also replaces the namespace that an object names, as in a kustomization
 	// Kustomize reads YAML as kustomize does: yes, no, on and off are strings, and merge keys replace no field.
 	Kustomize bool
+	// Raw returns the objects of all kinds without validating them, for a reader of other kinds than Fleetgate's.
+	Raw bool
 }
 
 // Parse parses the objects of a file: all of them, or those of some kinds. Documents are independent: an invalid one

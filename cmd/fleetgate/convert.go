@@ -1,0 +1,185 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+	"github.com/fleetgate/fleetgate/cmd/internal/escape"
+	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+)
+
+// origins are the gateways whose configuration `fleetgate convert` reads.
+var origins = []convert.Origin{}
+
+// convertFlags are the flags of `fleetgate convert`.
+type convertFlags struct {
+	convert.Options
+	files                                       []string
+	namespace, from, report, gateway, configMap string
+}
+
+// conversionReport is the report of `fleetgate convert` in JSON.
+type conversionReport struct {
+	APIVersion string            `json:"apiVersion"`
+	Kind       string            `json:"kind"`
+	Findings   []convert.Finding `json:"findings"`
+}
+
+// newConvertCommand returns `fleetgate convert`, which needs no replica.
+func newConvertCommand(a *replicaClient) *cobra.Command {
+	var f convertFlags
+	cmd := &cobra.Command{
+		Use:   "convert [-f FILE|DIR|-]",
+		Short: "Convert the configuration of another gateway to manifests for Fleetgate",
+		Long: "Convert the configuration of another gateway to manifests for Fleetgate. It reads files, or the\n" +
+			"cluster of --context, or else stdin. It changes no cluster, and prints no Secret. The manifests go to\n" +
+			"stdout. The report goes to stderr, and has a verdict on each annotation or field. If something that\n" +
+			"may restrict access cannot be converted, its paths answer 403 until you edit their AccessPolicy.\n\n" +
+			"Exit code 2 means that something was not converted.",
+		Example: "  fleetgate convert --context prod --report report.txt > fleetgate.yaml\n" +
+			"  helm template shop ./chart | fleetgate convert -n shop --gateway infra/edge",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd.Context(), a) },
+	}
+	fs := cmd.Flags()
+	fs.StringArrayVarP(&f.files, "filename", "f", nil, "file, directory, or - for stdin; may be repeated")
+	fs.StringVarP(&f.namespace, "namespace", "n", "", `namespace of objects in files that name none (default "default")`)
+	fs.StringVar(&f.from, "from", "", "convert only from this origin: "+originNames()+" (default: all)")
+	fs.StringVar(&f.report, "report", "", "write the report to this file, as JSON if its name ends with .json")
+	fs.StringVar(&f.GatewayClass, "gateway-class", "fleetgate", "GatewayClass of the Gateways in the output")
+	fs.StringVar(&f.gateway, "gateway", "default/ingress", "NAMESPACE/NAME of the Gateway to create for Ingresses")
+	fs.StringArrayVar(&f.IngressClasses, "ingress-class", nil,
+		"convert only Ingresses of this class; may be repeated (default: those of ingress-nginx, or of none)")
+	fs.StringVar(&f.configMap, "configmap", "",
+		"NAMESPACE/NAME of ingress-nginx's ConfigMap (default: found in the input)")
+	return cmd
+}
+
+func originNames() string {
+	var names []string
+	for _, o := range origins {
+		names = append(names, o.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (f *convertFlags) run(ctx context.Context, a *replicaClient) error {
+	chosen, err := f.complete()
+	if err != nil {
+		return usageError{err}
+	}
+	f.Progress = conversionProgress(a.terminal)
+	in, err := f.read(ctx, a, convert.KindsOf(chosen))
+	if err != nil {
+		return err
+	}
+	result, err := convert.Run(in, f.Options, chosen...)
+	if err != nil {
+		return err
+	}
+	if len(result.Findings)+len(result.Manifests) == 0 {
+		return errors.New("the input has nothing to convert from " + originNames())
+	}
+	if err := f.writeReport(a.terminal, result); err != nil {
+		return err
+	}
+	if _, err := escape.Exact(a.out).Write(result.Manifests); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintln(a.err, result.Summary())
+	if !result.Complete() {
+		return errors.Join(errSilent, errFindings)
+	}
+	return nil
+}
+
+// complete parses the flags, and returns the origins that they choose.
+func (f *convertFlags) complete() (chosen []convert.Origin, err error) {
+	if f.Gateway, err = namespacedFlag("--gateway", f.gateway); err != nil {
+		return nil, err
+	}
+	if f.configMap != "" {
+		if f.ConfigMap, err = namespacedFlag("--configmap", f.configMap); err != nil {
+			return nil, err
+		}
+	}
+	chosen = slices.DeleteFunc(slices.Clone(origins), func(o convert.Origin) bool {
+		return f.from != "" && o.Name != f.from
+	})
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("--from %s: want one of %s", f.from, originNames())
+	}
+	return chosen, nil
+}
+
+func namespacedFlag(flag, value string) (types.NamespacedName, error) {
+	namespace, name, _ := strings.Cut(value, "/")
+	if namespace == "" || name == "" || strings.Contains(name, "/") {
+		return types.NamespacedName{}, fmt.Errorf("%s %s: want NAMESPACE/NAME", flag, value)
+	}
+	return types.NamespacedName{Namespace: namespace, Name: name}, nil
+}
+
+func (f *convertFlags) read(ctx context.Context, a *replicaClient, kinds []convert.Kind) (*convert.Input, error) {
+	switch cluster := a.person.Context != "" || a.person.Kubeconfig != ""; {
+	case cluster && (len(f.files) > 0 || f.namespace != ""):
+		return nil, usageError{errors.New("-f and -n are for files: a cluster is converted as a whole")}
+	case cluster:
+		return convert.FromCluster(ctx, a.person.List, kinds, f.Progress)
+	case len(f.files) == 0:
+		f.files = []string{"-"}
+	}
+	files, err := gitops.Read(f.files, a.in)
+	if err != nil {
+		return nil, err
+	}
+	return convert.FromFiles(files, f.namespace, kinds)
+}
+
+func (f *convertFlags) writeReport(t terminal, result *convert.Result) (err error) {
+	var text bytes.Buffer
+	switch {
+	case f.report == "":
+		return result.WriteReport(t.err)
+	case filepath.Ext(f.report) == ".json":
+		err = printList(&text, "json", conversionReport{api.Version, "ConversionReport", result.Findings}, nil, "")
+	default:
+		err = result.WriteReport(&text)
+	}
+	if err != nil {
+		return err
+	}
+	if info, err := os.Lstat(f.report); err == nil && !info.Mode().IsRegular() { // such as /dev/null, or a pipe
+		to, err := os.OpenFile(f.report, os.O_WRONLY|os.O_TRUNC, 0)
+		if err != nil {
+			return err
+		}
+		_, err = text.WriteTo(to)
+		return errors.Join(err, to.Close())
+	}
+	return atomicfile.Write(f.report, text.Bytes(), 0o644)
+}
+
+// conversionProgress prints a line every two seconds, so a short conversion prints none.
+func conversionProgress(t terminal) convert.Progress {
+	last := t.now()
+	return func(stage string, done, total int) {
+		if now := t.now(); now.Sub(last) >= 2*time.Second {
+			last = now
+			_, _ = fmt.Fprintf(t.err, "%s: %d of %d\n", stage, done, total)
+		}
+	}
+}

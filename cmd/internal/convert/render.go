@@ -1,0 +1,146 @@
+package convert
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/fleetgate/fleetgate/cluster/member/manifest"
+	"github.com/fleetgate/fleetgate/cmd/internal/escape"
+)
+
+// render writes the manifests, validates them as an API server would, and collects the findings.
+func (r *Result) render(progress Progress) error {
+	var last *Notes
+	names := map[string]bool{}
+	for i, o := range r.added {
+		progress.Step("writing manifests", i, len(r.added))
+		name := nameOf(o.Unstructured)
+		switch {
+		case o.GetKind() == "Secret":
+			return fmt.Errorf("the output would contain %s, which is a bug. Report it", name)
+		case names[name]:
+			return fmt.Errorf("the output would contain %s twice. Rename %s, or convert one origin at a time with "+
+				"--from", name, o.from.object)
+		}
+		text, err := marshal(o.Object)
+		if err != nil {
+			return fmt.Errorf("writing %s: %w", name, err)
+		}
+		r.Manifests = append(r.Manifests, "---\n"...)
+		if o.from != last {
+			r.Manifests = fmt.Appendf(r.Manifests, "# From %s\n", comment(o.from.object))
+		}
+		r.Manifests, last, names[name] = append(r.Manifests, text...), o.from, true
+		validate(o.from, name, text)
+	}
+	for _, n := range r.notes {
+		r.Findings = append(r.Findings, n.findings...)
+	}
+	return nil
+}
+
+// comment keeps a name on its line, and within the characters that YAML allows.
+func comment(text string) string { return strings.Trim(fmt.Sprintf("%+q", escape.Line(text)), `"`) }
+
+func validate(from *Notes, name string, text []byte) {
+	file := manifest.Parse("", text)
+	for _, p := range file.Problems {
+		from.NotConverted("", fmt.Sprintf("an API server will refuse %s: %s: %s", name, p.Field, p.Message))
+	}
+	if len(file.Entries) > 0 && file.Entries[0].Experimental {
+		from.Different("", name+" needs the CRDs of the Gateway API's experimental channel")
+	}
+}
+
+func marshal(object Map) ([]byte, error) {
+	text, err := json.Marshal(object)
+	if err != nil {
+		return nil, err
+	}
+	var plain any
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	if err := decoder.Decode(&plain); err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	encoder.CompactSeqIndent()
+	if err := encoder.Encode(node("", plain)); err != nil {
+		return nil, err
+	}
+	err = encoder.Close()
+	return out.Bytes(), err
+}
+
+// firstKeys are written before all other keys, in this order. The others are sorted.
+var firstKeys = []string{"apiVersion", "group", "kind", "metadata", "name", "namespace", "sectionName", "labels",
+	"type", "gatewayClassName", "parentRef", "parentRefs", "targetRefs", "hostname", "hostnames", "protocol", "scheme",
+	"matches", "path", "filters", "backendRefs", "port", "requests", "per"}
+
+func compareKeys(a, b string) int {
+	rank := func(key string) uint { return uint(slices.Index(firstKeys, key)) } // -1 becomes the largest
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a, b))
+}
+
+// node returns the tree of a decoded JSON value, which is that of the given key.
+func node(key string, value any) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.ScalarNode}
+	switch v := value.(type) {
+	case Map:
+		n.Kind = yaml.MappingNode
+		for _, k := range slices.SortedFunc(maps.Keys(v), compareKeys) {
+			if v[k] != nil {
+				n.Content = append(n.Content, node("", k), node(k, v[k]))
+			}
+		}
+	case []any:
+		n.Kind = yaml.SequenceNode
+		for _, item := range v {
+			n.Content = append(n.Content, node("", item))
+		}
+	case string:
+		return stringNode(v)
+	case nil:
+		n.Value = "null"
+	default:
+		n.Value = fmt.Sprint(v)
+	}
+	if n.Kind != yaml.ScalarNode && isShort(n) &&
+		!slices.Contains([]string{"metadata", "spec", "labels", "annotations", "data"}, key) {
+		n.Style = yaml.FlowStyle
+	}
+	return n
+}
+
+// notStringInOldYAML matches what kubectl, which reads YAML 1.1, takes for a boolean, a number or a merge key.
+var notStringInOldYAML = regexp.MustCompile(`^(?i:y|n|yes|no|on|off|<<|=|[-+]?[0-9][0-9_:.]*:[0-9_.]+)$`)
+
+func stringNode(s string) *yaml.Node {
+	n := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: s}
+	if notStringInOldYAML.MatchString(s) || escape.Text(s) != s {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+	return n
+}
+
+// isShort reports whether a map or a list has only scalars, and fits on a line.
+func isShort(n *yaml.Node) bool {
+	width := 0
+	for _, c := range n.Content {
+		if c.Kind != yaml.ScalarNode || strings.Contains(c.Value, "\n") {
+			return false
+		}
+		width += len(c.Value) + 2
+	}
+	return width <= 90
+}

@@ -1,0 +1,155 @@
+package convert
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/escape"
+)
+
+// Verdict says what became of a field.
+type Verdict string
+
+// The verdicts. The last two make a conversion incomplete.
+const (
+	Exact        Verdict = "exact"
+	Different    Verdict = "different"
+	NoEffect     Verdict = "no effect" // there is nothing to convert
+	NotConverted Verdict = "not converted"
+	Denied       Verdict = "denied" // requests get 403 until a person has looked
+)
+
+// ReviewAnnotation marks an AccessPolicy that denies all requests, and says why.
+const ReviewAnnotation = "fleetgate.io/review"
+
+// Finding is the verdict on one annotation or field.
+type Finding struct {
+	Object  string  `json:"object"`
+	Source  string  `json:"source,omitempty"` // FILE:LINE
+	Field   string  `json:"field,omitempty"`  // "" = the whole object
+	Verdict Verdict `json:"verdict"`
+	Message string  `json:"message,omitempty"` // how it differs, or what to do
+}
+
+// Result is the outcome of a conversion.
+type Result struct {
+	Manifests []byte    // YAML
+	Findings  []Finding // those of one object are adjacent
+
+	notes []*Notes
+	byKey map[string]*Notes
+	added []output
+}
+
+// output is an object of the output.
+type output struct {
+	*unstructured.Unstructured
+	from *Notes
+}
+
+// Notes collects the findings about one object of the input, and what it becomes.
+type Notes struct {
+	result         *Result
+	object, source string
+	findings       []Finding
+}
+
+// About returns the notes about an object.
+func (r *Result) About(o Object) *Notes {
+	n := r.AboutText(o.String())
+	n.source = o.Source
+	return n
+}
+
+// AboutText returns the notes about something that is no object, such as defaults.
+func (r *Result) AboutText(subject string) *Notes {
+	if r.byKey == nil {
+		r.byKey = map[string]*Notes{}
+	}
+	if r.byKey[subject] == nil {
+		r.byKey[subject] = &Notes{result: r, object: subject}
+		r.notes = append(r.notes, r.byKey[subject])
+	}
+	return r.byKey[subject]
+}
+
+// Add appends an object to the output.
+func (n *Notes) Add(u *unstructured.Unstructured) {
+	n.result.added = append(n.result.added, output{u, n})
+}
+
+// Record adds a finding, unless it is known.
+func (n *Notes) Record(field string, verdict Verdict, message string) {
+	if f := (Finding{n.object, n.source, field, verdict, message}); !slices.Contains(n.findings, f) {
+		n.findings = append(n.findings, f)
+	}
+}
+
+// Exact records that a field has the same effect after the conversion.
+func (n *Notes) Exact(field string) { n.Record(field, Exact, "") }
+
+// Different records that a field is converted, and how its effect differs.
+func (n *Notes) Different(field, how string) { n.Record(field, Different, how) }
+
+// NoEffect records why a field needs no conversion.
+func (n *Notes) NoEffect(field, why string) { n.Record(field, NoEffect, why) }
+
+// NotConverted records that a field is lost, and what the user can do.
+func (n *Notes) NotConverted(field, remedy string) { n.Record(field, NotConverted, remedy) }
+
+// Deny adds an AccessPolicy that admits nobody. Without targets, it applies to the rules that name it.
+func (n *Notes) Deny(namespace, name, why string, targets ...Map) {
+	spec := Map{"addresses": Map{"deny": []string{"0.0.0.0/0", "::/0"}}}
+	if len(targets) > 0 {
+		spec["targetRefs"] = targets
+	}
+	policy := New(Fleetgate, "AccessPolicy", namespace, name, spec)
+	policy.SetAnnotations(map[string]string{ReviewAnnotation: why})
+	n.Add(policy)
+	n.Record("", Denied, fmt.Sprintf("%s. %s admits nobody until you replace its spec with the checks that you need, "+
+		"or with public: true", why, nameOf(policy)))
+}
+
+// Complete reports whether everything was converted.
+func (r *Result) Complete() bool {
+	return !slices.ContainsFunc(r.Findings, func(f Finding) bool {
+		return f.Verdict == NotConverted || f.Verdict == Denied
+	})
+}
+
+// Summary counts the manifests and the verdicts.
+func (r *Result) Summary() string {
+	counts := map[Verdict]int{}
+	for _, f := range r.Findings {
+		counts[f.Verdict]++
+	}
+	var parts []string
+	for _, v := range []Verdict{Exact, Different, NoEffect, NotConverted, Denied} {
+		parts = append(parts, fmt.Sprintf("%s: %d", v, counts[v]))
+	}
+	return fmt.Sprintf("Manifests: %d; %s.", len(r.added), strings.Join(parts, ", "))
+}
+
+// WriteReport writes the findings as text, one a line.
+func (r *Result) WriteReport(to io.Writer) error {
+	var line strings.Builder
+	w, object := bufio.NewWriterSize(escape.Exact(to), 1<<16), ""
+	for _, f := range r.Findings {
+		line.Reset()
+		if f.Object != object {
+			object = f.Object
+			line.WriteString(escape.Line(strings.TrimSuffix(f.Object+" ("+f.Source+")", " ()")) + "\n")
+		}
+		text := strings.TrimSuffix(strings.TrimPrefix(f.Field+": "+f.Message, ": "), ": ")
+		fmt.Fprintf(&line, "  %-13s  %s\n", f.Verdict, escape.Line(text))
+		if _, err := w.WriteString(line.String()); err != nil {
+			return err
+		}
+	}
+	return w.Flush()
+}
