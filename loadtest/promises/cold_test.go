@@ -163,14 +163,20 @@ func (r *rig) proxyCredentials() credentials.TransportCredentials {
 		ServerName: "xds.fleetgate", MinVersion: tls.VersionTLS13})
 }
 
+// firstXDSAddress returns where the first replica serves proxies.
+func (r *rig) firstXDSAddress() (string, error) {
+	b, err := os.ReadFile(filepath.Join(r.state, "dev.json"))
+	_, rest, _ := strings.Cut(string(b), `"xds": "`)
+	addr, _, _ := strings.Cut(rest, `"`)
+	return addr, err
+}
+
 // firstAnswer requests clusters, listeners and the listeners' routes over xDS, and returns the routes.
 func (r *rig) firstAnswer(creds credentials.TransportCredentials) (string, error) {
-	b, err := os.ReadFile(filepath.Join(r.state, "dev.json"))
+	addr, err := r.firstXDSAddress()
 	if err != nil {
 		return "", err
 	}
-	_, rest, _ := strings.Cut(string(b), `"xds": "`)
-	addr, _, _ := strings.Cut(rest, `"`)
 	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(creds),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64<<20)))
 	if err != nil {

@@ -2,8 +2,11 @@ package promises
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,8 +114,10 @@ func TestMeasureLeaks(t *testing.T) {
 		r.waitLive(ns, "web", 1, soon)
 	}
 	admin := r.adminAddresses()[0]
-	goroutines, files, streams, leads := metric(admin, "go_goroutines"), metric(admin, "process_open_fds"),
-		metric(admin, "fleetgate_xds_streams"), metric(admin, "fleetgate_raft_leader")
+	connections := r.xdsConnections()
+	goroutines, files, leads := metric(admin, "go_goroutines"), metric(admin, "process_open_fds"),
+		metric(admin, "fleetgate_raft_leader")
+	connections = min(connections, r.xdsConnections()) // an agent may be passing through, in search of its Envoy
 	generation := int64(1)
 	change := func() {
 		generation++
@@ -133,25 +138,44 @@ func TestMeasureLeaks(t *testing.T) {
 		change()
 		r.back(victim, pid)
 	}
-	// What a replica takes over from a killed peer is not a leak: a stream (eight goroutines, one file), or the
-	// leadership (replication to two peers, planning, status).
+	// What a replica takes over from a killed peer is not a leak: the connection of an Envoy or its agent (eight
+	// goroutines, one file), or the leadership (replication to two peers, planning, status).
+	const clients = 4 // two Envoys, each with an agent
 	for begin := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		// Ignore streams and leadership that the replica had at the start and has lost since: they may have used fewer
-		// resources than these limits.
+		// Ignore connections and leadership that the replica had at the start and has lost since: they may have used
+		// fewer resources than these limits.
 		led := max(0, metric(admin, "fleetgate_raft_leader")-leads)
-		more, g, f := max(0, metric(admin, "fleetgate_xds_streams")-streams), metric(admin, "go_goroutines"),
-			metric(admin, "process_open_fds")
+		more := max(0, min(clients, r.xdsConnections())-connections)
+		g, f := metric(admin, "go_goroutines"), metric(admin, "process_open_fds")
 		if g <= goroutines+8*more+24*led+4 && f <= files+more+8*led+4 {
 			break
 		}
 		if time.Since(begin) > soon {
-			t.Errorf("%v goroutines and %v files after %d changes and %d kills; %v and %v before (%v more streams, "+
-				"%v more leadership)", g, f, changes, kills, goroutines, files, more, led)
+			t.Errorf("%v goroutines and %v files after %d changes and %d kills; %v and %v before (%v more "+
+				"connections, %v more leadership)", g, f, changes, kills, goroutines, files, more, led)
 			break
 		}
 	}
 	row(t, "goroutines, files of a replica", "%v, %v before; %v, %v after %d changes and %d kills", goroutines, files,
 		metric(admin, "go_goroutines"), metric(admin, "process_open_fds"), changes, kills)
+}
+
+// xdsConnections counts the connections that the first replica has accepted on its xDS port.
+func (r *rig) xdsConnections() float64 {
+	address, err := r.firstXDSAddress()
+	table, err2 := os.ReadFile("/proc/net/tcp")
+	if err := errors.Join(err, err2); err != nil {
+		r.t.Fatal(err)
+	}
+	const established = "01"
+	local := fmt.Sprintf(":%04X", netip.MustParseAddrPort(address).Port())
+	peers := map[string]bool{} // the kernel may repeat a line while the table changes
+	for line := range strings.Lines(string(table)) {
+		if f := strings.Fields(line); len(f) > 3 && strings.HasSuffix(f[1], local) && f[3] == established {
+			peers[f[2]] = true
+		}
+	}
+	return float64(len(peers))
 }
 
 // back waits until a killed replica runs again as a new process and has caught up with the group, and the leader
