@@ -162,9 +162,12 @@ func (c *cache) join(s *Controller) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var events []event.Event
+	now := time.Now()
 	for id, o := range c.objects {
 		if s.isRelevant(id) && (!translate.Borrowed(id.Kind) || Contains(s.shard, id.Namespace)) {
-			events = append(events, eventOf(id, o))
+			e := eventOf(id, o)
+			e.By = c.recent.author(e, now) // the previous owner may not have proposed that change
+			events = append(events, e)
 		}
 	}
 	for id := range c.unknown {
@@ -173,7 +176,7 @@ func (c *cache) join(s *Controller) {
 		}
 	}
 	c.subs[s] = true
-	s.turn.quiet.Store(!c.recent.changed(s.shard, time.Now()))
+	s.turn.quiet.Store(!c.recent.changed(s.shard, now))
 	s.deliver(events, c.synced)
 }
 

@@ -15,23 +15,43 @@ import (
 // recentFor is how long a change may have waited for its shard's next owner.
 const recentFor = 15 * time.Second
 
-// recent holds when an object of each namespace last changed. It forgets those that were longer ago than recentFor.
+// recent holds when an object of each namespace last changed, and who changed each object. It forgets changes that were
+// longer ago than recentFor.
 type recent struct {
-	newer, older map[string]time.Time
+	newer, older changes
 	since        time.Time // when newer was begun
 }
 
-func (r *recent) note(namespace string, now time.Time) {
+type changes struct {
+	times   map[string]time.Time // by namespace
+	authors map[event.Ref]string
+}
+
+func (r *recent) note(e event.Event, now time.Time) {
 	if now.Sub(r.since) > recentFor {
-		r.newer, r.older, r.since = map[string]time.Time{}, r.newer, now
+		r.newer, r.older, r.since = changes{map[string]time.Time{}, map[event.Ref]string{}}, r.newer, now
 	}
-	r.newer[namespace] = now
+	r.newer.times[compiledIn(e)] = now
+	delete(r.older.authors, e.Ref())
+	if delete(r.newer.authors, e.Ref()); e.By != "" {
+		r.newer.authors[e.Ref()] = e.By
+	}
+}
+
+// author returns who has changed an object recently, "" if that is unknown.
+func (r *recent) author(e event.Event, now time.Time) string {
+	for _, c := range []changes{r.newer, r.older} {
+		if by := c.authors[e.Ref()]; by != "" && now.Sub(c.times[compiledIn(e)]) <= recentFor {
+			return by
+		}
+	}
+	return ""
 }
 
 // changed reports whether an object of a shard has changed recently.
 func (r *recent) changed(s store.Shard, now time.Time) bool {
-	for _, changes := range []map[string]time.Time{r.newer, r.older} {
-		for namespace, at := range changes {
+	for _, times := range []map[string]time.Time{r.newer.times, r.older.times} {
+		for namespace, at := range times {
 			if now.Sub(at) <= recentFor && Contains(s, namespace) {
 				return true
 			}
@@ -52,7 +72,7 @@ func compiledIn(e event.Event) string {
 func (c *cache) noteChanges(events []event.Event) {
 	now := time.Now()
 	for _, e := range events {
-		c.recent.note(compiledIn(e), now)
+		c.recent.note(e, now)
 	}
 	for s := range c.subs {
 		own := func(e event.Event) bool { return Contains(s.shard, compiledIn(e)) }

@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/event"
 )
@@ -69,5 +71,34 @@ func TestShardsWithRecentChangesAreNotQuiet(t *testing.T) {
 			t.Errorf("quiet after a change long ago: %t, just before: %t, just after: %t", old.turn.quiet.Load(),
 				before.turn.quiet.Load(), after.turn.quiet.Load())
 		}
+	})
+}
+
+// TestNewOwnerKnowsRecentAuthors: the history names the author of an edit that falls between two owners of its shard.
+func TestNewOwnerKnowsRecentAuthors(t *testing.T) {
+	s := newSingle(t)
+	synctest.Test(t, func(t *testing.T) {
+		m := NewManager(Config{Session: "a@1", Store: s.db, Proposer: s, Logger: slog.New(slog.DiscardHandler)})
+		edit := func(by string) {
+			m.Observe("c", []event.Event{{Kind: "HTTPRoute", Namespace: "shop", Name: "r", By: by,
+				Object: &gatewayv1.HTTPRoute{}}}, true)
+		}
+		expect := func(want string) {
+			t.Helper()
+			c := newController(store.Shard{Cluster: "c", From: store.Hash("shop"), To: store.Hash("shop") + 1}, m)
+			m.cacheOf("c").join(c)
+			if len(c.queue) != 1 || c.queue[0].By != want {
+				t.Errorf("a new owner gets %+v, want the author %q", c.queue, want)
+			}
+		}
+		edit("the first list")
+		expect("")
+		edit("ann")
+		expect("ann")
+		edit("")
+		expect("")
+		edit("bob")
+		time.Sleep(recentFor + time.Second)
+		expect("")
 	})
 }
