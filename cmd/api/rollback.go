@@ -29,4 +29,6 @@ type RollbackAnswer struct {
 	RolledBack bool   `json:"rolledBack,omitempty"` // false = the route is served as its cluster has it
 	// Problems say why requests fail with the version that is now served.
 	Problems []string `json:"problems,omitempty"`
+	// Differences are those from the version that is served now: only of POST /v1/rollback/preview.
+	Differences []string `json:"differences,omitempty"`
 }

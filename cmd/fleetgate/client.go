@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os/user"
 	"strings"
 	"unicode"
 
@@ -40,6 +41,17 @@ func (a *replicaClient) client() *client.Client {
 		a.group.Retries = 2 // one for each other replica
 	}
 	return &a.group
+}
+
+// login returns the name of who runs the command, "" = unknown.
+func (t terminal) login() string {
+	if name := t.getenv("USER"); name != "" {
+		return name
+	}
+	if who, err := user.Current(); err == nil {
+		return who.Username
+	}
+	return ""
 }
 
 // servers returns the admin addresses to try, in order.

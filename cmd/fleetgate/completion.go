@@ -75,7 +75,7 @@ func argumentNames(command string, given int) (namesIn, bool) {
 		all = []namesIn{gateways().names().bare()}
 	case "proxy show", "proxy config":
 		all = []namesIn{proxies().names()}
-	case "replica drain":
+	case "replica drain", "replica transfer":
 		all = []namesIn{replicas().names()}
 	case "shard move":
 		all = []namesIn{shards().names(), replicas().names()}
@@ -97,7 +97,7 @@ func addCompletions(root *cobra.Command, a *replicaClient) {
 		return offer(registration.ContextNames(a.person.Kubeconfig), typed)
 	}
 	flags := map[string]namesIn{"cluster": memberClusters().names(), "gateway": gateways().names().bare(),
-		"namespace": {api.NoObjects, namespaceNames}}
+		"namespace": {api.NoObjects, namespaceNames}, "replica": replicas().names()}
 	var visit func(cmd *cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		command := strings.TrimPrefix(cmd.CommandPath(), root.CommandPath()+" ")

@@ -22,8 +22,9 @@ func newHistoryCommand(a *replicaClient) *cobra.Command {
 		Short: "Show what changed, in all member clusters",
 		Long: "Show what changed in the configuration of the Envoys, in all member clusters, newest first. BY is the\n" +
 			"field manager that made the change, such as kubectl or argocd-controller, or the file in a directory of\n" +
-			"manifests, or the user who rolled a route back. It is empty if that is unknown, as for deletions, or if the\n" +
-			"reason is a change of another object. On Kubernetes, your user needs the ClusterRole fleetgate-operate.\n\n" +
+			"manifests. It is empty if that is unknown, as for deletions, or if the reason is a change of another\n" +
+			"object. What operators do with this program is listed too, with their user names. On Kubernetes, your\n" +
+			"user needs the ClusterRole fleetgate-operate.\n\n" +
 			"LIVE says how many proxies have acknowledged the change, and how long after it reached a replica\n" +
 			"the last one did; -o wide shows the stages. The leader keeps this in memory, so it is <unknown> for\n" +
 			"changes from before the last change of leader.\n\n" +
@@ -37,6 +38,7 @@ func newHistoryCommand(a *replicaClient) *cobra.Command {
 	f.addFilters(cmd)
 	fs := cmd.Flags()
 	fs.StringVar(&q.Host, "host", "", "only what may serve this host, with its Services, certificates and policies")
+	fs.BoolVar(&q.Actions, "actions", false, "only the actions of operators, such as rollbacks and backups")
 	fs.DurationVar(&since, "since", 0, "only changes of this last period, such as 1h (default: all)")
 	fs.IntVar(&q.Limit, "limit", 50, "how many changes to show at most")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -61,6 +63,9 @@ func newHistoryCommand(a *replicaClient) *cobra.Command {
 		q.Limit++ // shows whether there are more
 		if err := a.client().Read(cmd.Context(), "/v1/history?"+q.Encode(), &found.Items); err != nil {
 			return a.explain(err)
+		}
+		if q.Actions { // a replica of an earlier release does not select them
+			found.Items = slices.DeleteFunc(found.Items, func(c api.Change) bool { return c.Operation == "" })
 		}
 		if len(found.Items) == 0 { // namespaces and clusters in the history may be gone, so only no result is suspicious
 			if err := f.check(v); err != nil {
@@ -95,7 +100,7 @@ func named(arg string, q *api.HistoryQuery) error {
 func historyTable(items []api.Change, now time.Time, s scope, all bool) *table.Table {
 	t := &table.Table{Head: append([]string{"INDEX", "TIME", "LIVE"}, s.head("OBJECT", "BY", "CHANGE")...)}
 	for _, c := range items {
-		object := c.Kind + " " + c.Name
+		object := strings.TrimSpace(c.Kind + " " + c.Name)
 		if c.Namespace != "" && c.Kind != "Namespace" {
 			object = c.Kind + " " + c.Namespace + "/" + c.Name
 		}

@@ -17,7 +17,7 @@ func newReplicaCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "replica", Aliases: []string{"replicas"}, Short: "List, drain and remove replicas",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	cmd.AddCommand(replicas().command(a), newReplicaDrain(a), newReplicaRemoveCommand())
+	cmd.AddCommand(replicas().command(a), newReplicaDrain(a), newReplicaTransfer(a), newReplicaRemoveCommand())
 	return cmd
 }
 

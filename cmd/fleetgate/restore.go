@@ -152,7 +152,10 @@ func (o restoreOptions) writeFiles(t terminal, b *backup.Backup, dataDir string,
 	if err := backup.WriteKeys(b.Keys, keyFile); err != nil {
 		return fmt.Errorf("writing the keys: %w", err)
 	}
-	return replica.DataDir(dataDir).RequestRestore(b.Store())
+	if err := replica.DataDir(dataDir).RequestRestore(b.Store()); err != nil {
+		return err
+	}
+	return replica.DataDir(dataDir).RecordRestore(t.login())
 }
 
 func (o restoreOptions) intoCluster(ctx context.Context, a *replicaClient, b *backup.Backup) error {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os/user"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/client"
+	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/rollout"
 )
 
@@ -21,6 +21,7 @@ import (
 func newRollbackCommand(a *replicaClient) *cobra.Command {
 	var q api.RollbackRequest
 	var duration, timeout time.Duration
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "rollback KIND/NAME",
 		Short: "Serve an earlier version of a route at once",
@@ -44,6 +45,7 @@ func newRollbackCommand(a *replicaClient) *cobra.Command {
 	fs.StringVar(&q.Reason, "reason", "", "shown in the status of the route")
 	fs.BoolVar(&q.Undo, "undo", false, "serve the newest version again")
 	fs.BoolVar(&q.Force, "force", false, "serve the earlier version even if requests will fail with it")
+	fs.BoolVar(&dryRun, "dry-run", false, "only show what would be served, and what differs from now")
 	fs.DurationVar(&timeout, "timeout", time.Minute, "how long to wait for the proxies")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		kind, name, _ := strings.Cut(args[0], "/")
@@ -58,11 +60,8 @@ func newRollbackCommand(a *replicaClient) *cobra.Command {
 		case q.Undo && (q.To != 0 || duration != 0 || q.Reason != ""):
 			return usageError{errors.New("--undo takes none of --to, --for and --reason")}
 		}
-		q.Seconds, q.By = int64(duration/time.Second), a.getenv("USER")
-		if who, err := user.Current(); q.By == "" && err == nil {
-			q.By = who.Username
-		}
-		return a.rollBack(cmd.Context(), q, timeout)
+		q.Seconds, q.By = int64(duration/time.Second), a.login()
+		return a.rollBack(cmd.Context(), q, timeout, dryRun)
 	}
 	return cmd
 }
@@ -78,7 +77,7 @@ func (r rollback) String() string {
 }
 
 // rollBack rolls a route back in each member cluster that the request means, and then waits for the proxies of all.
-func (a *replicaClient) rollBack(ctx context.Context, q api.RollbackRequest, timeout time.Duration) error {
+func (a *replicaClient) rollBack(ctx context.Context, q api.RollbackRequest, timeout time.Duration, dryRun bool) error {
 	routes, err := a.routesNamed(ctx, q)
 	if err != nil {
 		return err
@@ -87,6 +86,9 @@ func (a *replicaClient) rollBack(ctx context.Context, q api.RollbackRequest, tim
 		return usageError{fmt.Errorf("%d member clusters have this route, and its newest changes there may differ: name "+
 			"one with --cluster, or roll all of them back to an index of `fleetgate history %s/%s` with --to", len(routes),
 			strings.ToLower(q.Kind), q.Name)}
+	}
+	if dryRun {
+		return a.previewRollbacks(ctx, q, routes)
 	}
 	var accepted []rollback
 	var errs []error
@@ -105,6 +107,32 @@ func (a *replicaClient) rollBack(ctx context.Context, q api.RollbackRequest, tim
 	end := a.now().Add(timeout)
 	for _, r := range accepted {
 		errs = append(errs, a.confirmRollback(ctx, r, max(end.Sub(a.now()), 0)))
+	}
+	return errors.Join(errs...)
+}
+
+// previewRollbacks prints what a request would do to routes. It has a path of its own, because a replica of an earlier
+// release would ignore a field that asks for a dry run.
+func (a *replicaClient) previewRollbacks(ctx context.Context, q api.RollbackRequest, routes []api.Route) error {
+	var errs []error
+	for _, route := range routes {
+		r := rollback{RollbackRequest: q}
+		r.Cluster, r.Namespace = route.Cluster, route.Namespace
+		body, err := a.change(ctx, "/v1/rollback/preview", r.RollbackRequest)
+		if err == nil {
+			err = json.Unmarshal(body, &r.answer)
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", r, err))
+			continue
+		}
+		_, _ = fmt.Fprintf(a.out, "%s: %s (dry run)\n", r, r.answer.Serves)
+		for _, difference := range r.answer.Differences {
+			_, _ = fmt.Fprintln(a.out, " ", escape.Line(difference))
+		}
+		for _, problem := range r.answer.Problems {
+			a.notice("%s: requests would fail: %s", r, problem)
+		}
 	}
 	return errors.Join(errs...)
 }

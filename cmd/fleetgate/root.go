@@ -49,7 +49,7 @@ func newRootCommand(t terminal) *cobra.Command {
 	// A command with a --timeout of its own hides this one.
 	pf.DurationVar(&a.group.Timeout, "timeout", client.DefaultTimeout, "how long to wait for one replica's answer")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		a.findsNamespace = !pf.Changed("system-namespace")
+		a.findsNamespace, a.group.User = !pf.Changed("system-namespace"), t.login()
 		if a.group.Timeout <= 0 {
 			return usageError{fmt.Errorf("--timeout %s: want a duration above zero, such as 5s", a.group.Timeout)}
 		}
@@ -60,7 +60,8 @@ func newRootCommand(t terminal) *cobra.Command {
 		newStatusCommand(a), newWaitCommand(a), newHealthCommand(a),
 		newExplainCommand(a), newDriftCommand(a), newHistoryCommand(a), newRollbackCommand(a),
 		newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a), newProxyCommand(a),
-		newReplicaCommand(a), newShardCommand(a), newDeletionsCommand(a), newClusterCommand(a),
+		newReplicaCommand(a), newShardCommand(a), newLogLevelCommand(a),
+		newDeletionsCommand(a), newClusterCommand(a),
 		newUpgradeCommand(a), newKeysCommand(a), newBackupCommand(a), newRestoreCommand(a), newStoreCommand(t),
 		newRecoverCommand(t), newConvertCommand(a), newTranslateCommand(t), newVersionCommand(a),
 	)

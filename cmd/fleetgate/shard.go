@@ -141,6 +141,11 @@ func (a *replicaClient) replicaNamed(ctx context.Context, name string) (string, 
 	if err != nil {
 		return "", err
 	}
+	return replicaIn(v, name)
+}
+
+// replicaIn is like replicaNamed, for the replicas of a view.
+func replicaIn(v api.View, name string) (string, error) {
 	var known []string
 	for _, r := range v.Replicas {
 		if pod := r.ID[:max(0, strings.LastIndex(r.ID, "-"))]; r.ID == name || pod == name {

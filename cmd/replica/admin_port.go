@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"path/filepath"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -67,7 +66,7 @@ func (r *replica) openAdmin(port *admin.Server) {
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: r.liveness}
 	r.views = admin.Views{Compose: r.view, Following: r.following, Proxies: r.xds.Proxies,
 		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.news.Wait() }}
-	waiting := filepath.Join(r.cfg.DataDir, "actions.json")
+	waiting := DataDir(r.cfg.DataDir).actions()
 	if r.cfg.EdgeOf != "" { // it cannot write to the group's history
 		waiting = ""
 	}

@@ -95,6 +95,8 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 	return []admin.Endpoint{
 		{Route: "POST /v1/rollback", Needs: admin.Operate, About: "Serves an earlier version of a route, or ends that.",
 			Handler: admin.Change(r.requestRollback, admin.RecordedByTheStore)},
+		{Route: "POST /v1/rollback/preview", Needs: admin.Operate, About: "What a rollback would serve.",
+			Handler: admin.Inquiry(r.previewRollback)},
 		{Route: "POST /v1/deletions/release", Needs: admin.Operate, About: "Confirms deletions that are held back.",
 			Handler: admin.Change(r.confirmDeletions, admin.Released)},
 		{Route: "POST /v1/shards/place", Needs: admin.Operate,
@@ -104,8 +106,7 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			Handler: admin.Change(committing(r, r.drain), admin.Drained),
 			About:   "Moves all shards away from a replica, or ends that."},
 		{Route: "POST /v1/replicas/transfer", Needs: admin.Operate, About: "Makes another replica the leader.",
-			Handler: admin.Change(admin.OnLeader[api.TransferRequest, admin.None](r.membership, transferCall),
-				admin.Transferred)},
+			Handler: admin.Change(r.requestTransfer, admin.Transferred)},
 		{Route: "POST /v1/upgrade/finish", Needs: admin.Operate, About: "Raises the [format level](formats.md).",
 			Handler: admin.Change(admin.OnLeader[api.FinishRequest, api.Format](r.membership, finishCall),
 				admin.Finished)},

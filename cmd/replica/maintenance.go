@@ -56,6 +56,15 @@ func (r *replica) drain(ctx context.Context, q api.DrainRequest) error {
 
 const transferCall = "transfer-leadership"
 
+// requestTransfer asks the leader to hand leadership on. Its answer is lost if the new leader is known first.
+func (r *replica) requestTransfer(ctx context.Context, q api.TransferRequest) (admin.None, error) {
+	none, err := admin.OnLeader[api.TransferRequest, admin.None](r.membership, transferCall)(ctx, q)
+	if err != nil && r.joined() && q.Replica != "" && r.leaderID() == q.Replica {
+		return none, nil
+	}
+	return none, err
+}
+
 // transfer hands leadership to another replica, on the leader.
 func (r *replica) transfer(ctx context.Context, q api.TransferRequest) (none admin.None, err error) {
 	drained := func(rep store.Replica) bool { return rep.ID == q.Replica && rep.Drained }

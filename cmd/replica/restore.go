@@ -31,6 +31,8 @@ type DataDir string
 
 func (d DataDir) store() string { return filepath.Join(string(d), "store") }
 
+func (d DataDir) actions() string { return filepath.Join(string(d), "actions.json") }
+
 // Check inspects the directory without changing it.
 func (d DataDir) Check() (store.Summary, error) {
 	s, err := group.CheckStore(d.store())
@@ -42,6 +44,11 @@ func (d DataDir) Check() (store.Summary, error) {
 
 // RequestRestore makes the replica begin with a store's file at its next start.
 func (d DataDir) RequestRestore(file io.Reader) error { return group.RequestRestore(d.store(), file) }
+
+// RecordRestore makes the replica add to the history, at its next start, that a user has restored a backup.
+func (d DataDir) RecordRestore(user string) error {
+	return admin.Leave(d.actions(), "restore", user, admin.Restored)
+}
 
 // CheckUnused returns an error unless a directory is missing or empty.
 func CheckUnused(dir string) error {

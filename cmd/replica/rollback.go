@@ -12,7 +12,20 @@ import (
 )
 
 // requestRollback carries out an operator's request to begin or end a rollback.
-func (r *replica) requestRollback(ctx context.Context, q api.RollbackRequest) (answer api.RollbackAnswer, err error) {
+func (r *replica) requestRollback(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
+	return r.askVersions(ctx, q, (*converge.Versions).RollBack)
+}
+
+// previewRollback returns what requestRollback would do.
+func (r *replica) previewRollback(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
+	return r.askVersions(ctx, q, (*converge.Versions).Preview)
+}
+
+// rollbackMethod is RollBack or Preview.
+type rollbackMethod func(*converge.Versions, context.Context, api.RollbackRequest, uint64) (api.RollbackAnswer, error)
+
+func (r *replica) askVersions(ctx context.Context, q api.RollbackRequest, do rollbackMethod) (answer api.RollbackAnswer,
+	err error) {
 	if len(q.Reason) > api.MaxReason {
 		return answer, admin.Errorf(http.StatusBadRequest, "the reason is longer than %d bytes", api.MaxReason)
 	}
@@ -22,7 +35,7 @@ func (r *replica) requestRollback(ctx context.Context, q api.RollbackRequest) (a
 	err = r.accept(ctx, func(short context.Context) error {
 		newest, err := r.group.AskCommitIndex(short)
 		if err == nil {
-			answer, err = r.versions.RollBack(ctx, q, newest)
+			answer, err = do(r.versions, ctx, q, newest)
 		}
 		if errors.As(err, new(converge.Refusal)) {
 			return unknownName{err}

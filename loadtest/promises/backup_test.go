@@ -14,6 +14,7 @@ import (
 // backup, and serves a route that was created after it.
 func TestBackupOfDev(t *testing.T) {
 	long(t)
+	t.Setenv("USER", "ann")
 	commands, err := readme.Section("../../deploy/docs/backup.md", "## Back up and restore without Kubernetes")
 	if err != nil {
 		t.Fatal(err)
@@ -49,6 +50,7 @@ func TestBackupOfDev(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", c.Line, err, out)
 		}
 	}
+	r.says("ann   took a backup", "history", "--actions")
 	r.stop()
 	r.save("later.yaml", route("default", "later", "/later", "b"))
 	r.state, r.admins = filepath.Join(dir, "restored"), nil
@@ -57,6 +59,7 @@ func TestBackupOfDev(t *testing.T) {
 	answers("/later", "b")
 	answers("/shop", "a")
 	r.says("INC-311", "status")
+	r.says("ann   restored a backup", "history", "--actions")
 	r.says("name: a -> b", "history", "httproute/shop")
 	r.until("three replicas continue the log of the group", soon, func() bool {
 		v, err := r.view()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -117,6 +118,9 @@ func (d desk) losesAndRestores() {
 	if out := d.person("history", "httproute/rolled"); !strings.Contains(out, "INC-311") {
 		d.Errorf("the history is lost:\n%s", out)
 	}
+	d.until("the history says who has restored the backup", func() bool {
+		return regexp.MustCompile(`fleetgate-cli\)? +restored a backup`).MatchString(d.person("history", "--actions"))
+	})
 	if now := home.proxyPods() + away.proxyPods(); now != proxies {
 		d.Errorf("Envoys or edge replicas were replaced or restarted:\n%s\nbecame\n%s", proxies, now)
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,6 +54,9 @@ func TestMeasureUpgrade(t *testing.T) {
 	u.says("you can still go back", "status")
 	u.whileRoutesChange("## Finish")
 	u.says("format level 5: no upgrade is left", "upgrade", "status")
+	u.until("the history says who has finished the upgrade", func() bool {
+		return regexp.MustCompile(`fleetgate-cli\)? +finished the`).MatchString(u.operator("history", "--actions"))
+	})
 	u.remembers(before)
 	u.vaultAnswers(http.StatusForbidden)
 	u.records("level-5")
@@ -208,7 +212,7 @@ func (u *upgrade) memory() (m memory) {
 		if isNew {
 			m.new++
 		}
-		return isNew || c.Name == "vault"
+		return isNew || c.Name == "vault" || c.Operation == "upgrade/finish"
 	})
 	for _, c := range clusters.Items {
 		if c.Registration != nil {

@@ -34,11 +34,27 @@ func (c *call) entry(by user, a Action) *store.ActionCommand {
 	if a.Note == "" || a.Routine && by.String() == "" {
 		return nil
 	}
+	return commandOf(strings.TrimPrefix(c.endpoint.Path(), "/v1/"), by.String(), a)
+}
+
+func commandOf(operation, by string, a Action) *store.ActionCommand {
 	const longest = 500 // names and notes contain parts of the request
-	return &store.ActionCommand{Time: time.Now().Unix(), By: shortened(by.String(), longest),
+	return &store.ActionCommand{Time: time.Now().Unix(), By: shortened(by, longest),
 		Cluster: shortened(a.Cluster, longest), Note: shortened(a.Note, longest),
-		Action: store.Action{ID: rand.Text(), Operation: strings.TrimPrefix(c.endpoint.Path(), "/v1/"), Kind: a.Kind,
-			Name: shortened(a.Name, longest)}}
+		Action: store.Action{ID: rand.Text(), Operation: operation, Kind: a.Kind, Name: shortened(a.Name, longest)}}
+}
+
+// Leave writes the file of a Journal with one action, for a replica that does not run yet.
+func Leave(file, operation, by string, a Action) error {
+	return save(file, []*store.ActionCommand{commandOf(operation, by, a)})
+}
+
+func save(file string, pending []*store.ActionCommand) error {
+	b, err := json.Marshal(pending)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(file, b, 0o600)
 }
 
 // Journal writes the actions of operators to the log, and from format level 5 to the history. Some actions work without
@@ -110,8 +126,10 @@ func (j *Journal) recordAfterRestart(a *store.ActionCommand) {
 }
 
 func (j *Journal) add(a *store.ActionCommand) {
-	j.log.Info("an operator has acted", "user", a.By, "operation", a.Action.Operation, "kind", a.Action.Kind,
-		"name", a.Action.Name, "note", a.Note)
+	line := slog.NewRecord(time.Now(), slog.LevelInfo, "an operator has acted", 0)
+	line.Add("user", a.By, "operation", a.Action.Operation, "kind", a.Action.Kind, "name", a.Action.Name,
+		"note", a.Note)
+	_ = j.log.Handler().Handle(context.Background(), line) // whatever the log level, which operators can change
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
@@ -132,11 +150,7 @@ func (j *Journal) isPending(a *store.ActionCommand) bool {
 // replace sets and saves the pending actions. The caller holds mu.
 func (j *Journal) replace(pending []*store.ActionCommand) {
 	j.pending = pending
-	b, err := json.Marshal(pending)
-	if err == nil {
-		err = atomicfile.Write(j.file, b, 0o600)
-	}
-	if err != nil {
+	if err := save(j.file, pending); err != nil {
 		j.log.Warn("cannot save the actions that wait for the history", "err", err)
 	}
 	j.changed.Fire()

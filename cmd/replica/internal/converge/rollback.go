@@ -26,7 +26,7 @@ func (v *Versions) RollBack(ctx context.Context, q api.RollbackRequest, committe
 	if err = v.Pipeline.Await(ctx, committed); err == nil {
 		answer, err = v.rollBack(ctx, key, q)
 	}
-	if err == nil && v.Pipeline.Await(ctx, answer.Index) == nil {
+	if err == nil && !v.dryRun && v.Pipeline.Await(ctx, answer.Index) == nil {
 		rec, _ := v.Store.Get(key) // the change is made, whether or not this can be read
 		answer.Problems = v.problemsOf(key, Served(rec))
 	}
@@ -81,14 +81,19 @@ func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackR
 
 // undo ends a rollback at the request of an operator.
 func (v *Versions) undo(ctx context.Context, rec *store.Record, by string) (api.RollbackAnswer, error) {
+	answer := api.RollbackAnswer{Serves: "the newest version is served"}
+	if rec.Absent {
+		answer.Serves = "it is deleted again"
+	}
+	if v.dryRun {
+		return v.previewed(ctx, rec.Key, routeVersionsOf(rec).newest, answer)
+	}
 	res, err := v.endRollback(ctx, rec, by, "the rollback was undone")
 	if err == nil && res.Code != "" {
 		err = refused("its rollback has changed in the meantime: see fleetgate history")
 	}
-	if rec.Absent {
-		return api.RollbackAnswer{Serves: "it is deleted again", Index: res.Index}, err
-	}
-	return api.RollbackAnswer{Serves: "the newest version is served", Index: res.Index}, err
+	answer.Index = res.Index
+	return answer, err
 }
 
 // amend answers a request to roll back a route that is rolled back. It can change the reason and the end.
@@ -108,6 +113,9 @@ func (v *Versions) amend(ctx context.Context, rec *store.Record, q api.RollbackR
 // begin puts a prepared rollback in force.
 func (v *Versions) begin(ctx context.Context, key record.Key, back store.Rollback, t terms,
 	by string) (none api.RollbackAnswer, err error) {
+	if v.dryRun {
+		return v.previewed(ctx, key, &back.Content, api.RollbackAnswer{Serves: t.serves(), RolledBack: true})
+	}
 	back.Until, back.Reason = t.until, t.String()
 	res, err := v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: key, Rollback: &back,
 		Time: time.Now().Unix(), By: by, Why: back.Reason}})

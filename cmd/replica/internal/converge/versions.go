@@ -25,6 +25,8 @@ type Versions struct {
 	Group    shard.Proposer
 	Shards   *shard.Manager // resolves the references of earlier versions
 	Log      *slog.Logger
+
+	dryRun bool // see Preview
 }
 
 // Maintain pins records that proxies reject, and removes pins of content that has changed. If proxies also reject a
