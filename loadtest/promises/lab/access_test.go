@@ -8,12 +8,14 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 )
 
@@ -38,10 +40,13 @@ func (b bench) asksWhoIsThere() {
 	defer client.CloseIdleConnections()
 	replica := "https://" + pod.Status.PodIP + ":9901"
 	ask := func(method, page, token string) int {
-		request, err := http.NewRequestWithContext(b.Context(), method, replica+page, nil)
+		request, err := http.NewRequestWithContext(b.Context(), method, replica+page,
+			strings.NewReader(`{"level": "default"}`))
 		if err != nil {
 			b.Fatal(err)
 		}
+		request.Header.Set("Content-Type", "application/json")
+		request.Header.Set(api.UserHeader, "another")
 		if token != "" {
 			request.Header.Set("Authorization", "Bearer "+token)
 		}
@@ -70,12 +75,19 @@ func (b bench) asksWhoIsThere() {
 			http.StatusUnauthorized},
 		{"a service account without rights", "GET", "/v1/view", nobody, http.StatusForbidden},
 		{"a scraper", "GET", "/metrics", scraper, http.StatusOK},
+		{"a scraper", "GET", "/v1/openapi.json", scraper, http.StatusOK},
 		{"a scraper that wants to change something", "POST", "/v1/clusters/remove", scraper, http.StatusForbidden},
 	} {
 		if got := ask(c.method, c.page, c.token); got != c.want {
 			b.Errorf("%s: %s %s is answered by %d, want %d", c.who, c.method, c.page, got, c.want)
 		}
 	}
+	operator := b.kubectl("-n", install.Namespace, "create", "token", "fleetgate")
+	b.until("the history names the owner of a token, and not whom the client states", func() bool {
+		ask("POST", "/v1/log-level", operator)
+		out, _ := b.try("-n", install.Namespace, "exec", "fleetgate-0", "--", "fleetgate", "history", "--actions")
+		return strings.Contains(out, "system:serviceaccount:"+install.Namespace+":fleetgate ")
+	})
 }
 
 // hasPolicy checks the policy against the labels of the pods in the cluster.

@@ -97,6 +97,12 @@ func (u *upgrade) must(err error) {
 
 // shell runs a line with the command line of an image, and answers its questions with yes.
 func (u *upgrade) shell(of kubelet.Image, line string) error {
+	_, err := u.output(of, line)
+	return err
+}
+
+// output is like shell, and returns what the line prints.
+func (u *upgrade) output(of kubelet.Image, line string) (string, error) {
 	file := filepath.Join(u.dir, rand.Text())
 	script := fmt.Sprintf("cd %s; PATH=%s:$PATH; yes | timeout %.0f %s > %s 2>&1", u.dir,
 		filepath.Dir(filepath.Join(of.Root, build.ProgramInImage)), bound.Seconds(),
@@ -107,7 +113,18 @@ func (u *upgrade) shell(of kubelet.Image, line string) error {
 	if err == nil && code != 0 {
 		err = fmt.Errorf("%s: exit code %d", line, code)
 	}
-	return err
+	return string(out), err
+}
+
+// speaksWith checks that the command line of an image reads from the replicas, and prints their errors as sentences.
+func (u *upgrade) speaksWith(of kubelet.Image) {
+	u.Helper()
+	for line, want := range map[string]string{"history httproute/undone": "rolled back", "route list": "undone",
+		"cluster rotate north": `: there is no registered member cluster "north"`} {
+		if out, _ := u.output(of, "fleetgate --context home "+line); !strings.Contains(out, want) {
+			u.Errorf("fleetgate %s does not say %q:\n%s", line, want, out)
+		}
+	}
 }
 
 var applied = regexp.MustCompile(`.* serverside-applied\n`)

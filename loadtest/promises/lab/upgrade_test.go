@@ -32,6 +32,7 @@ func TestMeasureUpgrade(t *testing.T) {
 	u.getsEdge(away)
 	u.rollsBack()
 	u.records("7663c32")
+	u.speaksWith(u.r.State().Images["fleetgate"])
 	stopTrying := u.triesVault()
 	defer stopTrying()
 	before := u.memory()
@@ -60,6 +61,7 @@ func TestMeasureUpgrade(t *testing.T) {
 	u.remembers(before)
 	u.vaultAnswers(http.StatusForbidden)
 	u.records("level-5")
+	u.speaksWith(u.release.Image)
 	stopTrying()
 	u.opensVault()
 	if measuring {
