@@ -52,16 +52,16 @@ var (
 	ErrSettings    = errors.New("invalid settings")
 )
 
-// Types of the connections between replicas.
+// Types of the connections between replicas. They are not aliases, so that their names stay in this package.
 type (
 	// Network is how replicas find and reach each other. A simulation implements it in memory.
-	Network = peer.Network
+	Network peer.Network
 	// Handler answers a call from another replica, whose ID is from. It may run twice for one call.
-	Handler = peer.Handler
+	Handler peer.Handler
 	// CallRequest is a call to another replica.
-	CallRequest = peer.CallRequest
+	CallRequest peer.CallRequest
 	// CallAnswer is the answer to a call.
-	CallAnswer = peer.CallAnswer
+	CallAnswer peer.CallAnswer
 )
 
 // MaxEntry is the maximum size of an encoded command in bytes: one record of the maximum size and its envelope.

@@ -218,7 +218,7 @@ func (g *Group) awaitSuccessor(ctx context.Context, leader string) {
 }
 
 // Handle registers h for the calls with the given name.
-func (g *Group) Handle(name string, h Handler) { g.calls.Handle(name, h) }
+func (g *Group) Handle(name string, h Handler) { g.calls.Handle(name, peer.Handler(h)) }
 
 // committed is like CommitIndex, but may be called while Raft starts.
 func (g *Group) committed() uint64 {

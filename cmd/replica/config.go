@@ -86,7 +86,7 @@ type Config struct {
 }
 
 // ClusterConfig is the configuration of a member cluster: an API server, or directories of manifests.
-type ClusterConfig = registry.ClusterConfig
+type ClusterConfig registry.ClusterConfig
 
 // setting is one configuration option. It can be set by flag (--name), environment (FLEETGATE_NAME) and file (name:),
 // in that order of precedence.

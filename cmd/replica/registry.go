@@ -18,10 +18,13 @@ func (r *replica) openRegistry() (err error) {
 
 // registry returns the settings that concern member clusters.
 func (c *Config) registry() registry.Config {
-	out := registry.Config{Pod: c.Pod, ControllerNames: c.ControllerNames, Clusters: c.Clusters,
+	out := registry.Config{Pod: c.Pod, ControllerNames: c.ControllerNames,
 		ClustersDir: c.ClustersDir, AccessPrograms: c.AccessPrograms, Reach: c.reach(),
 		MaxObjects: c.Limits.Objects, MaxMegabytes: c.Limits.Megabytes,
 		HomeNamespace: c.HomeNamespace, InstalledIn: c.installedIn(), VoterIn: c.VoterIn, EdgeOf: c.EdgeOf}
+	for _, m := range c.Clusters {
+		out.Clusters = append(out.Clusters, registry.ClusterConfig(m))
+	}
 	for _, from := range c.ClustersFrom {
 		out.ClustersFrom = append(out.ClustersFrom,
 			registry.Place{Kind: from.kind, Cluster: from.cluster, Namespace: from.namespace})

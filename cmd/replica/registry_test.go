@@ -12,7 +12,7 @@ import (
 // dialed.
 func newRegistry(t testing.TB) *registry.Registry {
 	t.Helper()
-	r, err := registry.Open(registry.Config{Clusters: []ClusterConfig{
+	r, err := registry.Open(registry.Config{Clusters: []registry.ClusterConfig{
 		{Name: "dev", Dirs: []string{t.TempDir()}, StatusDir: t.TempDir()}, {Name: "prod", Kubeconfig: "file"}}},
 		registry.Parts{Store: replicatest.NewCommitted(t).DB, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
