@@ -44,11 +44,20 @@ type CLIUser struct {
 // that the replicas know, the API server issues one for ten minutes, if the user may request it. If forward is set,
 // every connection is forwarded through the API server to any one of the replicas.
 func (p CLIUser) Transport(ctx context.Context, forward bool) (http.RoundTripper, error) {
+	return p.transport(ctx, forward, "")
+}
+
+// TransportTo is like Transport, but forwards every connection to one pod.
+func (p CLIUser) TransportTo(ctx context.Context, pod string) (http.RoundTripper, error) {
+	return p.transport(ctx, true, pod)
+}
+
+func (p CLIUser) transport(ctx context.Context, forward bool, pod string) (http.RoundTripper, error) {
 	c, client, err := p.connect()
 	if err != nil {
 		return nil, err
 	}
-	to, account := &forwarder{config: c, client: client, namespace: p.Namespace}, cliAccount
+	to, account := &forwarder{config: c, client: client, namespace: p.Namespace, only: pod}, cliAccount
 	roots, err := p.authority(ctx, client, AuthorityMap)
 	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
 		if ofEdge, missing := p.authority(ctx, client, edgeName); missing == nil {

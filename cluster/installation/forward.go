@@ -36,7 +36,8 @@ type forwarder struct {
 	config    *rest.Config
 	client    dynamic.Interface
 	namespace string
-	edge      bool // connect to edge replicas
+	edge      bool   // connect to edge replicas
+	only      string // the one pod to connect to, "" = any
 
 	mu     sync.Mutex
 	tunnel tunnel // the one in use, if any
@@ -114,6 +115,9 @@ func (c *watchedConn) check() {
 
 // candidates returns the names of the replicas' pods, the most promising first.
 func (f *forwarder) candidates(ctx context.Context) (names []string, err error) {
+	if f.only != "" {
+		return []string{f.only}, nil
+	}
 	name := "fleetgate"
 	if f.edge {
 		name = edgeName

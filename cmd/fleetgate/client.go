@@ -22,6 +22,7 @@ type replicaClient struct {
 	server            string
 	person            installation.CLIUser
 	findsNamespace    bool // --system-namespace was not given
+	prefersCluster    bool // as for kubectl fleetgate, the current context is the default
 	tokenFile, caFile string
 	group             client.Client
 	noticed           map[string]bool
@@ -72,10 +73,15 @@ func (a *replicaClient) servers() []string {
 // remote reports whether the replicas run in a cluster, where they authenticate clients. As a plugin of kubectl,
 // fleetgate assumes so unless it knows of other replicas.
 func (a *replicaClient) remote() bool {
-	if a.plugin && a.server == "" && len(dev.AdminAddresses(dev.DefaultState)) == 0 {
+	if (a.plugin || a.prefersCluster) && a.server == "" && len(dev.AdminAddresses(dev.DefaultState)) == 0 {
 		return true
 	}
 	return a.person != (installation.CLIUser{Namespace: a.person.Namespace}) || a.tokenFile != ""
+}
+
+// hasKubeconfig reports whether the user's kubeconfig leads to the cluster of the replicas.
+func (a *replicaClient) hasKubeconfig() bool {
+	return a.person.Context != "" || a.person.Kubeconfig != "" || a.forwards()
 }
 
 // forwards reports whether the replicas are reached through the API server of their cluster.
@@ -124,7 +130,7 @@ func (a *replicaClient) explain(err error) error {
 
 // howToReach returns a hint for users who reached no replica.
 func (a *replicaClient) howToReach() string {
-	if a.person.Context == "" && a.person.Kubeconfig == "" && !a.forwards() {
+	if !a.hasKubeconfig() {
 		return "is it running? start one with fleetgate dev, or name one with --server"
 	}
 	kubectl := "kubectl"

@@ -18,7 +18,7 @@ func newProxyCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "proxy", Aliases: []string{"proxies"}, Args: cobra.NoArgs,
 		Short: "Show Envoys, and whether their configuration is current",
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	cmd.AddCommand(proxies().command(a), newProxyShow(a), newProxyRun(a.terminal))
+	cmd.AddCommand(proxies().command(a), newProxyShow(a), newProxyConfig(a), newProxyRun(a.terminal))
 	return cmd
 }
 

@@ -58,6 +58,7 @@ func newRootCommand(t terminal) *cobra.Command {
 	root.AddCommand(
 		newDevCommand(t), newServeCommand(),
 		newStatusCommand(a), newWaitCommand(a), newHealthCommand(a),
+		newCheckCommand(a), newBundleCommand(a),
 		newExplainCommand(a), newDriftCommand(a), newHistoryCommand(a), newRollbackCommand(a),
 		newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a), newProxyCommand(a),
 		newReplicaCommand(a), newShardCommand(a), newLogLevelCommand(a),

@@ -37,8 +37,7 @@ func newVersionCommand(a *replicaClient) *cobra.Command {
 	addFormat(cmd, &format, "json, yaml")
 	cmd.Flags().BoolVar(&clientOnly, "client", false, "do not ask the replicas")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		v := versionInfo{APIVersion: api.Version, Kind: "Version", Version: api.BuildVersion(),
-			Commit: api.BuildCommit(), Go: runtime.Version(), Envoy: envoyVersion}
+		v := ownVersion()
 		if !clientOnly {
 			patience := versionPatience
 			if cmd.Flags().Changed("timeout") {
@@ -52,6 +51,11 @@ func newVersionCommand(a *replicaClient) *cobra.Command {
 		return printList(a.out, format, v, &table.Table{}, "")
 	}
 	return cmd
+}
+
+func ownVersion() versionInfo {
+	return versionInfo{APIVersion: api.Version, Kind: "Version", Version: api.BuildVersion(), Commit: api.BuildCommit(),
+		Go: runtime.Version(), Envoy: envoyVersion}
 }
 
 // replicaVersions returns the versions of the replicas. If none answers, it says why on stderr, unless the user has

@@ -77,6 +77,14 @@ func (r *replica) readingEndpoints() []admin.Endpoint {
 		{Route: "GET /v1/drift", Needs: admin.Operate, About: "What differs between member clusters.",
 			Serial: true, Handler: r.inspector.CaughtUp(admin.Query(api.ParseHistoryQuery, r.inspector.Drift)),
 			Parameters: admin.Parameters{inNamespace, ofKind, withName, admin.IndexParameter}},
+		{Route: "GET /v1/config", Needs: admin.Operate, About: "The Envoy resources of a Gateway, without secrets.",
+			Serial: true, Handler: r.inspector.CaughtUp(admin.Query(api.ParseConfigQuery, r.inspector.Config)),
+			Parameters: admin.Parameters{
+				{Name: "fleet", Required: true, About: "the Gateway, as CLUSTER/NAMESPACE/NAME"},
+				{Name: "type", About: "only this type, such as `cluster`"},
+				{Name: "name", About: "only resources whose name contains this"},
+				{Name: "brief", Type: admin.Boolean, About: "leave out their content"},
+				admin.IndexParameter}},
 		{Route: "GET /v1/explain", Needs: admin.Operate, About: "Which route answers a request.",
 			Serial: true, Handler: r.inspector.CaughtUp(admin.Query(api.ParseExplainQuery, r.inspector.Explain)),
 			Parameters: admin.Parameters{

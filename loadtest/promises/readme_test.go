@@ -218,6 +218,7 @@ func TestReadmeOnALaptop(t *testing.T) {
 	c.follows(session[1:])
 	c.logsIn(screen)
 	c.prints("nginx-gateway", commandsBelow(t, "admin-api.md", "# Admin API"))
+	c.follows(commandsBelow(t, "troubleshooting.md", "## Look closer"))
 	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "laptop.md", "## Check manifests without a server"))
 	c.follows(commandsBelow(t, "high-availability.md", "## Maintenance"))
 }

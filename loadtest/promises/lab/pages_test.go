@@ -27,6 +27,7 @@ func TestPagesFromInstallToUninstall(t *testing.T) {
 		{"it can be looked at and scraped", isLookedAt},
 		{"a cluster is added, managed and removed", managesCluster},
 		{"a release after an uninstall has all the data", reinstalls},
+		{"it is checked, and collected for a bug report", isCollected},
 		{"Helm scales it", func(b bench) {
 			b.followsSection(section{page: "install.md", heading: "### Change a release"})
 			b.allWell(5)
@@ -46,7 +47,9 @@ func TestPagesFromInstallToUninstall(t *testing.T) {
 }
 
 func installsWithHelm(b bench) {
+	b.enters(2, "fleetgate --context "+b.c.Name+" check", "FAILED   not installed")
 	b.followsSection(section{page: "install.md", heading: "## Install the Gateway API"})
+	checksBeforeInstalling(b)
 	b.followsSection(helmInstall)
 	b.followsSection(section{page: "install.md", heading: "## Create a GatewayClass"})
 	b.allWell(3)

@@ -42,6 +42,7 @@ deploy/docs/high-availability.md:
 deploy/docs/install.md:
   "## Build an image": "not run: it needs a registry, and minutes for two architectures; deploy/image has its tests"
   "## Install the Gateway API": TestPagesFromInstallToUninstall
+  "## Check the cluster": TestPagesFromInstallToUninstall
   "## Install with Helm": TestPagesFromInstallToUninstall
   "## Create a GatewayClass": TestPagesFromInstallToUninstall
   "### Change a release": TestPagesFromInstallToUninstall
@@ -74,6 +75,8 @@ loadtest/README.md:
 
 deploy/docs/troubleshooting.md:
   "## Find the problem": TestPagesFromInstallToUninstall
+  "## Look closer": TestReadmeOnALaptop
+  "## Report a bug": TestPagesFromInstallToUninstall
 
 deploy/docs/backup.md:
   "## Take a backup": TestMeasureRestore
@@ -90,6 +93,7 @@ deploy/docs/release.md:
   "## Verify a release": "not run: it needs the files of a release, which take a quarter of an hour to build"
 
 deploy/docs/upgrade.md:
+  "## Check first": TestPagesFromInstallToUninstall
   "## Upgrade": TestMeasureUpgrade
   "## Finish": TestMeasureUpgrade
   "## Go back": TestMeasureUpgrade # only in make measure

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registration
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/version"
+	"sigs.k8s.io/gateway-api/pkg/consts"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+)
+
+// The versions that a cluster needs.
+var (
+	oldestKubernetes = version.MajorMinor(1, 30)
+	oldestGatewayAPI = version.MajorMinor(1, 4)
+	newestGatewayAPI = version.MustParseGeneric(consts.BundleVersion)
+)
+
+// Preflight checks whether the person can install this release in a namespace, or upgrade the installation that is
+// there. It changes nothing. storageClass is that of the replicas' volumes, "" = the default one.
+func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) (points []Point, installed bool) {
+	ctx, cancel := context.WithTimeout(ctx, 3*kubeclient.RequestTimeout)
+	defer cancel()
+	answer, err := probe(ctx, p.config)
+	if err != nil {
+		return []Point{{What: "API server", Detail: fmt.Sprintf("%s: %v", p.config.Host, kubeclient.SanitizeError(err)),
+			Remedy: "choose a context with which kubectl works"}}, false
+	}
+	points = []Point{{What: "API server", OK: true, Detail: p.config.Host}, checkKubernetes(answer.version),
+		{What: "clock", OK: answer.skew.Abs() <= maxSkew, Remedy: "synchronize the clocks, by NTP",
+			Detail: fmt.Sprintf("differs from this machine's by %s", answer.skew.Abs().Round(time.Second))},
+		checkGatewayAPI(gatewayAPI(ctx, p.client))}
+	set, err := p.client.Resource(statefulSets).Namespace(namespace).Get(ctx, account, metav1.GetOptions{})
+	switch installed = err == nil; {
+	case installed:
+		points = append(points, checkStatefulSet(set))
+	case apierrors.IsNotFound(err):
+		points = append(points, Point{What: "installation", OK: true, Detail: "none in namespace " + namespace},
+			p.checkStorage(ctx, storageClass))
+	default:
+		points = append(points, unreadable("installation", err))
+	}
+	for _, right := range installerRights(namespace) {
+		point := checkRight(ctx, p.client, right)
+		point.Remedy = askAdministrator
+		points = append(points, point)
+	}
+	return points, installed
+}
+
+const askAdministrator = "use the context of an administrator of the cluster"
+
+func unreadable(what string, err error) Point {
+	return Point{What: what, Detail: kubeclient.SanitizeError(err).Error(), Remedy: askAdministrator}
+}
+
+func checkKubernetes(text string) Point {
+	v, err := version.ParseGeneric(text)
+	return Point{What: "Kubernetes", OK: err == nil && v.AtLeast(oldestKubernetes), Detail: text,
+		Remedy: fmt.Sprintf("upgrade the cluster to %s or later", oldestKubernetes)}
+}
+
+// checkGatewayAPI checks the results of gatewayAPI.
+func checkGatewayAPI(release string, err error) Point {
+	if err != nil {
+		return unreadable("Gateway API", err)
+	}
+	point := Point{What: "Gateway API", Detail: "not installed", Remedy: installCRDs}
+	if release != "" {
+		v, err := version.ParseGeneric(strings.Fields(release)[0])
+		point.OK = err == nil && v.AtLeast(oldestGatewayAPI) &&
+			newestGatewayAPI.AtLeast(version.MajorMinor(v.Major(), v.Minor()))
+		point.Detail = release
+		point.Remedy = fmt.Sprintf("install a release from v%s to v%s", oldestGatewayAPI, newestGatewayAPI)
+	}
+	return point
+}
+
+// checkStatefulSet checks that a rolling update could begin: it does not replace pods while one is not ready.
+func checkStatefulSet(set *unstructured.Unstructured) Point {
+	want, _, _ := unstructured.NestedInt64(set.Object, "spec", "replicas")
+	ready, _, _ := unstructured.NestedInt64(set.Object, "status", "readyReplicas")
+	return Point{What: "installation", OK: ready >= want,
+		Detail: fmt.Sprintf("%d of %d pods are ready in namespace %s, with the image %s", ready, want,
+			set.GetNamespace(), kubeclient.SanitizeText(imageOf(set))),
+		Remedy: "find out why: kubectl -n " + set.GetNamespace() + " describe pods"}
+}
+
+func (p *Person) checkStorage(ctx context.Context, name string) Point {
+	classes, err := p.client.Resource(schema.GroupVersionResource{Group: "storage.k8s.io", Version: "v1",
+		Resource: "storageclasses"}).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return unreadable("storage", err)
+	}
+	i := slices.IndexFunc(classes.Items, func(c unstructured.Unstructured) bool {
+		return c.GetName() == name ||
+			name == "" && c.GetAnnotations()["storageclass.kubernetes.io/is-default-class"] == "true"
+	})
+	point := Point{What: "storage", OK: i >= 0, Detail: "there is no StorageClass " + name,
+		Remedy: "name one that exists in the chart's storage.className, and in --storage-class"}
+	if point.OK {
+		point.Detail = "StorageClass " + classes.Items[i].GetName()
+	} else if name == "" {
+		point.Detail = "there is no default StorageClass"
+	}
+	return point
+}
+
+// installerRights returns the rights with which the objects of an installation are applied.
+func installerRights(namespace string) []Right {
+	right := func(in []string, group string, resources ...string) Right {
+		return Right{Namespaces: in, PolicyRule: rbacv1.PolicyRule{APIGroups: []string{group}, Resources: resources,
+			Verbs: []string{"create", "patch"}}}
+	}
+	own := []string{namespace}
+	return []Right{
+		right(nil, "", "namespaces"),
+		right(nil, "apiextensions.k8s.io", "customresourcedefinitions"),
+		right(nil, rbacv1.GroupName, "clusterroles", "clusterrolebindings"),
+		right(nil, "admissionregistration.k8s.io", "validatingadmissionpolicies", "validatingadmissionpolicybindings"),
+		right(nil, "flowcontrol.apiserver.k8s.io", "flowschemas", "prioritylevelconfigurations"),
+		right(own, "", "serviceaccounts", "services"),
+		right(own, rbacv1.GroupName, "roles", "rolebindings"),
+		right(own, "apps", "statefulsets"),
+		right(own, "policy", "poddisruptionbudgets"),
+		right(own, "networking.k8s.io", "networkpolicies"),
+	}
+}

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fleetgate/fleetgate/cluster/registration"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/format"
+)
+
+// checkList is the output of `fleetgate check -o json`.
+type checkList struct {
+	APIVersion string           `json:"apiVersion"`
+	Kind       string           `json:"kind"`   // CheckList
+	Before     string           `json:"before"` // installation or upgrade
+	Items      []api.CheckPoint `json:"items"`
+}
+
+// newCheckCommand returns `fleetgate check`.
+func newCheckCommand(a *replicaClient) *cobra.Command {
+	var output, storageClass string
+	cmd := &cobra.Command{Use: "check", Short: "Check whether this release can be installed, or upgraded to",
+		Long: "Check a cluster before an installation: the versions of Kubernetes and of the Gateway API, its\n" +
+			"storage, and your permissions. If Fleetgate is installed there, check that an upgrade to the release\n" +
+			"of this program can begin. Nothing is changed. The default is the cluster of the current context.\n" +
+			"With --server, or beside fleetgate dev, only the replicas are checked.\n\n" +
+			"Exit code 2 means that a check failed.",
+		Example: "  fleetgate --context home check\n  fleetgate --context home check --storage-class fast -o json",
+		Args:    cobra.NoArgs}
+	addFormat(cmd, &output, "json, yaml")
+	cmd.Flags().StringVar(&storageClass, "storage-class", "",
+		"StorageClass that the replicas are to use (default: the cluster's default)")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		found, err := a.check(cmd.Context(), storageClass)
+		if err != nil {
+			return err
+		}
+		if err := printList(a.out, output, found, checkTable(found.Items), ""); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(found.Items, func(p api.CheckPoint) bool { return !p.OK }) {
+			return fmt.Errorf("%w: fix them before the %s", errFindings, found.Before)
+		}
+		_, err = fmt.Fprintf(a.err, "ready for the %s\n", found.Before)
+		return err
+	}
+	return cmd
+}
+
+func (a *replicaClient) check(ctx context.Context, storageClass string) (checkList, error) {
+	found := checkList{APIVersion: api.Version, Kind: "CheckList", Before: "installation"}
+	a.prefersCluster = a.tokenFile == ""
+	if a.hasKubeconfig() {
+		person, err := registration.Open(a.person.Kubeconfig, a.person.Context)
+		if err != nil {
+			return found, usageError{err}
+		}
+		points, installed := person.Preflight(ctx, a.locate(ctx).Namespace, storageClass)
+		for _, p := range points {
+			found.Items = append(found.Items, checkPoint(p.What, p.OK, p.Detail, p.Remedy))
+		}
+		if !installed {
+			return found, nil
+		}
+	}
+	found.Before = "upgrade"
+	v, err := a.view(ctx, api.Query{Only: api.NoObjects, OmitLive: true})
+	if err != nil && len(found.Items) == 0 {
+		return found, err
+	}
+	if err != nil {
+		found.Items = append(found.Items, checkPoint("replicas", false, err.Error(), "get them to answer"))
+		return found, nil
+	}
+	found.Items = append(found.Items, checkReplicas(v), checkLevel(v), checkMembers(v), checkProxies(v),
+		a.checkKeys(ctx))
+	return found, nil
+}
+
+func checkPoint(what string, ok bool, detail, remedy string) api.CheckPoint {
+	if ok {
+		remedy = ""
+	}
+	return api.CheckPoint{What: what, OK: ok, Detail: detail, Remedy: remedy}
+}
+
+// checkWithout returns a point that fails if there are problems, and then names the first ones.
+func checkWithout(what string, problems []string, fine, remedy string) api.CheckPoint {
+	if len(problems) == 0 {
+		return checkPoint(what, true, fine, "")
+	}
+	if more := len(problems) - 3; more > 0 {
+		problems = append(problems[:3], fmt.Sprintf("and %d more", more))
+	}
+	return checkPoint(what, false, strings.Join(problems, "; "), remedy)
+}
+
+// checkReplicas checks that the group can lose one replica after another.
+func checkReplicas(v api.View) api.CheckPoint {
+	var problems, versions []string
+	if v.Leader == "" || v.Notice != "" {
+		problems = append(problems, "no leader answers")
+	}
+	for _, r := range v.Replicas {
+		if versions = append(versions, orUnknown(r.Version)); !r.Live || r.Role == "Nonvoter" {
+			problems = append(problems, r.ID+" is "+strings.ToLower(r.Role))
+		}
+	}
+	slices.Sort(versions)
+	return checkWithout("replicas", problems, fmt.Sprintf("%d of %[1]d are live, with %s; this program is %s",
+		len(v.Replicas), strings.Join(slices.Compact(versions), " and "), api.BuildVersion()),
+		"start them, or remove those that are gone: see fleetgate replica list")
+}
+
+// checkLevel checks that this release can read what the group has written.
+func checkLevel(v api.View) api.CheckPoint {
+	if v.Format == nil {
+		return checkPoint("format level", true, "1, of a release without levels; if that is ff09fa4, all replicas "+
+			"must restart at once, as the manual describes", "")
+	}
+	return checkPoint("format level", v.Format.Level <= format.Newest,
+		fmt.Sprintf("%d; this release supports up to %d", v.Format.Level, format.Newest),
+		"use a later release, or restore a backup from before the last upgrade")
+}
+
+// checkMembers checks that the new release would reach the Envoys of every member cluster.
+func checkMembers(v api.View) api.CheckPoint {
+	var problems []string
+	for _, c := range v.Clusters {
+		if state, _, why := clusterState(c); state != synced.String() {
+			problems = append(problems, strings.TrimSuffix(c.Name+" is "+state+": "+why, ": "))
+		} else if c.Rollout != nil {
+			problems = append(problems, c.Name+" has not finished the rollout of "+c.Rollout.Image)
+		}
+	}
+	return checkWithout("member clusters", problems, fmt.Sprintf("%d of %[1]d are being read", len(v.Clusters)),
+		"see fleetgate cluster list")
+}
+
+// checkProxies checks that connected proxies have their configuration. A new Envoy has no earlier one to keep.
+func checkProxies(v api.View) api.CheckPoint {
+	var problems []string
+	for _, p := range v.Proxies {
+		if len(p.Rejected) > 0 && p.Connected {
+			problems = append(problems, p.Name()+" rejects a part of its configuration")
+		}
+	}
+	return checkWithout("proxies", problems, "none rejects its configuration", "see fleetgate proxy show NAME")
+}
+
+func (a *replicaClient) checkKeys(ctx context.Context) api.CheckPoint {
+	var keys []api.Key
+	if err := a.client().Read(ctx, "/v1/keys", &keys); err != nil {
+		earlier := strings.Contains(err.Error(), "earlier release") // which rotates none
+		return checkPoint("keys", earlier, err.Error(), "see fleetgate keys list")
+	}
+	var problems []string
+	for _, k := range keys {
+		if k.Phase != "" && k.Phase != "manual" {
+			problems = append(problems, k.Name+" is being rotated")
+		}
+	}
+	return checkWithout("keys", problems, "none is being rotated", "wait until that has ended: see fleetgate keys list")
+}

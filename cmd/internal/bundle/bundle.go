@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package bundle collects what a bug report needs into an archive. It is needed most when something is down, so no
+// failure ends the collection: the archive lists what is missing, and why.
+package bundle
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/escape"
+	"github.com/fleetgate/fleetgate/cmd/internal/redact"
+)
+
+// Bundle is the files that were collected. Its methods may be called concurrently.
+type Bundle struct {
+	mu      sync.Mutex
+	files   map[string][]byte
+	missing []string
+}
+
+// unsafe matches what must not be in the name of a file. Names come from clusters and replicas.
+var unsafe = regexp.MustCompile(`[^\w.-]|^\.`)
+
+// file returns the name of a file, given its directories and its own name.
+func file(parts ...string) string {
+	for i, p := range parts {
+		parts[i] = unsafe.ReplaceAllString(p, "_")
+	}
+	return path.Join(parts...)
+}
+
+// add adds a file of text without the secrets that it recognizes, or records why it is missing.
+func (b *Bundle) add(name string, content []byte, err error) {
+	if err != nil {
+		content = []byte(escape.Line(name + ": " + err.Error()))
+	}
+	content = redact.Text(content)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.files == nil {
+		b.files = map[string][]byte{}
+	}
+	if err != nil {
+		b.missing = append(b.missing, string(content))
+	} else {
+		b.files[name] = content
+	}
+}
+
+// AddJSON adds a value as a file, or records why it is missing.
+func (b *Bundle) AddJSON(name string, value any, err error) {
+	var text []byte
+	if err == nil {
+		text, err = json.MarshalIndent(value, "", "  ")
+	}
+	b.add(name, append(text, '\n'), err)
+}
+
+// Contents returns the number of files, and a line for each that is missing.
+func (b *Bundle) Contents() (files int, missing []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.files), slices.Sorted(slices.Values(b.missing))
+}
+
+// Write writes a compressed tar archive with one directory.
+func (b *Bundle) Write(w io.Writer, now time.Time) error {
+	if _, missing := b.Contents(); len(missing) > 0 {
+		b.add("missing.txt", []byte(strings.Join(missing, "\n")+"\n"), nil)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	compressed := gzip.NewWriter(w)
+	archive := tar.NewWriter(compressed)
+	for _, name := range slices.Sorted(maps.Keys(b.files)) {
+		err := archive.WriteHeader(&tar.Header{Name: "fleetgate-bundle/" + name, Mode: 0o600, ModTime: now,
+			Size: int64(len(b.files[name]))})
+		if err == nil {
+			_, err = archive.Write(b.files[name])
+		}
+		if err != nil {
+			return fmt.Errorf("writing %s: %w", name, err)
+		}
+	}
+	return errors.Join(archive.Close(), compressed.Close())
+}
