@@ -89,6 +89,11 @@ monitoring:
     interval: "" # "" = that of Prometheus
     backends: 1000 # the most that one scrape of an Envoy has
     edge: false # also scrape edge replicas in this cluster
+  # The alerts of deploy/docs/alerts.md.
+  prometheusRule:
+    enabled: false
+    labels: {} # by which your Prometheus selects PrometheusRules
+    disabled: [] # names of alerts to leave out
   # ConfigMaps for Grafana's sidecar.
   dashboards:
     enabled: false

@@ -39,8 +39,9 @@ func New() *Metrics {
 			Help: "Histogram of the time from the event of a member cluster to the " +
 				"ACK of the last proxy. The leader observes it."}),
 		stages: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "fleetgate_change_stage_seconds",
-			Buckets: buckets, Help: "Histogram of the time that a change spends in a stage: compile, commit, assemble " +
-				"or ack. The leader observes it."}, []string{"stage"})}
+			Buckets: buckets,
+			Help: "Histogram of the time that a change spends in a stage: compile, commit, " +
+				"assemble or ack. The leader observes it."}, []string{"stage"})}
 	for _, stage := range []string{api.StageCompile, api.StageCommit, api.StageAssemble, api.StageAck} {
 		m.stages.WithLabelValues(stage) // rate() misses the first observation of a series that did not exist
 	}

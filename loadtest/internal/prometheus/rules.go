@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package prometheus
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+)
+
+// waits matches the field "for" of the rules.
+var waits = regexp.MustCompile(`(?m)^( +for:) \w+$`)
+
+// ImpatientRules returns a file with the chart's alerting rules, in which each fires once its expression has held for
+// the given time, such as "5s". The expressions are unchanged.
+func ImpatientRules(t testing.TB, wait string) (file string) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(repository(t), "deploy", "chart", "alerts.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file = filepath.Join(t.TempDir(), "alerts.yaml")
+	if err := os.WriteFile(file, waits.ReplaceAll(text, []byte("$1 "+wait)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// Fired returns the names of the alerts that have fired within a period such as "1h", sorted. The test fails if there
+// is no rule, or if one could not be evaluated.
+func (s *Server) Fired(t testing.TB, period string) (names []string) {
+	t.Helper()
+	var data struct {
+		Groups []struct {
+			Rules []struct{ Name, Health, LastError string }
+		}
+	}
+	if err := s.Get("rules", &data); err != nil || len(data.Groups) == 0 {
+		t.Fatalf("Prometheus has no rules: %v", err)
+	}
+	for _, group := range data.Groups {
+		for _, rule := range group.Rules {
+			if rule.Health != "ok" {
+				t.Errorf("the health of %s is %s: %s", rule.Name, rule.Health, rule.LastError)
+			}
+		}
+	}
+	samples, err := s.Query(`count by (alertname) (count_over_time(ALERTS{alertstate="firing"}[` + period + `]))`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, sample := range samples {
+		names = append(names, string(sample.Metric["alertname"]))
+	}
+	slices.Sort(names)
+	return names
+}
