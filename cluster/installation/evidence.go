@@ -42,9 +42,9 @@ var AllEvidence = []Evidence{ReplicaPods,
 // maxEvidence is the largest number of objects in one list.
 const maxEvidence = 2000
 
-// List returns the first objects of a list, with only those fields that hold no secrets: no annotations, arguments or
+// Gather returns the first objects of a list, with only those fields that hold no secrets: no annotations, arguments or
 // variables.
-func (p CLIUser) List(ctx context.Context, e Evidence) (*unstructured.UnstructuredList, error) {
+func (p CLIUser) Gather(ctx context.Context, e Evidence) (*unstructured.UnstructuredList, error) {
 	_, client, err := p.connect()
 	if err != nil {
 		return nil, err

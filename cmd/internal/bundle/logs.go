@@ -34,7 +34,7 @@ func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, pati
 	}
 	for _, e := range installation.AllEvidence {
 		ask(func(ctx context.Context) {
-			found, err := user.List(ctx, e)
+			found, err := user.Gather(ctx, e)
 			if b.AddJSON(file("kubernetes", e.Name+".json"), found, err); err != nil || e != installation.ReplicaPods {
 				return
 			}
