@@ -17,12 +17,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+	"github.com/fleetgate/fleetgate/cmd/internal/convert/envoygateway"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 )
 
 // origins are the gateways whose configuration `fleetgate convert` reads.
-var origins = []convert.Origin{}
+var origins = []convert.Origin{envoygateway.Origin}
 
 // convertFlags are the flags of `fleetgate convert`.
 type convertFlags struct {

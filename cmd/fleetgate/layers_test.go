@@ -17,7 +17,7 @@ const module = "github.com/fleetgate/fleetgate"
 // imports, so the leaves are last.
 var internal = map[string][]string{
 	"cmd/fleetgate": {"cmd/internal/bundle", "translate/format",
-		"cmd/internal/convert",
+		"cmd/internal/convert", "cmd/internal/convert/envoygateway",
 		"cluster/atomicfile", "cluster/fleet", "cluster/group", "cluster/installation",
 		"cluster/kubeclient", "cluster/member", "cluster/pki", "cluster/registration", "cluster/scope",
 		"cluster/store", "cluster/suggest", "cmd/api", "cmd/client", "cmd/dev", "cmd/internal/backup",
@@ -150,6 +150,8 @@ var internal = map[string][]string{
 
 	"cluster/fleet/v1alpha1/internal/crd": {"cluster/fleet/v1alpha1"},
 	"translate/credential":                {},
+
+	"cmd/internal/convert/envoygateway": {"cluster/member/manifest", "cmd/internal/convert", "translate/explain"},
 
 	"cmd/internal/convert":  {"cluster/member/manifest", "cmd/internal/escape", "cmd/internal/gitops"},
 	"cmd/internal/jsonpath": {},

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// attach converts the policies of a kind, and returns them by target. As in Envoy Gateway, the oldest one of a target
+// wins.
+func attach[P any](c *converter, kind string, from func(convert.Object) (*P, field)) map[ref]*P {
+	policies := slices.Clone(c.in.All(group, kind))
+	slices.SortStableFunc(policies, func(a, b convert.Object) int {
+		return a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time)
+	})
+	attached, winners := map[ref]*P{}, map[ref]convert.Object{}
+	for _, o := range policies {
+		policy, spec := from(o)
+		for _, target := range c.targetsOf(spec) {
+			winner, taken := winners[target]
+			switch {
+			case !taken:
+				attached[target], winners[target] = policy, o
+			case winner.String() == o.String():
+			case winner.GetCreationTimestamp().Time.IsZero():
+				spec.notes.NotConverted("", winner.String()+" also targets "+target.String()+", and files do not say "+
+					"which is older. Convert the cluster with --context, or remove one")
+				if spec.restricts("spec") {
+					c.denied[target] = "it is unknown which " + kind + " applies to " + target.String()
+				}
+			default:
+				spec.notes.NoEffect("", "the older "+winner.String()+" applies to "+target.String())
+			}
+		}
+		spec.loseRest()
+	}
+	return attached
+}
+
+// targetsOf returns the targets of a policy that are converted.
+func (c *converter) targetsOf(spec field) (targets []ref) {
+	namespace := spec.object.GetNamespace()
+	for _, f := range append(spec.at("targetRefs").items(), spec.at("targetRef")) {
+		if !f.isSet() {
+			continue
+		}
+		target := referent(f.value, "", namespace)
+		if f.judged[f.path] = true; c.names[target.String()] {
+			targets = append(targets, target)
+		} else {
+			f.notes.NotConverted(f.path, target.String()+" is not in the input, or Envoy Gateway does not serve it. "+
+				"Convert a policy together with its targets")
+		}
+	}
+	for _, f := range spec.at("targetSelectors").items() {
+		targets = append(targets, c.selected(f)...)
+	}
+	return targets
+}
+
+// selected returns the objects that a target selector matches. If it cannot be evaluated, that is all that it may.
+func (c *converter) selected(f field) (targets []ref) {
+	f.at("group").take()
+	kind, selector := f.at("kind").text(), labels.Everything()
+	var parsed metav1.LabelSelector
+	fields := compact(Map{"matchLabels": f.at("matchLabels").take(),
+		"matchExpressions": f.at("matchExpressions").take()})
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &parsed) != nil {
+		f.lose("it is no label selector")
+	} else if s, err := metav1.LabelSelectorAsSelector(&parsed); err != nil {
+		f.lose(err.Error())
+	} else {
+		selector = s
+	}
+	f.at("namespaces.from").ignore("Same")
+	everywhere := !slices.Contains([]string{"", "Same"}, f.at("namespaces.from").peek())
+	if everywhere {
+		f.at("namespaces").lose("a policy applies in its own namespace. Copy it into the others")
+	}
+	f.different("the objects that match now are named. One that gets these labels later is not covered")
+	for _, o := range c.in.All(convert.GatewayGroup, kind) {
+		if (o.GetNamespace() == f.object.GetNamespace() || everywhere && f.denial != "") &&
+			c.names[refTo(o).String()] && selector.Matches(labels.Set(o.GetLabels())) {
+			targets = append(targets, refTo(o))
+		}
+	}
+	return targets
+}
+
+// denyExtensions denies the targets of code and patches, which may do anything.
+func (c *converter) denyExtensions() {
+	for _, kind := range []string{"EnvoyExtensionPolicy", "EnvoyPatchPolicy"} {
+		for _, o := range c.in.All(group, kind) {
+			spec := c.read(o, "spec")
+			spec.lose("Lua, Wasm, external processing and patches are never interpreted. If it checks requests, " +
+				"replace it with an AccessPolicy or the filter ExternalAuth")
+			if class := spec.at("targetRef"); class.at("kind").peek() == "GatewayClass" {
+				c.denied[ref{kind: "GatewayClass", name: class.at("name").peek()}] = spec.denial
+				continue
+			}
+			for _, target := range c.targetsOf(spec) {
+				c.denied[target] = o.String() + " is not converted"
+			}
+		}
+	}
+}
+
+// mostSpecific returns the policy of the first target that has one.
+func mostSpecific[P comparable](attached map[ref]P, targets ...ref) (policy P) {
+	for _, target := range targets {
+		if found := attached[target]; found != policy {
+			return found
+		}
+	}
+	return policy
+}

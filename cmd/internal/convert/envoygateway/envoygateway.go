@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package envoygateway converts the configuration of Envoy Gateway.
+//
+// The output is a copy of each Gateway, ListenerSet and route under another name, so that both gateways can run side by
+// side, with Fleetgate's policies in place of Envoy Gateway's.
+//
+// Each object is read through a field, which remembers what was read. Whatever was not is reported as not converted,
+// and denies requests if it may restrict access. So a field of a later release is never dropped silently.
+package envoygateway
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+const (
+	group = "gateway.envoyproxy.io"
+	// suffix ends the names of copies.
+	suffix = "fleetgate"
+	// copyLabel marks the copies of routes, so that external-dns can tell them from the originals.
+	copyLabel = "fleetgate.io/converted-from"
+)
+
+// Map is a part of an object.
+type Map = convert.Map
+
+var routeKinds = []string{"HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"}
+
+// Origin converts Envoy Gateway's objects, and those of the Gateway API that it serves.
+var Origin = convert.Origin{Name: "envoy-gateway", Kinds: kinds(), Convert: run}
+
+func kinds() []convert.Kind {
+	all := []convert.Kind{{Version: "v1", Name: "ConfigMap", Resource: "configmaps", Optional: true}}
+	add := func(group string, versions []string, names ...string) {
+		for _, name := range names {
+			resource := strings.NewReplacer("icys", "icies", "oxys", "oxies", "asss", "asses").
+				Replace(strings.ToLower(name) + "s")
+			for _, version := range versions {
+				all = append(all, convert.Kind{Group: group, Version: version, Name: name, Resource: resource})
+			}
+		}
+	}
+	add(group, []string{"v1alpha1"}, "SecurityPolicy", "BackendTrafficPolicy", "ClientTrafficPolicy", "HTTPRouteFilter",
+		"Backend", "EnvoyProxy", "EnvoyExtensionPolicy", "EnvoyPatchPolicy")
+	add(convert.GatewayGroup, []string{"v1"}, "GatewayClass", "Gateway", "ListenerSet", "HTTPRoute", "GRPCRoute",
+		"BackendTLSPolicy")
+	add(convert.GatewayGroup, []string{"v1beta1"}, "ReferenceGrant")
+	for _, name := range []string{"TLSRoute", "TCPRoute", "UDPRoute"} {
+		add(convert.GatewayGroup, []string{"v1", "v1alpha2"}, name)
+	}
+	return all
+}
+
+// ref identifies an object, or with a section one of its listeners or rules.
+type ref struct{ kind, namespace, name, section string }
+
+func refTo(o convert.Object) ref { return ref{o.GetKind(), o.GetNamespace(), o.GetName(), ""} }
+
+func (r ref) at(section string) ref {
+	r.section = section
+	return r
+}
+
+func (r ref) String() string { return r.kind + " " + r.namespace + "/" + r.name }
+
+// converter holds the state of one conversion.
+type converter struct {
+	in      *convert.Input
+	options convert.Options
+	out     *convert.Result
+
+	parents  map[ref]*parent // the Gateways and ListenerSets of Envoy Gateway
+	routes   []*route
+	readers  []*reader
+	security map[ref]*security // by target
+	traffic  map[ref]*traffic
+	clients  map[ref]*client
+	denied   map[ref]string // targets of what cannot be converted at all, with the reason
+	backends map[ref]*backend
+	filters  map[ref]*routeFilter
+	classes  map[ref]*class  // by the EnvoyProxy, or by the GatewayClass if there is none
+	added    map[ref]bool    // the objects of the output
+	names    map[string]bool // the objects in the input's namespaces that a policy may target, as ref.String
+}
+
+func run(in *convert.Input, o convert.Options, out *convert.Result) error {
+	c := &converter{in: in, options: o, out: out, parents: map[ref]*parent{}, denied: map[ref]string{},
+		backends: map[ref]*backend{}, filters: map[ref]*routeFilter{}, classes: map[ref]*class{},
+		added: map[ref]bool{}, names: map[string]bool{}}
+	parents := c.findParents()
+	if len(parents) == 0 && !c.hasOwnKinds() {
+		return nil
+	}
+	c.findRoutes()
+	reportDefaults(out.AboutText("Envoy Gateway's defaults"))
+	c.security = attach(c, "SecurityPolicy", c.convertSecurity)
+	c.traffic = attach(c, "BackendTrafficPolicy", c.convertTraffic)
+	c.clients = attach(c, "ClientTrafficPolicy", c.convertClient)
+	c.denyExtensions()
+	c.placeSecurity()
+	c.writeParents(parents)
+	for i, r := range c.routes {
+		o.Progress.Step("converting routes", i, len(c.routes))
+		c.writeRoute(r)
+	}
+	for _, r := range c.readers {
+		r.reportExact()
+	}
+	c.reportUnused()
+	return nil
+}
+
+func (c *converter) hasOwnKinds() bool {
+	return slices.ContainsFunc(kinds(), func(k convert.Kind) bool {
+		return k.Group == group && len(c.in.All(group, k.Name)) > 0
+	})
+}
+
+// add writes an object unless the output has one of that name.
+func (c *converter) add(from *convert.Notes, apiVersion, kind, namespace, name string, spec Map) {
+	if key := (ref{kind, namespace, name, ""}); !c.added[key] {
+		c.added[key] = true
+		from.Add(convert.New(apiVersion, kind, namespace, name, spec))
+	}
+}
+
+// unusedName returns a name that no object of a kind has in the output, and reserves it.
+func (c *converter) unusedName(kind, namespace string, parts ...string) string {
+	name := convert.Name(parts...)
+	for n := 2; c.added[ref{kind, namespace, name, "reserved"}]; n++ {
+		name = convert.Name(append(slices.Clone(parts), text(n))...)
+	}
+	c.added[ref{kind, namespace, name, "reserved"}] = true
+	return name
+}
+
+// reportUnused reports the objects that nothing in the input refers to.
+func (c *converter) reportUnused() {
+	for _, kind := range []string{"EnvoyProxy", "HTTPRouteFilter", "Backend"} {
+		for _, o := range c.in.All(group, kind) {
+			if key := refTo(o); !c.added[key.at("used")] {
+				c.out.About(o).NotConverted("", "nothing that was converted refers to it. Add what does to the input")
+			}
+		}
+	}
+}
+
+// get returns one of Envoy Gateway's objects, and marks it as used.
+func (c *converter) get(r ref) (convert.Object, bool) {
+	c.added[r.at("used")] = true
+	return c.in.Get(group, r.kind, r.namespace, r.name)
+}
+
+// referent returns what a reference names, given the defaults of its fields.
+func referent(reference any, kind, namespace string) ref {
+	m, _ := reference.(Map)
+	return ref{cmp.Or(text(m["kind"]), kind), cmp.Or(text(m["namespace"]), namespace), text(m["name"]),
+		text(m["sectionName"])}
+}
+
+func reportDefaults(n *convert.Notes) {
+	for _, d := range [][2]string{
+		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + suffix + ". Between " +
+			"equal matches of two routes, the copy that is created first wins"},
+		{"DNS", "external-dns would publish the addresses of both gateways. Before you apply the copies, give it " +
+			"--label-filter '!" + copyLabel + "'"},
+		{"request timeout", "a response may take longer than 15 s, unless the rule has timeouts.request"},
+		{"X-Forwarded-For", "a client's own Forwarded, X-Real-IP and X-Forwarded-* headers are removed, unless " +
+			"clientIPDetection trusts it"},
+		{"Server", "responses say server: envoy, and have x-envoy-upstream-service-time"},
+		{"underscores", "a header whose name has an underscore is removed; Envoy Gateway answers 400"},
+		{"backends", "connections time out after 5 s instead of 10 s, idle ones close after 1.5 s instead of an " +
+			"hour, and there is no limit of 1,024 requests or connections"},
+		{"access log", "it is text instead of JSON, with other fields"},
+	} {
+		n.Different(d[0], d[1])
+	}
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+	"github.com/fleetgate/fleetgate/translate/explain"
+)
+
+// route is a route that Envoy Gateway serves.
+type route struct {
+	convert.Object
+	spec        Map
+	attachments []attachment
+}
+
+// attachment is a listener that a parentRef selects.
+type attachment struct {
+	parentRef int       // the index
+	listener  *listener // nil if the parent is not in the input, or has no such listener
+}
+
+func (r *route) listeners() (out []*listener) {
+	for _, a := range r.attachments {
+		if a.listener != nil {
+			out = append(out, a.listener)
+		}
+	}
+	return out
+}
+
+// ruleNames returns the name of each rule, "" for one without.
+func (r *route) ruleNames() (names []string) {
+	for _, rule := range mapsIn(r.spec["rules"]) {
+		names = append(names, text(rule["name"]))
+	}
+	return names
+}
+
+func (r *route) isStream() bool { return r.GetKind() != "HTTPRoute" && r.GetKind() != "GRPCRoute" }
+
+func (c *converter) findRoutes() {
+	for _, kind := range routeKinds {
+		for _, o := range c.in.All(convert.GatewayGroup, kind) {
+			r := &route{Object: o}
+			r.spec, _ = o.Object["spec"].(Map)
+			for i, reference := range mapsIn(r.spec["parentRefs"]) {
+				r.attachments = append(r.attachments, c.attachments(r, i, reference)...)
+			}
+			if r.attachments != nil {
+				c.routes, c.names[refTo(o).String()] = append(c.routes, r), true
+			}
+		}
+	}
+}
+
+func (c *converter) attachments(r *route, index int, reference Map) (out []attachment) {
+	target := referent(reference, "Gateway", r.GetNamespace())
+	p := c.parents[target.at("")]
+	if p == nil && (c.isKnown(target) || target.kind != "Gateway" && target.kind != "ListenerSet") {
+		return nil // another controller serves it
+	}
+	for _, l := range cmp.Or(p, &parent{}).listeners {
+		if cmp.Or(target.section, l.name) == l.name && cmp.Or(text(reference["port"]), l.port) == l.port && r.fits(l) {
+			out = append(out, attachment{index, l})
+		}
+	}
+	if out == nil {
+		return []attachment{{parentRef: index}}
+	}
+	return out
+}
+
+// fits reports whether the protocol and the hostname of a listener suit the route.
+func (r *route) fits(l *listener) bool {
+	protocols := map[string][]string{"TLSRoute": {"TLS"}, "TCPRoute": {"TCP", "TLS"}, "UDPRoute": {"UDP"}}[r.GetKind()]
+	if !r.isStream() {
+		protocols = []string{"HTTP", "HTTPS"}
+	}
+	hostnames, _ := r.spec["hostnames"].([]any)
+	return slices.Contains(protocols, l.protocol) && (l.hostname == "" || len(hostnames) == 0 ||
+		slices.ContainsFunc(hostnames, func(name any) bool {
+			return explain.MatchesDomain(l.hostname, text(name)) || explain.MatchesDomain(text(name), l.hostname)
+		}))
+}
+
+// writeRoute adds a copy of a route. If its listeners have policies that change it in different ways, it adds one for
+// each way.
+func (c *converter) writeRoute(r *route) {
+	var plans []*plan
+	byKey := map[string]*plan{}
+	for _, a := range r.attachments {
+		p := c.planFor(r, a.listener)
+		if k := p.key(); byKey[k] == nil {
+			byKey[k], plans = p, append(plans, p)
+		} else {
+			p = byKey[k]
+		}
+		p.attachments = append(p.attachments, a)
+	}
+	n := c.out.About(r.Object)
+	if len(plans) > 1 {
+		n.Different("spec.parentRefs", fmt.Sprintf("its listeners have different policies, so there are %d copies",
+			len(plans)))
+	}
+	for _, p := range plans {
+		c.writeCopy(n, r, p)
+	}
+}
+
+func (c *converter) writeCopy(n *convert.Notes, r *route, p *plan) {
+	copied := convert.Copy(r.Object)
+	name := c.unusedName(r.GetKind(), r.GetNamespace(), r.GetName(), suffix)
+	copied.SetName(name)
+	copied.SetAPIVersion(convert.GatewayAPI)
+	copied.SetLabels(labels.Merge(copied.GetLabels(), labels.Set{copyLabel: "envoy-gateway"}))
+	spec := copied.Object["spec"].(Map) // it has parentRefs
+	var denial string
+	spec["parentRefs"], denial = c.parentRefs(n, r, p.attachments)
+	if r.Doubt != "" {
+		n.NotConverted("", r.Doubt)
+		denial = r.String() + " may be different in the cluster"
+	}
+	w := ruleWriter{converter: c, notes: n, route: r, name: name, written: map[string]string{}}
+	if spec["rules"] == nil && !r.isStream() {
+		spec["rules"] = []any{Map{}}
+	}
+	for i, rule := range mapsIn(spec["rules"]) {
+		w.write(rule, p.rules[min(i, len(p.rules)-1)], denial)
+	}
+	n.Add(copied)
+	if r.isStream() {
+		return
+	}
+	if own := overriding(p.inherited, p.whole); len(own) > 0 {
+		c.writeTraffic(n, r.GetNamespace(), name, own, convert.Target(r.GetKind(), name, ""))
+	}
+	for i, rule := range r.ruleNames() {
+		if own := overriding(p.whole, p.rules[i].traffic); len(own) > 0 {
+			c.writeTraffic(n, r.GetNamespace(), name+"-"+rule, own, convert.Target(r.GetKind(), name, rule))
+		}
+	}
+}
+
+// parentRefs returns the references to some listeners of a route, and why requests must be denied, if they must.
+func (c *converter) parentRefs(n *convert.Notes, r *route, attachments []attachment) (out []Map, denial string) {
+	count := func(all []attachment, index int) int {
+		return len(slices.DeleteFunc(slices.Clone(all), func(a attachment) bool { return a.parentRef != index }))
+	}
+	for i, a := range attachments {
+		reference := merged(mapsIn(r.spec["parentRefs"])[a.parentRef], nil)
+		if count(attachments, a.parentRef) < count(r.attachments, a.parentRef) {
+			reference["sectionName"] = a.listener.name
+		} else if i > 0 && attachments[i-1].parentRef == a.parentRef {
+			continue
+		}
+		denial = cmp.Or(c.repoint(n, reference, r.GetNamespace()), denial)
+		out = append(out, reference)
+	}
+	return out, denial
+}
+
+func number(digits string) int {
+	n, _ := strconv.Atoi(digits) // the schema refuses 0
+	return n
+}

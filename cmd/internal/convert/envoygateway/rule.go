@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// ruleWriter changes the rules of a route's copy.
+type ruleWriter struct {
+	*converter
+	notes   *convert.Notes
+	route   *route
+	name    string            // of the copy
+	written map[string]string // the names of the objects that the rules share, by content
+}
+
+// write applies a plan to a rule. denial is why all rules must deny requests, "" if they need not.
+func (w ruleWriter) write(rule Map, p rulePlan, denial string) {
+	w.convertFilters(rule, rule)
+	for _, backend := range mapsIn(rule["backendRefs"]) {
+		w.convertFilters(backend, rule)
+	}
+	for _, backend := range mapsIn(rule["backendRefs"]) {
+		w.convertBackend(backend)
+	}
+	denial = cmp.Or(denial, p.denial, w.unfit(p))
+	if w.route.isStream() {
+		w.protectStream(rule, p, denial)
+		return
+	}
+	w.shape(rule, p)
+	namespace := w.route.GetNamespace()
+	if denial != "" {
+		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.shared("AccessPolicy", "review", denial,
+			func(name string) { w.notes.Deny(namespace, name, denial) })))
+		return
+	}
+	for _, s := range p.servers {
+		w.grant(s.notes, convert.GatewayGroup, "HTTPRoute", namespace, s.server)
+		addFilter(rule, Map{"type": "ExternalAuth", "externalAuth": s.externalAuth})
+	}
+	for _, s := range p.access {
+		addFilter(rule, convert.ExtensionRef("AccessPolicy", w.writeAccess(s, namespace, nil)))
+	}
+	if p.limits != nil {
+		addFilter(rule, w.extension("AccessPolicy", "limits", Map{"rateLimits": p.limits}))
+	}
+}
+
+// unfit returns why the policies of a plan cannot protect this route, "" if they can.
+func (w ruleWriter) unfit(p rulePlan) string {
+	for _, s := range p.access {
+		if s.local && s.object.GetNamespace() != w.route.GetNamespace() {
+			return s.String() + " needs its Secret or ConfigMap in the namespace of the route"
+		}
+	}
+	if len(p.servers) > 0 && w.route.GetKind() == "GRPCRoute" {
+		return "a GRPCRoute has no filter ExternalAuth for " + p.servers[0].String()
+	}
+	return ""
+}
+
+// protectStream adds the AccessPolicy of a TCP, TLS or UDP rule, which has no filters. Envoy Gateway checks only
+// addresses there.
+func (w ruleWriter) protectStream(rule Map, p rulePlan, denial string) {
+	namespace, target := w.route.GetNamespace(), convert.Target(w.route.GetKind(), w.name, text(rule["name"]))
+	checks := slices.DeleteFunc(slices.Clone(p.access), func(s *security) bool { return s.access["addresses"] == nil })
+	if len(checks) > 1 {
+		denial = cmp.Or(denial, "a stream has one AccessPolicy, and two SecurityPolicies apply")
+	}
+	if len(p.traffic) > 0 {
+		w.notes.NotConverted("", "a TrafficPolicy cannot target a stream. Let one target its Service")
+	}
+	if denial != "" {
+		w.notes.Deny(namespace, w.unusedName("AccessPolicy", namespace, w.name, "review"), denial, target)
+	} else if len(checks) > 0 {
+		w.add(checks[0].notes, convert.Fleetgate, "AccessPolicy", namespace,
+			w.unusedName("AccessPolicy", namespace, w.name),
+			Map{"targetRefs": []Map{target}, "addresses": checks[0].access["addresses"]})
+	}
+}
+
+// shape adds what does not restrict access to a rule. As in Envoy Gateway, what the rule says itself wins.
+func (w ruleWriter) shape(rule Map, p rulePlan) {
+	isHTTP := w.route.GetKind() == "HTTPRoute"
+	if p.cors != nil && filterOf(rule, "CORS") == nil {
+		if isHTTP {
+			addFilter(rule, Map{"type": "CORS", "cors": p.cors})
+		} else {
+			addFilter(rule, w.extension("RouteFilter", "cors", Map{"cors": p.cors}))
+		}
+	}
+	addResponseHeaders(rule, p.response)
+	if len(p.fields) > 0 && !isHTTP {
+		w.notes.NotConverted("", "a GRPCRoute has neither retries nor timeouts. Set them in the clients")
+	} else if rule["backendRefs"] != nil {
+		for name, value := range p.fields {
+			own, _ := rule[name].(Map)
+			rule[name] = merged(value.(Map), own)
+		}
+	}
+}
+
+// shared returns the name of an object that the rules of the copy share, and calls create if it is new.
+func (w ruleWriter) shared(kind, purpose string, content any, create func(name string)) string {
+	k := kind + key(content)
+	if w.written[k] == "" {
+		w.written[k] = w.unusedName(kind, w.route.GetNamespace(), w.name, purpose)
+		create(w.written[k])
+	}
+	return w.written[k]
+}
+
+// extension returns the filter that names a shared object with a spec.
+func (w ruleWriter) extension(kind, purpose string, spec Map) Map {
+	return convert.ExtensionRef(kind, w.shared(kind, purpose, spec, func(name string) {
+		w.add(w.notes, convert.Fleetgate, kind, w.route.GetNamespace(), name, spec)
+	}))
+}
+
+// convertBackend makes a reference to a Backend name what that has become.
+func (w ruleWriter) convertBackend(reference Map) {
+	if reference["group"] != group {
+		return
+	}
+	namespace := w.route.GetNamespace()
+	granted := w.isGranted(convert.GatewayGroup, w.route.GetKind(), namespace, referent(reference, "", namespace))
+	converted, ok := w.backendRef(reference, namespace)
+	if !ok || !granted {
+		w.notes.NotConverted("spec.rules", referent(reference, "", namespace).String()+" is not in the input, not "+
+			"converted, or lacks a ReferenceGrant. Its requests get 500")
+		return
+	}
+	clear(reference)
+	for name, value := range converted {
+		reference[name] = value
+	}
+	w.grant(w.notes, convert.GatewayGroup, w.route.GetKind(), namespace, referent(reference, "Service", namespace))
+}
+
+func addFilter(holder, filter Map) {
+	filters, _ := holder["filters"].([]any)
+	holder["filters"] = append(filters, filter)
+}
+
+// filterOf returns the settings of a rule's filter of a type, nil if it has none.
+func filterOf(holder Map, kind string) Map {
+	for _, filter := range mapsIn(holder["filters"]) {
+		for name, value := range filter {
+			if settings, ok := value.(Map); ok && filter["type"] == kind && strings.EqualFold(name, kind) {
+				return settings
+			}
+		}
+	}
+	return nil
+}
+
+// addResponseHeaders merges a ResponseHeaderModifier, which may be nil, into that of a rule, and lets it win.
+func addResponseHeaders(rule, modifier Map) {
+	own := filterOf(rule, "ResponseHeaderModifier")
+	if own == nil && modifier != nil {
+		own = Map{}
+		addFilter(rule, Map{"type": "ResponseHeaderModifier", "responseHeaderModifier": own})
+	}
+	nameOf := func(header any) string {
+		m, _ := header.(Map)
+		return strings.ToLower(cmp.Or(text(m["name"]), text(header)))
+	}
+	for operation, value := range modifier {
+		headers, _ := value.([]any)
+		earlier, _ := own[operation].([]any)
+		own[operation] = append(slices.DeleteFunc(earlier, func(e any) bool {
+			return slices.ContainsFunc(headers, func(h any) bool { return nameOf(h) == nameOf(e) })
+		}), headers...)
+	}
+}

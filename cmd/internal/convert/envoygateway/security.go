@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import (
+	"cmp"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// security is a converted SecurityPolicy.
+type security struct {
+	*reader
+	merges bool // with the policy of the Gateway, which it otherwise replaces
+	access Map  // the spec of an AccessPolicy without targets, nil = it needs none
+	// local is set if access names a Secret or a ConfigMap, and so works only in the policy's namespace.
+	local        bool
+	keys         string // a JSON Web Key Set for a ConfigMap, "" = none
+	cors         Map
+	externalAuth Map               // the filter, for the rules
+	server       ref               // what externalAuth or access asks; zero = nothing
+	written      map[string]string // the names of its AccessPolicies for rules, by namespace
+}
+
+func (c *converter) convertSecurity(o convert.Object) (*security, field) {
+	spec := c.read(o, "spec")
+	restricts := spec.restricts
+	spec.restricts = func(path string) bool { return restricts(path) && !isWithin(path, "spec.cors") }
+	s := &security{reader: spec.reader, merges: spec.at("mergeType").isSet(), cors: cors(spec.at("cors")),
+		written: map[string]string{}}
+	spec.at("mergeType").different("requests pass the checks of both policies, also where they set the same field")
+	methods := compact(Map{"basic": s.basic(spec.at("basicAuth")), "apiKey": s.apiKey(spec.at("apiKeyAuth")),
+		"forward": c.extAuth(s, spec.at("extAuth"))})
+	if oidc := spec.at("oidc"); oidc.isSet() {
+		methods["oidc"] = s.oidc(oidc, spec.at("jwt"))
+	} else if jwt := spec.at("jwt"); jwt.isSet() {
+		methods["jwt"] = c.jwt(s, jwt)
+	}
+	s.access = orNil(merged(Map{"authentication": orNil(methods)}, authorization(spec.at("authorization"))))
+	if len(methods) > 1 {
+		spec.lose("an AccessPolicy has one way to authenticate. Write one for each, and name them in the rules")
+	} else if s.access != nil && s.denial == "" {
+		spec.check("AccessPolicy", s.access)
+	}
+	return s, spec
+}
+
+func cors(f field) Map {
+	if !f.isSet() {
+		return nil
+	}
+	out := compact(Map{"allowOrigins": f.at("allowOrigins").texts(), "allowMethods": f.at("allowMethods").texts(),
+		"allowHeaders": f.at("allowHeaders").texts(), "exposeHeaders": f.at("exposeHeaders").texts(),
+		"allowCredentials": f.at("allowCredentials").take(), "maxAge": f.at("maxAge").seconds()})
+	f.different("each rule gets the filter CORS, and a rule that is added later needs it too. Without maxAge, " +
+		"preflights say 5 s")
+	return out
+}
+
+// secret returns a reference to a Secret, which must be in the policy's namespace.
+func (s *security) secret(f field) Map {
+	s.local = true
+	f.at("group").ignore("")
+	f.at("kind").ignore("Secret")
+	if namespace := f.at("namespace").text(); namespace != "" && namespace != s.object.GetNamespace() {
+		f.lose("a policy reads Secrets of its own namespace. Copy the Secret, and convert again")
+	}
+	return Map{"name": f.at("name").text()}
+}
+
+func (s *security) basic(f field) Map {
+	if !f.isSet() {
+		return nil
+	}
+	out := compact(Map{"secretRef": merged(s.secret(f.at("users")), Map{"key": ".htpasswd"}),
+		"userHeader": f.at("forwardUsernameHeader").text(), "forwardCredentials": true})
+	f.different("the realm is Restricted instead of the URL, and a 401 has another body")
+	return out
+}
+
+func (s *security) apiKey(f field) Map {
+	if !f.isSet() {
+		return nil
+	}
+	secrets := f.at("credentialRefs").items()
+	if len(secrets) != 1 {
+		f.lose("an AccessPolicy reads its keys from one Secret. Merge them, and convert again")
+		return nil
+	}
+	var from []Map
+	for _, place := range f.at("extractFrom").items() {
+		from = append(from, places(place, "headers", "params", "cookies")...)
+	}
+	out := compact(Map{"secretRef": s.secret(secrets[0]), "from": from,
+		"clientHeader": f.at("forwardClientIDHeader").text()})
+	if f.at("sanitize").take() != true {
+		out["forwardCredentials"] = true
+	}
+	f.different("Bearer may precede the key only in Authorization, where it must. A 401 has another body")
+	return out
+}
+
+// places returns where a credential may be, from some lists of names.
+func places(f field, lists ...string) (from []Map) {
+	for _, list := range lists {
+		kind := map[string]string{"headers": "header", "params": "query", "cookies": "cookie"}[list]
+		for _, name := range f.at(list).texts() {
+			from = append(from, Map{kind: name})
+		}
+	}
+	return from
+}
+
+// extAuth returns the forward authentication for a server with a fixed path. For any other, it sets s.externalAuth.
+func (c *converter) extAuth(s *security, f field) Map {
+	if !f.isSet() {
+		return nil
+	}
+	service := f.at("http")
+	if !service.isSet() {
+		service = f.at("grpc")
+	}
+	server := c.server(s, service)
+	headers := f.at("headersToExtAuth").texts()
+	f.at("timeout").different("the server has 10 s")
+	f.at("statusOnError").different("requests are refused with Fleetgate's status while the server fails")
+	f.at("failOpen").different("requests are refused while the server fails")
+	if path := service.at("pathOverride"); path.isSet() {
+		path.different("the server is asked with GET, gets more headers, and may answer with any 2xx")
+		return compact(Map{"backendRef": server, "path": path.text(), "requestHeaders": headers,
+			"responseHeaders": service.at("headersToBackend").texts()})
+	}
+	s.externalAuth = compact(Map{"backendRef": server, "protocol": "GRPC",
+		"grpc":        compact(Map{"allowedHeaders": headers}),
+		"forwardBody": orNil(Map{"maxSize": f.at("bodyToExtAuth.maxRequestBytes").take()})})
+	if f.at("http").isSet() {
+		delete(s.externalAuth, "grpc")
+		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", compact(Map{"path": service.at("path").text(),
+			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").texts()})
+	}
+	f.different("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
+	return nil
+}
+
+// server returns the reference to the server of external authorization, and sets s.server.
+func (c *converter) server(s *security, service field) Map {
+	servers := service.at("backendRefs").items()
+	if one := service.at("backendRef"); one.isSet() {
+		servers = append(servers, one)
+	}
+	if len(servers) != 1 {
+		service.fail("there must be one server. Put one Service in front of them")
+		return nil
+	}
+	f, namespace := servers[0], s.object.GetNamespace()
+	original, _ := f.take().(Map)
+	target := referent(original, "Service", namespace)
+	if !c.isGranted(group, "SecurityPolicy", namespace, target) {
+		f.lose("no ReferenceGrant in the input allows it. Add the grant to the input")
+	}
+	out, ok := c.backendRef(original, namespace)
+	if !ok {
+		f.lose("its Backend is not converted")
+	}
+	s.server = referent(out, "Service", namespace)
+	return compact(Map{"group": out["group"], "kind": out["kind"], "name": out["name"], "port": out["port"],
+		"namespace": s.server.namespace})
+}
+
+// writeAccess adds the AccessPolicy of a SecurityPolicy to a namespace, and returns its name.
+func (c *converter) writeAccess(s *security, namespace string, targets []Map) string {
+	if name := s.written[namespace]; name != "" && targets == nil {
+		return name
+	}
+	name := c.unusedName("AccessPolicy", namespace, s.object.GetName())
+	if targets == nil {
+		s.written[namespace] = name
+	}
+	if s.keys != "" && !c.added[ref{"ConfigMap", namespace, s.keysName(), ""}] {
+		c.added[ref{"ConfigMap", namespace, s.keysName(), ""}] = true
+		keys := convert.New("v1", "ConfigMap", namespace, s.keysName(), nil)
+		keys.Object["data"] = Map{"jwks": s.keys}
+		s.notes.Add(keys)
+	}
+	if s.externalAuth == nil {
+		c.grant(s.notes, convert.FleetgateGroup, "AccessPolicy", namespace, s.server)
+	}
+	spec := compact(merged(s.access, Map{"targetRefs": targets}))
+	if s.access == nil {
+		spec["public"] = true
+	}
+	c.add(s.notes, convert.Fleetgate, "AccessPolicy", namespace, name, spec)
+	return name
+}
+
+func (s *security) keysName() string {
+	return convert.Name(s.object.GetNamespace(), s.object.GetName(), "jwks")
+}
+
+// grant lets objects of a kind refer to a backend in another namespace.
+func (c *converter) grant(n *convert.Notes, fromGroup, fromKind, namespace string, to ref) {
+	if to == (ref{}) || to.namespace == namespace {
+		return
+	}
+	toGroup := map[string]string{"XBackend": experimentalGroup}[to.kind]
+	name := convert.Name(to.name, "from", namespace, fromKind)
+	c.add(n, convert.GatewayGroup+"/v1beta1", "ReferenceGrant", to.namespace, name, Map{
+		"from": []Map{{"group": fromGroup, "kind": fromKind, "namespace": namespace}},
+		"to":   []Map{{"group": toGroup, "kind": to.kind, "name": to.name}}})
+	n.Different("", "a new ReferenceGrant lets every "+fromKind+" of "+namespace+" refer to "+to.String())
+}
+
+// isGranted reports whether objects of a kind may refer to another one.
+func (c *converter) isGranted(fromGroup, fromKind, namespace string, to ref) bool {
+	for _, grant := range c.in.All(convert.GatewayGroup, "ReferenceGrant") {
+		if grant.GetNamespace() != to.namespace || grant.Doubt != "" {
+			continue
+		}
+		spec, _ := grant.Object["spec"].(Map)
+		for _, from := range mapsIn(spec["from"]) {
+			for _, target := range mapsIn(spec["to"]) {
+				if from["group"] == fromGroup && from["kind"] == fromKind && from["namespace"] == namespace &&
+					target["kind"] == to.kind && cmp.Or(text(target["name"]), to.name) == to.name {
+					return true
+				}
+			}
+		}
+	}
+	return namespace == to.namespace
+}

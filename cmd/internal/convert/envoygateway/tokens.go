@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// provider returns the only provider of tokens.
+func provider(jwt field) (field, bool) {
+	providers := jwt.at("providers").items()
+	if len(providers) != 1 {
+		jwt.lose("an AccessPolicy trusts one issuer. Give each its own route, or use forward authentication")
+		return field{}, false
+	}
+	providers[0].at("name").take()
+	return providers[0], true
+}
+
+func (c *converter) jwt(s *security, f field) Map {
+	p, ok := provider(f)
+	if !ok {
+		return nil
+	}
+	if !p.at("issuer").isSet() {
+		p.lose("an AccessPolicy checks the issuer. Add it, and convert again")
+	}
+	f.at("optional").lose("a token is always required. Give the requests without one a rule of their own")
+	var from []Map
+	for _, h := range p.at("extractFrom.headers").items() {
+		from = append(from, compact(Map{"header": h.at("name").text(), "prefix": h.at("valuePrefix").text()}))
+	}
+	from = append(from, places(p.at("extractFrom"), "cookies", "params")...)
+	if from == nil {
+		p.different("a token is read from the header Authorization only, not from the parameter access_token")
+	}
+	return compact(Map{"issuer": p.at("issuer").text(), "audiences": p.at("audiences").texts(), "from": from,
+		"keys": c.keys(s, p), "claimHeaders": claimHeaders(p), "allowNoExpiry": true})
+}
+
+func claimHeaders(provider field) (out []Map) {
+	for _, h := range provider.at("claimToHeaders").items() {
+		out = append(out, Map{"claim": h.at("claim").text(), "header": h.at("header").text()})
+	}
+	return out
+}
+
+func (c *converter) keys(s *security, provider field) Map {
+	if remote := provider.at("remoteJWKS"); remote.isSet() {
+		if !strings.HasPrefix(remote.at("uri").peek(), "https://") {
+			remote.at("uri").lose("keys are fetched with HTTPS only. Use it, or copy the keys into localJWKS")
+		}
+		remote.at("cacheDuration").ignore("300s")
+		remote.at("cacheDuration").different("a new or removed key takes effect within 40 s")
+		return Map{"url": remote.at("uri").text()}
+	}
+	local := provider.at("localJWKS")
+	if local.at("type").text() == "ValueRef" {
+		s.local = true
+		return Map{"configMapRef": c.configMap(local.at("valueRef"), "jwks")}
+	}
+	if !arePublic(local.at("inline").peek()) {
+		local.fail("it is no set of public keys. Sign tokens with RSA, ECDSA or Ed25519")
+		return nil
+	}
+	s.keys = local.at("inline").text()
+	return Map{"configMapRef": Map{"name": s.keysName()}}
+}
+
+// arePublic reports whether a JSON Web Key Set has neither private nor symmetric keys, which must not be printed.
+func arePublic(set string) bool {
+	var parsed struct{ Keys []Map }
+	return json.Unmarshal([]byte(set), &parsed) == nil && len(parsed.Keys) > 0 &&
+		!slices.ContainsFunc(parsed.Keys, func(key Map) bool { return key["d"] != nil || key["k"] != nil })
+}
+
+// configMap returns a reference to the key that Envoy Gateway reads in a ConfigMap: the usual one, or else any.
+func (c *converter) configMap(f field, usual string) Map {
+	f.at("group").ignore("")
+	f.at("kind").ignore("ConfigMap")
+	out := Map{"name": f.at("name").text()}
+	if o, ok := c.in.Get("", "ConfigMap", f.object.GetNamespace(), f.at("name").peek()); ok {
+		if data, _ := o.Object["data"].(Map); data[usual] != nil {
+			out["key"] = usual
+		} else if len(data) > 0 {
+			out["key"] = slices.Min(slices.Collect(maps.Keys(data)))
+		}
+	}
+	return out
+}
+
+// urlPath matches a redirect URL, which may contain Envoy's operators, and captures its path.
+var urlPath = regexp.MustCompile(`^[^/]*//[^/]*(/.*)$`)
+
+// oidc converts a login. jwt is the field beside it, with which Envoy Gateway reads the claims of a session.
+func (s *security) oidc(f, jwt field) Map {
+	callback := "/oauth2/callback"
+	if match := urlPath.FindStringSubmatch(f.at("redirectURL").peek()); match != nil {
+		callback = match[1]
+		f.at("redirectURL").different("only its path is used. Register it at the provider for each host of the routes")
+	}
+	f.at("clientIDRef").lose("write the client's ID into clientID, and convert again")
+	f.at("passThroughAuthHeader").lose("a policy has either a login or tokens. Give clients with tokens a rule " +
+		"that matches the header Authorization")
+	f.at("refreshToken").take()
+	for _, name := range []string{"authorizationEndpoint", "tokenEndpoint", "endSessionEndpoint"} {
+		f.at("provider." + name).different("the endpoints are always discovered")
+	}
+	for _, name := range []string{"cookieNames", "cookieConfig", "cookieDomain", "defaultTokenTTL",
+		"defaultRefreshTokenTTL", "csrfTokenTTL", "disableTokenEncryption", "denyRedirect"} {
+		f.at(name).different("sessions are in encrypted cookies of Fleetgate's own, for one host, which backends do " +
+			"not get")
+	}
+	scopes := slices.DeleteFunc(f.at("scopes").texts(), func(scope string) bool { return scope == "openid" })
+	out := compact(Map{"issuer": f.at("provider.issuer").text(), "clientID": f.at("clientID").text(),
+		"secretRef": s.secret(f.at("clientSecret")), "scopes": scopes, "callbackPath": callback,
+		"logoutPath": cmp.Or(f.at("logoutPath").text(), "/logout"), "claimHeaders": sessionClaims(f, jwt),
+		"forwardAccessToken": f.at("forwardAccessToken").take()})
+	f.different("users log in again. Only a GET that accepts HTML is sent to the provider; other requests get 401")
+	return out
+}
+
+// sessionClaims converts a provider of tokens that reads the cookies of a login.
+func sessionClaims(oidc, jwt field) []Map {
+	if !jwt.isSet() {
+		return nil
+	}
+	p, ok := provider(jwt)
+	if !ok {
+		return nil
+	}
+	if issuer := p.at("issuer").text(); issuer != "" && issuer != oidc.at("provider.issuer").peek() {
+		p.lose("a policy has either a login or tokens. Write one for each")
+	}
+	if audiences := p.at("audiences"); slices.Contains(audiences.texts(), oidc.at("clientID").peek()) {
+		audiences.take()
+	} else {
+		audiences.lose("the audience of a session is the client's ID. Check another one with claims")
+	}
+	for _, name := range []string{"remoteJWKS", "extractFrom"} {
+		p.at(name).different("claims come from the ID token of the session, and from the provider's user info")
+	}
+	return claimHeaders(p)
+}

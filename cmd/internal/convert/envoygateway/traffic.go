@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package envoygateway
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// traffic is a converted BackendTrafficPolicy.
+type traffic struct {
+	*reader
+	merges bool  // with the policy of the Gateway, which it otherwise replaces
+	spec   Map   // of a TrafficPolicy, without targets
+	rule   Map   // the fields retry and timeouts of rules
+	limits []Map // the rateLimits of an AccessPolicy
+}
+
+// switchedOff has, for each field of a TrafficPolicy, the value that undoes a less specific policy.
+var switchedOff = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{}, "upgrades": []any{},
+	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
+	"healthCheck": Map{"type": "None"}, "outlierDetection": Map{"consecutiveErrors": 0}, "tcpKeepalive": Map{},
+	"loadBalancing": Map{"type": "LeastRequest"}, "circuitBreaker": Map{}}
+
+func (c *converter) convertTraffic(o convert.Object) (*traffic, field) {
+	spec := c.read(o, "spec.rateLimit")
+	t := &traffic{reader: spec.reader, merges: spec.at("mergeType").text() != "",
+		limits: rateLimits(spec.at("rateLimit"))}
+	keepalive, breaker := spec.at("tcpKeepalive"), spec.at("circuitBreaker")
+	t.spec = compact(Map{
+		"loadBalancing":         loadBalancing(spec.at("loadBalancer")),
+		"proxyProtocol":         spec.at("proxyProtocol.version").text(),
+		"healthCheck":           healthCheck(spec.at("healthCheck.active")),
+		"errorPages":            c.errorPages(spec.at("responseOverride")),
+		"outlierDetection":      outlierDetection(spec.at("healthCheck.passive")),
+		"upgrades":              upgrades(spec.at("httpUpgrade")),
+		"compression":           append(compression(spec.at("compressor")), compression(spec.at("compression"))...),
+		"maxRequestBody":        spec.at("requestBuffer.limit").take(),
+		"connectTimeout":        spec.at("timeout.tcp.connectTimeout").text(),
+		"connectionIdleTimeout": spec.at("timeout.http.connectionIdleTimeout").text(),
+		"streamIdleTimeout":     spec.at("timeout.http.streamIdleTimeout").text(),
+		"tcpKeepalive": orNil(Map{"probes": keepalive.at("probes").take(), "idle": keepalive.at("idleTime").text(),
+			"interval": keepalive.at("interval").text()}),
+		"circuitBreaker": orNil(Map{"maxConnections": breaker.at("maxConnections").take(),
+			"maxPendingRequests": breaker.at("maxPendingRequests").take(),
+			"maxRequests":        breaker.at("maxParallelRequests").take(),
+			"maxRetries":         breaker.at("maxParallelRetries").take()})})
+	spec.at("requestBuffer.limit").different("the body is limited but not buffered, so a backend may see its first " +
+		"part")
+	for _, name := range slices.Sorted(maps.Keys(t.spec)) { // one field that is out of range must not cost the others
+		alone := Map{name: t.spec[name], "targetRefs": []Map{convert.Target("Gateway", "any", "")}}
+		if !spec.at(sourceOf(name)).check("TrafficPolicy", alone) {
+			delete(t.spec, name)
+		}
+	}
+	t.rule = compact(Map{"retry": retry(spec.at("retry")), "timeouts": orNil(Map{
+		"request":        spec.at("timeout.http.requestTimeout").text(),
+		"backendRequest": spec.at("retry.perRetry.timeout").text()})})
+	return t, spec
+}
+
+func loadBalancing(f field) Map {
+	kind := f.at("type").peek()
+	if !slices.Contains([]string{"LeastRequest", "RoundRobin", "Random", "ConsistentHash"}, kind) {
+		f.lose("choose LeastRequest, RoundRobin, Random or ConsistentHash")
+		return nil
+	}
+	out := compact(Map{"type": f.at("type").text(), "slowStart": f.at("slowStart.window").text()})
+	if kind != "ConsistentHash" {
+		return out
+	}
+	hash := f.at("consistentHash")
+	hash.at("tableSize").ignore("65537")
+	names := slices.Concat(hash.at("headers").items(), hash.at("queryParams").items())
+	switch by := hash.at("type").text(); {
+	case by == "SourceIP":
+		out["by"] = Map{"type": "Address"}
+	case by == "Header":
+		out["by"] = Map{"type": by, "name": hash.at("header.name").text()}
+	case by == "Cookie":
+		out["by"] = compact(Map{"type": by, "name": hash.at("cookie.name").text(),
+			"lifetime": hash.at("cookie.ttl").text()})
+	case len(names) == 1:
+		kind := map[string]string{"Headers": "Header", "QueryParams": "QueryParameter"}[by]
+		out["by"] = Map{"type": kind, "name": names[0].at("name").text()}
+	default:
+		f.lose("a hash is of one header, cookie or parameter. Choose one")
+		return nil
+	}
+	hash.different("a key may belong to another endpoint than before")
+	return out
+}
+
+func healthCheck(f field) Map {
+	if !f.isSet() {
+		return nil
+	}
+	f.at("http.method").ignore("GET")
+	out := compact(Map{"type": f.at("type").text(), "timeout": f.at("timeout").text(),
+		"interval": cmp.Or(f.at("interval").text(), "3s"), "healthyThreshold": f.at("healthyThreshold").take(),
+		"unhealthyThreshold": cmp.Or(f.at("unhealthyThreshold").take(), 3), "path": f.at("http.path").text(),
+		"host": f.at("http.hostname").text(), "statuses": f.at("http.expectedStatuses").take(),
+		"service": f.at("grpc.service").text()})
+	if out["type"] == "HTTP" && out["statuses"] == nil {
+		out["statuses"] = []int{200}
+	}
+	f.different("if all endpoints fail, all get requests. Without hostname, the Host is NAME.NAMESPACE")
+	return out
+}
+
+func outlierDetection(f field) Map {
+	if !f.isSet() {
+		return nil
+	}
+	f.at("interval").ignore("3s")
+	f.at("consecutiveLocalOriginFailures").ignore("5")
+	f.at("alwaysEjectOneEndpoint").take()
+	out := compact(Map{"consecutiveErrors": f.at("consecutive5XxErrors").take(),
+		"ejectionTime":      f.at("baseEjectionTime").text(),
+		"maxEjectedPercent": cmp.Or(f.at("maxEjectionPercent").take(), 10)})
+	f.different("one endpoint can always be ejected")
+	return out
+}
+
+func compression(f field) (out []string) {
+	for _, item := range f.items() {
+		out = append(out, item.at("type").text())
+		item.at(strings.ToLower(item.at("type").peek())).take()
+	}
+	f.different("responses below 256 bytes are not compressed, and an ETag becomes weak instead of being removed")
+	return out
+}
+
+func upgrades(f field) (out []string) {
+	for _, item := range f.items() {
+		known := []string{"websocket", "SPDY/3.1", "tailscale-control-protocol", "DERP"}
+		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, item.at("type").peek()) })
+		if i < 0 {
+			item.lose("the upgrades are " + strings.Join(known, ", "))
+		} else if item.at("type").take(); i > 0 {
+			out = append(out, known[i])
+		}
+	}
+	f.different("WebSockets are always allowed")
+	return out
+}
+
+func (c *converter) errorPages(f field) (pages []Map) {
+	for _, item := range f.items() {
+		response := item.at("response")
+		item.at("source").ignore("All")
+		if !response.isSet() || response.at("statusCode").isSet() || item.at("match.responseHeaders").isSet() {
+			item.lose("an error page is chosen by the status, and keeps it. Redirect in the application")
+			continue
+		}
+		var codes []int
+		for _, code := range item.at("match.statusCodes").items() {
+			code.at("type").take()
+			first := number(cmp.Or(code.at("value").text(), code.at("range.start").text()))
+			last := number(cmp.Or(code.at("value").text(), code.at("range.end").text()))
+			for n := max(first, 0); n <= min(last, 599); n++ {
+				codes = append(codes, n)
+			}
+		}
+		pages = append(pages, merged(c.body(response), Map{"codes": codes}))
+		response.different("the body is sent as it is, without Envoy's operators, and fewer headers are kept")
+	}
+	return pages
+}
+
+// body converts the body and the type of a response.
+func (c *converter) body(response field) Map {
+	out := Map{"contentType": cmp.Or(response.at("contentType").text(), "text/plain")}
+	if response.at("body.type").text() == "ValueRef" {
+		out["configMapRef"] = c.configMap(response.at("body.valueRef"), "response.body")
+	} else {
+		out["body"] = response.at("body.inline").text()
+	}
+	return compact(out)
+}
+
+func retry(f field) Map {
+	if !f.isSet() || f.at("numRetries").text() == "0" {
+		return nil
+	}
+	var codes []int
+	triggers := f.at("retryOn.triggers").texts()
+	if listed := f.at("retryOn.httpStatusCodes").texts(); triggers == nil ||
+		slices.Contains(triggers, "retriable-status-codes") {
+		for _, code := range listed {
+			codes = append(codes, number(code))
+		}
+		if listed == nil {
+			codes = []int{503}
+		}
+	}
+	for _, trigger := range triggers {
+		codes = append(codes, map[string][]int{"5xx": {500, 501, 502, 503, 504}, "gateway-error": {502, 503, 504},
+			"retriable-4xx": {409}}[trigger]...)
+	}
+	slices.Sort(codes)
+	out := compact(Map{"attempts": cmp.Or(f.at("numRetries").take(), 2),
+		"backoff": f.at("perRetry.backOff.baseInterval").text()})
+	if codes != nil {
+		out["codes"] = slices.Compact(codes)
+	}
+	f.at("perRetry.backOff.maxInterval").different("the longest pause is ten times the first")
+	f.different("each rule gets the field retry, which retries its codes and failed connections, but no gRPC status")
+	return out
+}
