@@ -104,3 +104,6 @@ deploy/docs/upgrade-clusters.md:
   "## Member clusters and edge replicas": TestMeasureEnvoyRollout
   "## Envoys": TestMeasureEnvoyRollout
   "### When a rollout stops": TestMeasureEnvoyRollout
+
+deploy/docs/from-envoy-gateway.md:
+  "*": "not run: it needs Envoy Gateway; TestMeasureConversion converts a cluster, applies the result and waits for it"
