@@ -110,6 +110,7 @@ func TestMetricsTellRoutesApart(t *testing.T) {
 		{"500", "broken"}, {"502", "slow"}} {
 		r.answers(c[0], "GET "+c[1]+".example/")
 	}
+	r.answers("200|grpc-status: 2", "POST broken.example/", "Content-Type: application/grpc")
 	const toWeb = " backend_namespace=shop backend_kind=Service backend=web backend_port=80"
 	metrics := r.measures(map[string]float64{
 		"route_requests_total route_namespace=shop route_kind=HTTPRoute route=a rule=0 match=0 code=200" + toWeb: 2,
@@ -117,6 +118,7 @@ func TestMetricsTellRoutesApart(t *testing.T) {
 		"route_requests_total route=b.v2 code=200" + toWeb:                1,
 		"route_requests_total route=denied code=429":                      1,
 		"route_requests_total route=broken code=500":                      1,
+		"route_requests_total route=broken code=200 grpc_status=2":        1,
 		"route_requests_total route=slow code=502 backend=slow":           1,
 		"route_request_duration_seconds_count route=a":                    2,
 		"route_request_duration_seconds_bucket route=slow le=0.025":       0,
@@ -128,7 +130,7 @@ func TestMetricsTellRoutesApart(t *testing.T) {
 		"backend_request_duration_seconds_count" + toWeb:                  4,
 		"backend_healthy_endpoints backend=slow":                          1,
 		"gateway_requests_total protocol=HTTP code_class=5xx":             2,
-		fmt.Sprint("gateway_requests_total code_class=2xx port=", r.port): 4,
+		fmt.Sprint("gateway_requests_total code_class=2xx port=", r.port): 5,
 		"proxy_connected": 1,
 	})
 	if s, _ := sumOf(metrics, "route_request_duration_seconds_sum route=slow"); s < 0.025 || s > patience.Seconds() {

@@ -206,6 +206,9 @@ func (y yard) worksUntilShown(server *prometheus.Server, queries []prometheus.Da
 				y.Fatal(err)
 			}
 		}
+		if _, err := y.call(y.address, "broken.example", "/com.example/Login"); err == nil {
+			y.Fatal("a gRPC call to a route without a backend succeeds")
+		}
 		y.kubectl("patch", "httproute", "b", "--type=merge", "-p",
 			fmt.Sprintf(`{"spec": {"hostnames": ["b.example", "round-%d.example"]}}`, round))
 		var empty error
