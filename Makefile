@@ -92,7 +92,7 @@ conformance: kube $(ENVOY) ## Run the Gateway API's conformance suite against a 
 	@bin/kube conformance $(ARGS)
 
 docs: $(GO) ## Rewrite the generated parts of the README and of deploy/docs: references and figures
-	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report
+	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report ./cmd/internal/convert/...
 
 generate: $(GO) $(GEN) ## Generate the CRDs and deep copies of the group fleetgate.io from its Go types
 	$(GEN) object paths=./cluster/policy/... paths=./cluster/fleet/v1alpha1

@@ -12,18 +12,20 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 	"github.com/fleetgate/fleetgate/cmd/internal/convert/envoygateway"
+	"github.com/fleetgate/fleetgate/cmd/internal/convert/nginx"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 )
 
 // origins are the gateways whose configuration `fleetgate convert` reads.
-var origins = []convert.Origin{envoygateway.Origin}
+var origins = []convert.Origin{nginx.Origin, envoygateway.Origin}
 
 // convertFlags are the flags of `fleetgate convert`.
 type convertFlags struct {
@@ -57,7 +59,8 @@ func newConvertCommand(a *replicaClient) *cobra.Command {
 	}
 	fs := cmd.Flags()
 	fs.StringArrayVarP(&f.files, "filename", "f", nil, "file, directory, or - for stdin; may be repeated")
-	fs.StringVarP(&f.namespace, "namespace", "n", "", `namespace of objects in files that name none (default "default")`)
+	fs.StringVarP(&f.namespace, "namespace", "n", "",
+		`namespace of objects in files that name none (default "default")`)
 	fs.StringVar(&f.from, "from", "", "convert only from this origin: "+originNames()+" (default: all)")
 	fs.StringVar(&f.report, "report", "", "write the report to this file, as JSON if its name ends with .json")
 	fs.StringVar(&f.GatewayClass, "gateway-class", "fleetgate", "GatewayClass of the Gateways in the output")
@@ -66,6 +69,8 @@ func newConvertCommand(a *replicaClient) *cobra.Command {
 		"convert only Ingresses of this class; may be repeated (default: those of ingress-nginx, or of none)")
 	fs.StringVar(&f.configMap, "configmap", "",
 		"NAMESPACE/NAME of ingress-nginx's ConfigMap (default: found in the input)")
+	fs.StringVar(&f.DefaultCertificate, "default-certificate", "",
+		"NAMESPACE/NAME of the Secret for hosts without a certificate (default: that in the flags of ingress-nginx)")
 	return cmd
 }
 
@@ -117,6 +122,11 @@ func (f *convertFlags) complete() (chosen []convert.Origin, err error) {
 			return nil, err
 		}
 	}
+	if f.DefaultCertificate != "" {
+		if _, err = namespacedFlag("--default-certificate", f.DefaultCertificate); err != nil {
+			return nil, err
+		}
+	}
 	chosen = slices.DeleteFunc(slices.Clone(origins), func(o convert.Origin) bool {
 		return f.from != "" && o.Name != f.from
 	})
@@ -141,6 +151,9 @@ func (f *convertFlags) read(ctx context.Context, a *replicaClient, kinds []conve
 	case cluster:
 		return convert.FromCluster(ctx, a.person.List, kinds, f.Progress)
 	case len(f.files) == 0:
+		if stdin, ok := a.in.(*os.File); ok && term.IsTerminal(int(stdin.Fd())) {
+			return nil, usageError{errors.New("name manifests with -f, or a cluster with --context")}
+		}
 		f.files = []string{"-"}
 	}
 	files, err := gitops.Read(f.files, a.in)

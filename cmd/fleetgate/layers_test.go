@@ -17,7 +17,7 @@ const module = "github.com/fleetgate/fleetgate"
 // imports, so the leaves are last.
 var internal = map[string][]string{
 	"cmd/fleetgate": {"cmd/internal/bundle", "translate/format",
-		"cmd/internal/convert", "cmd/internal/convert/envoygateway",
+		"cmd/internal/convert", "cmd/internal/convert/envoygateway", "cmd/internal/convert/nginx",
 		"cluster/atomicfile", "cluster/fleet", "cluster/group", "cluster/installation",
 		"cluster/kubeclient", "cluster/member", "cluster/pki", "cluster/registration", "cluster/scope",
 		"cluster/store", "cluster/suggest", "cmd/api", "cmd/client", "cmd/dev", "cmd/internal/backup",
@@ -152,6 +152,7 @@ var internal = map[string][]string{
 	"translate/credential":                {},
 
 	"cmd/internal/convert/envoygateway": {"cluster/member/manifest", "cmd/internal/convert", "translate/explain"},
+	"cmd/internal/convert/nginx":        {"cluster/suggest", "cmd/internal/convert", "translate/envoy"},
 
 	"cmd/internal/convert":  {"cluster/member/manifest", "cmd/internal/escape", "cmd/internal/gitops"},
 	"cmd/internal/jsonpath": {},

@@ -61,6 +61,9 @@ func Run(in *Input, o Options, origins ...Origin) (*Result, error) {
 	for _, file := range in.templates {
 		out.AboutText(file).NotConverted("", "it is a template of a chart. Convert the output of helm template")
 	}
+	for _, file := range in.encrypted {
+		out.AboutText(file).NotConverted("", "git-crypt has locked it. Unlock it, unless it has only Secrets")
+	}
 	for _, origin := range origins {
 		if err := origin.Convert(in, o, out); err != nil {
 			return nil, fmt.Errorf("converting from %s: %w", origin.Name, err)

@@ -49,6 +49,7 @@ func (o Object) Decode(into any) error {
 type Input struct {
 	objects   map[schema.GroupKind][]Object // sorted by namespace and name
 	templates []string                      // files of charts that may declare something to convert
+	encrypted []string                      // files
 }
 
 // All returns the objects of a kind, sorted by namespace and name.
@@ -96,6 +97,7 @@ func FromFiles(files gitops.Files, namespace string, kinds []Kind) (*Input, erro
 		return nil, fmt.Errorf("nothing was converted, because manifests cannot be read:\n%w", errors.Join(problems...))
 	}
 	in := newInput(objects)
+	in.encrypted = contents.Encrypted
 	in.templates = slices.DeleteFunc(contents.Templates, func(file string) bool {
 		return !slices.ContainsFunc(kinds, func(k Kind) bool {
 			return k.Group != "" && !k.Optional && bytes.Contains(files[file].Data, []byte("kind: "+k.Name))

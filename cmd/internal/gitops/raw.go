@@ -22,6 +22,7 @@ type RawContents struct {
 	Objects   []RawObject
 	Problems  []member.Problem
 	Templates []string // files of charts, which only Helm can read
+	Encrypted []string // files that git-crypt has locked
 }
 
 // LoadRaw returns the objects of some kinds. It places them into namespaces as Load does.
@@ -34,6 +35,8 @@ func (files Files) LoadRaw(namespace string, kinds []string) RawContents {
 		case f.TooLarge:
 			out.Problems = append(out.Problems, manifest.TooLarge(name, manifest.MaxFile))
 		case isKustomization(path) && isKustomize(f.Data):
+		case f.Found && bytes.HasPrefix(f.Data, []byte("\x00GITCRYPT")):
+			out.Encrypted = append(out.Encrypted, name)
 		case f.Found && layout.isTemplate(path):
 			out.Templates = append(out.Templates, name)
 		case !f.Found || !layout.isInput(path):

@@ -34,6 +34,9 @@ deploy/docs/development.md:
   "## Tests": "not run: these are the commands that run the tests"
   "## The manual": "not run: it rewrites the checkout; the tests that it runs check the same text without writing"
 
+deploy/docs/from-ingress-nginx.md:
+  "*": "not run: they need a cluster with ingress-nginx; TestScripts and TestConvertReadsACluster run convert"
+
 deploy/docs/high-availability.md:
   "## Edge replicas": TestHomeClusterIsLost
   "## Voters in three clusters": TestMeasureVoters

@@ -1,0 +1,255 @@
+package nginx
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// access is who may send requests to an Ingress, and how often.
+type access struct {
+	addresses Map
+	logins    []Map // each is the authentication of one AccessPolicy
+	limits    []Map
+	trusted   string  // expression for the addresses that need no login
+	exempt    string  // expression for the addresses without limits
+	guards    []guard // once the policies are written
+}
+
+// guard names the AccessPolicies for the requests with a header.
+type guard struct {
+	header   Map // nil = all other requests
+	policies []string
+}
+
+// restrictions returns the annotations that may keep requests out.
+func (ing *ingress) restrictions() map[string]string {
+	out := maps.Clone(ing.values)
+	maps.DeleteFunc(out, func(key, _ string) bool { return !mayRestrict(key) })
+	return out
+}
+
+// mayRestrict reports whether an annotation may keep requests out, as an unknown one may.
+func mayRestrict(annotation string) bool {
+	e, _ := lookupAnnotation(annotation)
+	return e.fate == denies || strings.Contains(annotation, "auth") || strings.HasSuffix(annotation, "-source-range")
+}
+
+func sameRestrictions(a, b *ingress) bool { return maps.Equal(a.restrictions(), b.restrictions()) }
+
+func (c *conversion) readAccess(ing *ingress) {
+	a := &ing.access
+	allowed := c.readAddresses(ing)
+	for _, login := range []Map{readBasic(ing), c.readForward(ing)} {
+		if login != nil {
+			a.logins = append(a.logins, login)
+		}
+	}
+	if ing.text("satisfy") == "any" {
+		if len(a.logins) > 0 {
+			a.trusted = addressPattern(allowed)
+		}
+		if len(a.logins) > 1 || len(a.logins) > 0 && a.addresses != nil && a.trusted == "" {
+			ing.lose("satisfy", "requests must pass all logins, and only IPv4 ranges can replace them. Keep one check")
+		}
+	}
+	readLimits(ing)
+}
+
+// ranges parses a list of addresses and ranges.
+func ranges(list string) (out []netip.Prefix, err error) {
+	for _, item := range split(list) {
+		prefix, err := netip.ParsePrefix(item)
+		if address, notOne := netip.ParseAddr(item); notOne == nil {
+			prefix, err = address.Prefix(address.BitLen())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%q is no address or range. Correct it", item)
+		}
+		out = append(out, prefix.Masked())
+	}
+	if out = distinct(out); len(out) > 256 || len(out) == 0 && list != "" {
+		return nil, fmt.Errorf("it has %d ranges, and a policy takes 1 to 256. Merge them", len(out))
+	}
+	return out, nil
+}
+
+// readAddresses reads the lists of addresses, and returns the allowed ones.
+func (c *conversion) readAddresses(ing *ingress) (allowed []netip.Prefix) {
+	allowKey := "whitelist-source-range"
+	if ing.own("allowlist-source-range") {
+		allowKey = "allowlist-source-range"
+	}
+	addresses := Map{}
+	for _, list := range [][2]string{{"allow", allowKey}, {"deny", "denylist-source-range"}} {
+		field, key := list[0], list[1]
+		parsed, err := ranges(ing.text(key))
+		switch {
+		case err != nil:
+			ing.deny(key, err.Error())
+		case len(parsed) > 0 && c.controller.otherAddressHeader():
+			ing.deny(key, "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there")
+			fallthrough
+		case len(parsed) > 0:
+			addresses[field], ing.access.addresses = parsed, addresses
+		}
+	}
+	allowed, _ = addresses["allow"].([]netip.Prefix)
+	return allowed
+}
+
+var validRealm = regexp.MustCompile(`^[ !#-\[\]-~]{0,128}$`)
+
+func readBasic(ing *ingress) Map {
+	kind := ing.text("auth-type")
+	if kind == "" {
+		return nil
+	}
+	namespace, name := qualified(ing.text("auth-secret"), ing.namespace)
+	realm := ing.text("auth-realm")
+	switch {
+	case kind != "basic":
+		ing.deny("auth-type", "only basic authentication is supported. Give the users new passwords")
+	case name == "":
+		ing.deny("auth-type", "it needs auth-secret. Name a Secret")
+	case namespace != ing.namespace:
+		ing.deny("auth-secret", "a policy reads only Secrets of its own namespace. Copy the Secret")
+	default:
+		basic := Map{"secretRef": Map{"name": name, "key": "auth"}}
+		if !validRealm.MatchString(realm) {
+			ing.differs("auth-realm",
+				`it is "Restricted", since a realm has at most 128 characters of ASCII, and no quote`)
+		} else if realm != "" {
+			basic["realm"] = realm
+		}
+		return Map{"basic": basic}
+	}
+	return nil
+}
+
+// readLimits converts each of nginx's rates to two limits, since a bucket holds exactly the requests of its period: one
+// for the burst, and one with the next longer period for the rate.
+func readLimits(ing *ingress) {
+	a := &ing.access
+	limit := func(requests int, per string) {
+		a.limits = append(a.limits, Map{"requests": min(requests, 10_000_000), "per": per,
+			"by": Map{"type": "Address"}})
+	}
+	for _, rate := range [][3]string{{"limit-rps", "Second", "Minute"}, {"limit-rpm", "Minute", "Hour"}} {
+		if n := ing.number(rate[0], 0); n > 0 {
+			burst := cmp.Or(ing.number("limit-burst-multiplier", 5), 5)
+			limit(n*burst, rate[1])
+			if burst > 1 {
+				limit(n*60, rate[2])
+			}
+		}
+	}
+	if len(a.limits) == 0 {
+		return
+	}
+	key := "limit-whitelist"
+	if ing.own("limit-allowlist") {
+		key = "limit-allowlist"
+	}
+	switch exempt, err := ranges(ing.text(key)); {
+	case err != nil:
+		ing.lose(key, err.Error())
+	case len(exempt) > 0 && (a.trusted != "" || addressPattern(exempt) == ""):
+		ing.lose(key, "only some dozen IPv4 ranges can be exempt, and none with satisfy: any. Raise the limits")
+	default:
+		a.exempt = addressPattern(exempt)
+	}
+}
+
+// addressPattern returns an expression for an X-Forwarded-For that is one address of the IPv4 ranges, or "" if there is
+// none that is short enough. Envoy has replaced the header of a client that it does not trust by then.
+func addressPattern(all []netip.Prefix) string {
+	var branches []string
+	for _, prefix := range all {
+		if !prefix.Addr().Is4() {
+			continue
+		}
+		var octets []string
+		for i, octet := range prefix.Addr().As4() {
+			octets = append(octets, octetPattern(int(octet), 1<<min(8, max(0, 8*(i+1)-prefix.Bits()))))
+		}
+		branches = append(branches, strings.Join(octets, `\.`))
+	}
+	if pattern := strings.Join(branches, "|"); len(pattern) <= 1024 {
+		return pattern
+	}
+	return ""
+}
+
+// octetPattern returns an expression for count numbers from first on.
+func octetPattern(first, count int) string {
+	switch count {
+	case 1:
+		return strconv.Itoa(first)
+	case 256:
+		return `\d+`
+	}
+	var tens []string
+	for n, last := first, first+count-1; n <= last; n += 10 - n%10 {
+		tens = append(tens, fmt.Sprintf("%s[%d-%d]", strings.TrimPrefix(strconv.Itoa(n/10), "0"), n%10,
+			min(last, n-n%10+9)%10))
+	}
+	return "(" + strings.Join(tens, "|") + ")"
+}
+
+// guards writes the AccessPolicies of an Ingress when a rule first needs them. Rules name them, so that a route answers
+// 500 while its policy is missing.
+func (c *conversion) guards(ing *ingress) []guard {
+	a := &ing.access
+	if a.guards != nil {
+		return a.guards
+	}
+	whole := Map{}
+	separate := a.trusted != "" || a.exempt != ""
+	part := func(suffix, field string, value any) []string {
+		if !separate && whole[field] == nil {
+			whole[field] = value
+			return nil
+		}
+		return []string{c.policy(ing, suffix, Map{field: value})}
+	}
+	var addresses, logins, limits, rest []string
+	if a.addresses != nil {
+		addresses = part("addresses", "addresses", a.addresses)
+	}
+	for _, login := range a.logins {
+		logins = append(logins, part("login", "authentication", login)...)
+	}
+	if a.limits != nil {
+		limits = part("limits", "rateLimits", a.limits)
+	}
+	if len(whole) > 0 {
+		addresses = []string{c.policy(ing, "", whole)}
+	}
+	if ing.denyName != "" {
+		rest = []string{ing.denyName}
+	}
+	a.guards = []guard{{nil, slices.Concat(rest, addresses, limits, logins)}}
+	switch {
+	case a.trusted != "": // the policy checks the address again, so the header only chooses the rule
+		a.guards = []guard{{headerLike("X-Forwarded-For", a.trusted), slices.Concat(rest, addresses, limits)},
+			{nil, slices.Concat(rest, limits, logins)}}
+	case a.exempt != "":
+		a.guards = slices.Insert(a.guards, 0,
+			guard{headerLike("X-Forwarded-For", a.exempt), slices.Concat(rest, addresses, logins)})
+	}
+	return a.guards
+}
+
+func (c *conversion) policy(ing *ingress, suffix string, spec Map) string {
+	name := c.name("AccessPolicy", ing.namespace, ing.name, suffix)
+	ing.add(convert.New(convert.Fleetgate, "AccessPolicy", ing.namespace, name, spec))
+	return name
+}

@@ -1,0 +1,204 @@
+package nginx
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// fate is what usually becomes of an annotation. Some values have a worse one, which the report then gives.
+type fate int
+
+const (
+	denies    fate = iota // not converted, and it may restrict access
+	lost                  // not converted
+	needless              // there is nothing to convert
+	different             // converted, with a difference
+	exact
+)
+
+var verdicts = map[fate]convert.Verdict{denies: convert.NotConverted, lost: convert.NotConverted,
+	needless: convert.NoEffect, different: convert.Different, exact: convert.Exact}
+
+// entry is the verdict on some annotations, or on some keys of the ConfigMap.
+type entry struct {
+	names    string // separated by spaces
+	fate     fate
+	harmless string // a value that needs no conversion
+	note     string // what it becomes, how that differs, or what to do
+}
+
+func (e entry) converted() bool { return e.fate >= different }
+
+func (e entry) isHarmless(value string) bool {
+	return value == "" || strings.EqualFold(value, e.harmless)
+}
+
+func index(table []entry) map[string]entry {
+	byName := map[string]entry{}
+	for _, e := range table {
+		for name := range strings.FieldsSeq(e.names) {
+			byName[name] = e
+		}
+	}
+	return byName
+}
+
+// mistaken are names that people take for annotations, but that the source of ingress-nginx does not have.
+var mistaken = entry{"set-real-ip-from websocket-services enable-websocket", needless, "",
+	"ingress-nginx has no such annotation, and ignores it"}
+
+var annotationsByName = index(annotations)
+
+func lookupAnnotation(name string) (entry, bool) {
+	if slices.Contains(strings.Fields(mistaken.names), name) {
+		return mistaken, true
+	}
+	e, known := annotationsByName[name]
+	return e, known
+}
+
+const (
+	ownGateway = "the host gets a Gateway of its own, with another address"
+	snippets   = "snippets are never interpreted. Express it with filters and policies"
+	firewall   = "Fleetgate has no web application firewall. Put one in front of the Gateway"
+	byHand     = "Fleetgate cannot change this part of a response. Configure the backend to send it"
+)
+
+// annotations has every annotation that ingress-nginx documents. The manual's table is generated from it.
+var annotations = []entry{
+	// Paths and redirects.
+	{"use-regex", exact, "", "all paths of the host become RegularExpression matches that ignore case. A pattern " +
+		"that RE2 lacks, such as a lookahead, denies"},
+	{"rewrite-target", exact, "", "URLRewrite, or a RouteFilter for groups. A target with a query or with other " +
+		"variables denies"},
+	{"x-forwarded-prefix", exact, "", "RequestHeaderModifier"},
+	{"upstream-vhost", exact, "", "URLRewrite, for a hostname without a port or a variable"},
+	{"server-alias", exact, "", "more hostnames"},
+	{"app-root", different, "", "the redirect keeps the query"},
+	{"permanent-redirect temporal-redirect", different, "", "the redirect keeps the query, even without $request_uri"},
+	{"permanent-redirect-code temporal-redirect-code", exact, "", "the redirect's status"},
+	{"ssl-redirect force-ssl-redirect", exact, "", "a second route, on the HTTP listener"},
+	{"preserve-trailing-slash", exact, "true", "with `false`, a RouteFilter removes the slash"},
+	{"from-to-www-redirect", exact, "", "a route for the other hostname"},
+	{"use-port-in-redirects", lost, "false", "redirects never name port 443. For another port, set it in the filter"},
+	{"relative-redirects", needless, "false", "Fleetgate's redirects are absolute, and lead to the same place"},
+
+	// Access.
+	{"whitelist-source-range allowlist-source-range denylist-source-range", exact, "", "addresses of an AccessPolicy"},
+	{"auth-type auth-secret auth-realm", exact, "", "basic authentication. Digest, and a Secret of another " +
+		"namespace, deny"},
+	{"auth-secret-type", denies, "auth-file", "write the users into one htpasswd file, in the key auth of the Secret"},
+	{"auth-url", different, "", "the server gets only the usual headers of the client, and no " +
+		"X-Auth-Request-Redirect: name others in requestHeaders. A Service gets the client's Host"},
+	{"auth-signin", different, "", "only a GET or HEAD that accepts text/html is redirected, others get 401. The " +
+		"page gets the whole URL to return to"},
+	{"auth-signin-redirect-param auth-response-headers enable-global-auth", exact, "", "forward authentication"},
+	{"auth-keepalive", different, "", "idle connections to the server are kept, but their number is not limited"},
+	{"auth-keepalive-timeout", exact, "", "connectionIdleTimeout of the server's Service"},
+	{"auth-keepalive-requests auth-keepalive-share-vars", needless, "", "connections are reused without a limit, " +
+		"and the server gets the request's X-Request-ID"},
+	{"auth-always-set-cookie", needless, "true", "the server's cookies are set whatever the backend answers"},
+	{"auth-cache-key auth-cache-duration", lost, "", "the server is asked about every request. Make sure that it " +
+		"can take that load"},
+	{"auth-request-redirect", lost, "", "the server gets no X-Auth-Request-Redirect. Let it read X-Original-URL"},
+	{"auth-method", denies, "GET", "the server is asked with GET. Make sure that it decides in the same way"},
+	{"auth-proxy-set-headers", denies, "", "no fixed header can be sent to the server. Let it read X-Forwarded-Host " +
+		"and X-Forwarded-Uri, or put the values into the query of its path"},
+	{"satisfy", different, "all", "with `any`, clients in the allowed IPv4 ranges need no login, unless a proxy in " +
+		"front adds to X-Forwarded-For"},
+	{"limit-rps limit-rpm limit-burst-multiplier", different, "", "excess requests get 429 instead of 503. Rate and " +
+		"burst are two limits, so a client can repeat its burst until it has used the rate of 60 periods"},
+	{"limit-whitelist limit-allowlist", different, "", "only IPv4 clients are exempt, and none if a proxy in front " +
+		"adds to X-Forwarded-For"},
+	{"limit-connections", lost, "0", "connections are not counted by client. Use rateLimits, or circuitBreaker"},
+	{"limit-rate limit-rate-after", lost, "0", "Fleetgate does not limit bandwidth. Limit it in the backend"},
+	{"enable-modsecurity enable-owasp-core-rules", denies, "false", firewall},
+	{"modsecurity-transaction-id", needless, "", "it only names entries in the log of ModSecurity"},
+	{"configuration-snippet server-snippet auth-snippet modsecurity-snippet stream-snippet", denies, "", snippets},
+
+	// TLS with clients.
+	{"ssl-passthrough", exact, "", "a TLS listener and a TLSRoute. If the host also has a login, it denies"},
+	{"ssl-ciphers", different, "", ownGateway + ". Suites that Envoy lacks are left out"},
+	{"ssl-prefer-server-ciphers", needless, "true", "Envoy always prefers its own order"},
+	{"auth-tls-secret", different, "", ownGateway + ". The handshake fails where nginx answers 400, chains of any " +
+		"depth pass, ca.crl is not read, and X-Forwarded-Client-Cert replaces the ssl-client headers"},
+	{"auth-tls-verify-client", different, "on", "with `optional`, an untrusted certificate counts as none, and the " +
+		"backend must read X-Forwarded-Client-Cert. `optional_no_ca` denies"},
+	{"auth-tls-pass-certificate-to-upstream", different, "false", "it is the field Cert of X-Forwarded-Client-Cert"},
+	{"auth-tls-match-cn", exact, "", "a match on the subject in X-Forwarded-Client-Cert; others get 403"},
+	{"auth-tls-error-page", exact, "", "a redirect for requests without a trusted certificate"},
+	{"auth-tls-verify-depth", denies, "", "the depth of a chain cannot be limited. Use an authority whose path " +
+		"length is limited"},
+
+	// Backends.
+	{"backend-protocol", exact, "HTTP", "GRPC becomes a GRPCRoute. HTTPS and GRPCS need proxy-ssl-secret, because " +
+		"backends are always verified. FCGI and AUTO_HTTP are not converted"},
+	{"proxy-ssl-secret", different, "", ownGateway + ", which presents the certificate. The backend is always " +
+		"verified, and all routes to its port use TLS"},
+	{"proxy-ssl-name", exact, "", "the hostname of the BackendTLSPolicy"},
+	{"proxy-ssl-verify proxy-ssl-server-name", needless, "on", "backends are always verified, and always get SNI"},
+	{"proxy-ssl-ciphers proxy-ssl-protocols proxy-ssl-verify-depth", lost, "", "backends get TLS 1.2 or 1.3 with " +
+		"Envoy's suites, and chains of any depth pass. Restrict this in the backend"},
+	{"fastcgi-index fastcgi-params-configmap", lost, "", "Envoy has no FastCGI. Put an HTTP server into the pod"},
+	{"proxy-http-version", lost, "1.1", "backends get HTTP/1.1. Make sure that this one understands it"},
+	{"connection-proxy-header", needless, "", "Envoy keeps connections alive, and upgrades WebSockets"},
+	{"service-upstream", lost, "false", "requests go to the pods. Make sure that no service mesh needs the cluster IP"},
+	{"default-backend", lost, "", "a Service without endpoints answers 503. Set errorPages in a TrafficPolicy"},
+	{"proxy-connect-timeout", exact, "", "connectTimeout, of at most 2 minutes"},
+	{"proxy-read-timeout proxy-send-timeout", different, "", "streamIdleTimeout, which counts silence in both " +
+		"directions, is the read timeout, or the send timeout if that is set and longer"},
+	{"proxy-next-upstream proxy-next-upstream-tries", different, "", "statuses and failed connections are retried, " +
+		"but no timeout, and no request that the backend has begun to read"},
+	{"proxy-next-upstream-timeout", lost, "0", "retries have no time limit of their own. Set the rule's timeouts"},
+	{"load-balance", different, "", "ewma becomes LeastRequest"},
+	{"upstream-hash-by", exact, "", "ConsistentHash, by one header, cookie or query parameter, or by the address. " +
+		"Other keys are not converted"},
+	{"upstream-hash-by-subset", lost, "false", "a key leads to one endpoint. Make sure that it can take the load"},
+	{"upstream-hash-by-subset-size", needless, "", "there are no subsets"},
+	{"mirror-target", different, "", "the copy has the client's path and Host"},
+	{"mirror-host", lost, "", "the copy has the client's Host. Let the mirror accept it"},
+	{"mirror-request-body", lost, "on", "copies have the body, so there is no mirror. Add one if it may see bodies"},
+
+	// Sessions and canaries.
+	{"affinity", different, "", "sessions start anew at the move, and the cookie has other attributes"},
+	{"affinity-mode", exact, "balanced", "`balanced` is ConsistentHash, and `persistent` is sessionPersistence"},
+	{"session-cookie-name session-cookie-max-age", exact, "", "the cookie's name and lifetime"},
+	{"session-cookie-expires", different, "", "the cookie has Max-Age in place of Expires"},
+	{"session-cookie-path session-cookie-secure session-cookie-samesite", different, "",
+		"a path, `true` and `Strict` " +
+			"need sessionPersistence. Its sessions are not rebalanced, and its cookie is SameSite=Strict, and Secure " +
+			"on " +
+			"HTTPS"},
+	{"session-cookie-domain", lost, "", "the cookie belongs to one host. Hash by a cookie that the backend sets"},
+	{"session-cookie-conditional-samesite-none", needless, "false", "the cookie never has SameSite=None"},
+	{"session-cookie-change-on-failure", lost, "false", "a session moves when its endpoint is not ready. Set " +
+		"outlierDetection to move it after errors"},
+	{"canary canary-weight canary-weight-total", exact, "", "weights in the rules of the main Ingress"},
+	{"canary-by-header canary-by-header-value canary-by-header-pattern canary-by-cookie", exact, "",
+		"more rules in the route of the main Ingress"},
+	{"affinity-canary-behavior", different, "sticky", "unless it is `legacy`, a second cookie keeps the choice"},
+
+	// Requests and responses.
+	{"proxy-body-size", exact, "", "maxRequestBody"},
+	{"enable-cors", different, "", "only preflights are answered, and other OPTIONS requests reach the backend. " +
+		"Responses name the request's origin, and lack the headers that only preflights need"},
+	{"cors-allow-origin", different, "", "a wildcard also covers several labels"},
+	{"cors-allow-methods cors-allow-headers cors-expose-headers cors-allow-credentials cors-max-age", exact, "",
+		"the CORS filter. The origin `*` gets no credentials, which browsers refuse from nginx too"},
+	{"custom-headers", exact, "", "ResponseHeaderModifier, with the ConfigMap's present content"},
+	{"custom-http-errors", different, "", "these responses get a plain page in place of that of the default " +
+		"backend. Put your own into errorPages"},
+	{"disable-proxy-intercept-errors", exact, "false", "no errorPages"},
+	{"proxy-cookie-domain proxy-cookie-path proxy-redirect-from proxy-redirect-to", lost, "off", byHand},
+	{"proxy-buffering proxy-request-buffering", needless, "off", "Envoy streams bodies, so a slow client holds its " +
+		"connection to the backend"},
+	{"client-body-buffer-size proxy-buffer-size proxy-buffers-number proxy-busy-buffers-size proxy-max-temp-file-size",
+		needless, "", "Envoy streams bodies, and accepts 60 KiB of headers"},
+	{"http2-push-preload", needless, "false", "nginx and browsers have dropped server push"},
+	{"enable-access-log", lost, "true", "all routes of a Gateway are logged. Set accessLog in its EnvoyFleet"},
+	{"enable-rewrite-log", needless, "false", "fleetgate explain shows how a path is rewritten"},
+	{"enable-opentelemetry", lost, "false", "tracing is set for a Gateway. Create an XTelemetryPolicy"},
+	{"opentelemetry-operation-name opentelemetry-trust-incoming-span", lost, "", "see XTelemetryPolicy"},
+}

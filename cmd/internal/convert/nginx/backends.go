@@ -1,0 +1,177 @@
+package nginx
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+const experimentalGroup = "gateway.networking.x-k8s.io"
+
+// service returns the spec of a Service, and its port for a backend. Both are zero if the input lacks them.
+func (c *conversion) service(namespace string, b *networkingv1.IngressServiceBackend) (corev1.ServiceSpec,
+	corev1.ServicePort) {
+	var service struct{ Spec corev1.ServiceSpec }
+	if o, ok := c.in.Get("", "Service", namespace, b.Name); !ok || o.Decode(&service) != nil {
+		return corev1.ServiceSpec{}, corev1.ServicePort{}
+	}
+	ports := service.Spec.Ports
+	i := slices.IndexFunc(ports, func(p corev1.ServicePort) bool {
+		return b.Port.Name != "" && p.Name == b.Port.Name || b.Port.Number == p.Port
+	})
+	if i < 0 { // ingress-nginx also accepts the port of the pods
+		i = slices.IndexFunc(ports, func(p corev1.ServicePort) bool {
+			return p.TargetPort.String() == cmp.Or(b.Port.Name, strconv.Itoa(int(b.Port.Number)))
+		})
+	}
+	if i < 0 {
+		return service.Spec, corev1.ServicePort{}
+	}
+	return service.Spec, ports[i]
+}
+
+// backendRef returns the reference with which an object of an Ingress, of the kind from, names a backend. It returns
+// nil if that is not converted.
+func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.IngressServiceBackend,
+	from string) Map {
+	spec, port := c.service(namespace, b)
+	number := int(cmp.Or(port.Port, b.Port.Number))
+	switch {
+	case number == 0:
+		ing.lose("Service "+b.Name, fmt.Sprintf("routes name ports by number, and the input does not have the port "+
+			"%q, so its rules answer 500. Add the Service to the input", b.Port.Name))
+		return nil
+	case spec.Type == corev1.ServiceTypeExternalName:
+		u := &url.URL{Scheme: "http", Host: net.JoinHostPort(spec.ExternalName, strconv.Itoa(number))}
+		if ing.speaksTLS() && from != "AccessPolicy" {
+			u.Scheme = "https"
+		}
+		ref, err := c.backendAt(ing, u, from)
+		if err != nil {
+			ing.lose("Service "+b.Name, "its rules answer 500, because "+err.Error())
+		}
+		return ref
+	case ing.speaksTLS() && from != "AccessPolicy":
+		c.addBackendTLS(ing, namespace, b.Name, port.Name)
+	}
+	return c.serviceRef(ing, namespace, b.Name, number, from)
+}
+
+func (c *conversion) serviceRef(ing *ingress, namespace, name string, port int, from string) Map {
+	ref := Map{"name": name, "port": port}
+	if namespace != ing.namespace {
+		ref["namespace"] = namespace
+		c.grant(ing.notes, from, ing.namespace, "Service", namespace, name)
+	}
+	return ref
+}
+
+var clusterName = regexp.MustCompile(`^([-a-z0-9]+)(?:\.([-a-z0-9]+)(\.svc(?:\.[-a-z0-9.]+)?)?)?$`)
+
+// backendAt returns the backend for the host of a URL: a Service, or an XBackend for a host outside of the cluster.
+func (c *conversion) backendAt(ing *ingress, u *url.URL, from string) (Map, error) {
+	host := strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
+	port, _ := strconv.Atoi(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
+	if m := clusterName.FindStringSubmatch(host); m != nil && host != "localhost" {
+		namespace := cmp.Or(m[2], ing.namespace)
+		if _, known := c.in.Get("", "Service", namespace, m[1]); known || m[2] == "" || m[3] != "" {
+			if u.Scheme != "http" {
+				return nil, errors.New("TLS to " + host + " needs its authority. Create a BackendTLSPolicy, and name " +
+					"the Service yourself")
+			}
+			return c.serviceRef(ing, namespace, m[1], port, from), nil
+		}
+	}
+	if port == 0 || !validHost(host) || host == "localhost" || net.ParseIP(host) != nil {
+		return nil, fmt.Errorf("%q is no hostname with a port. Create a Service with an EndpointSlice for it", u.Host)
+	}
+	spec := Map{"type": "ExternalHostname", "externalHostname": Map{"hostname": host}, "port": Map{"number": port}}
+	if u.Scheme == "https" {
+		spec["tls"] = Map{"mode": "ServerOnly",
+			"validation": Map{"hostname": host, "wellKnownCACertificates": "System"}}
+		ing.notes.Different(host, "it must present a certificate of a public authority, which nginx does not check")
+	}
+	name := c.once(ing.notes, experimentalGroup+"/v1alpha1", "XBackend", ing.namespace, host, spec)
+	return Map{"group": experimentalGroup, "kind": "XBackend", "name": name}, nil
+}
+
+func (ing *ingress) protocol() string { return strings.ToUpper(ing.text("backend-protocol")) }
+
+func (ing *ingress) speaksTLS() bool { return ing.protocol() == "HTTPS" || ing.protocol() == "GRPCS" }
+
+// readBackendProtocol decides between HTTPRoutes and GRPCRoutes. An HTTPRoute carries gRPC too, if the Service says so.
+func (c *conversion) readBackendProtocol(ing *ingress) {
+	switch ing.protocol() {
+	case "", "HTTP", "HTTPS":
+		return
+	case "FCGI", "AUTO_HTTP":
+		ing.lose("backend-protocol", "the backend gets plain HTTP. Make sure that it understands that")
+		return
+	case "GRPC", "GRPCS":
+	default:
+		ing.invalid("backend-protocol", "a protocol that it knows")
+		return
+	}
+	declared, expressible := true, !ing.own("rewrite-target") && !ing.own("upstream-vhost") &&
+		!ing.own("permanent-redirect") && !ing.own("temporal-redirect") && !ing.own("app-root")
+	for _, s := range ing.servers {
+		for _, l := range s.locationsOf[ing] {
+			if l.backend != nil {
+				_, port := c.service(ing.namespace, l.backend)
+				declared = declared && port.AppProtocol != nil &&
+					slices.Contains([]string{"kubernetes.io/h2c", "grpc"}, *port.AppProtocol)
+				expressible = expressible && !s.regex && callPath.MatchString(l.written)
+			}
+		}
+	}
+	if ing.grpc = !declared && expressible; ing.grpc {
+		ing.differs("backend-protocol", "a GRPCRoute takes only gRPC calls, by whole names of services and methods")
+	} else if !declared {
+		ing.lose("backend-protocol", "a GRPCRoute cannot have these paths or filters. Set appProtocol: "+
+			"kubernetes.io/h2c in the Service's port")
+	}
+}
+
+// callPath matches the paths that name all calls, a service, or a method.
+var callPath = regexp.MustCompile(`^/(?:([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*)(?:/([A-Za-z_]\w*)?)?)?$`)
+
+// addBackendTLS adds the policy for TLS to a Service's port. nginx verifies a backend only on request, Fleetgate
+// always. Without an authority, the policy names a ConfigMap that is missing, so nothing is sent in plain text.
+func (c *conversion) addBackendTLS(ing *ingress, namespace, service, port string) {
+	authority := Map{"group": "", "kind": "ConfigMap", "name": convert.Name(service, "ca")}
+	secretNamespace, secret := qualified(ing.text("proxy-ssl-secret"), ing.namespace)
+	if secret != "" && secretNamespace == namespace {
+		authority["kind"], authority["name"] = "Secret", secret
+	} else {
+		ing.lose("backend-protocol", fmt.Sprintf("Fleetgate verifies every backend, so the rules answer 500 until the "+
+			"ConfigMap %s/%s has the authority in ca.crt. Create it, and check the hostname in the BackendTLSPolicy",
+			namespace, authority["name"]))
+	}
+	validation := Map{"hostname": cmp.Or(ing.text("proxy-ssl-name"), service+"."+namespace+".svc"),
+		"caCertificateRefs": []Map{authority}}
+	key := namespace + "/" + service + "/" + port
+	if first := c.backendTLS[key]; first != nil {
+		if fingerprint(first) != fingerprint(validation) {
+			ing.notes.Different("Service "+service, "it is verified as another Ingress demands")
+		}
+		return
+	}
+	c.backendTLS[key] = validation
+	target := Map{"group": "", "kind": "Service", "name": service}
+	if port != "" {
+		target["sectionName"] = port
+	}
+	c.once(ing.notes, convert.GatewayAPI, "BackendTLSPolicy", namespace, service,
+		Map{"targetRefs": []Map{target}, "validation": validation})
+}

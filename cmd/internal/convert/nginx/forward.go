@@ -1,0 +1,142 @@
+package nginx
+
+import (
+	"cmp"
+	"errors"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// readForward returns the forward authentication of an Ingress, or that of the ConfigMap, or nil.
+func (c *conversion) readForward(ing *ingress) Map {
+	from, prefix := ing.settings, "auth-"
+	if !ing.own("auth-url") {
+		from, prefix = ing.inherited, "global-auth-"
+		if !from.own("global-auth-url") || !ing.flag("enable-global-auth", true) {
+			return nil
+		}
+	}
+	server, path, err := c.authServer(ing, from.text(prefix+"url"))
+	if err != nil {
+		ing.deny(prefix+"url", err.Error())
+		return nil
+	}
+	forward := Map{"backendRef": server, "path": path}
+	if headers := split(from.text(prefix + "response-headers")); len(headers) > 0 {
+		forward["responseHeaders"] = headers
+	}
+	if page := from.text(prefix + "signin"); page != "" {
+		if signIn, ok := readSignIn(page, cmp.Or(from.text(prefix+"signin-redirect-param"), "rd")); ok {
+			forward["signIn"] = signIn
+		} else {
+			from.lose(prefix+"signin", "it has variables in its host or path, so browsers get 401. Set signIn.url")
+		}
+	}
+	c.keepAlive(ing, server)
+	return Map{"forward": forward}
+}
+
+var requestURI = regexp.MustCompile(`^/([-A-Za-z0-9/._~!&'()*+,;=:@?]|%[0-9a-fA-F]{2})*$`)
+
+// authServer returns the backend and the path of an auth-url.
+func (c *conversion) authServer(ing *ingress, address string) (server Map, path string, err error) {
+	u, err := url.Parse(strings.Replace(address, "$scheme://", "https://", 1))
+	switch {
+	case err != nil || u.User != nil:
+		return nil, "", errors.New("it is no URL, or has a password. Write the forward authentication yourself")
+	case !requestURI.MatchString(u.RequestURI()):
+		return nil, "", errors.New("its path has variables. Let the server read X-Original-URL")
+	case isOwnHost(u.Hostname()):
+		server, err = c.serviceAt(ing, u.Path)
+	default:
+		server, err = c.backendAt(ing, u, "AccessPolicy")
+	}
+	return server, u.RequestURI(), err
+}
+
+// serviceAt returns the Service that answers a path on all hosts of an Ingress. nginx asks it by a request to itself.
+func (c *conversion) serviceAt(ing *ingress, path string) (Map, error) {
+	var refs []Map
+	for _, s := range ing.servers {
+		if s.onlyRedirects {
+			continue
+		}
+		l := s.locate(path)
+		if l == nil || l.ingress == ing || l.backend == nil || l.ingress.own("rewrite-target") ||
+			l.ingress.own("backend-protocol") || len(l.ingress.restrictions()) > 0 {
+			return nil, errors.New("no plain Ingress of the input serves this path on " + s.host +
+				". Name the server's Service in the URL")
+		}
+		refs = append(refs, c.backendRef(ing, l.ingress.namespace, l.backend, "AccessPolicy"))
+	}
+	refs = slices.CompactFunc(refs, func(a, b Map) bool { return fingerprint(a) == fingerprint(b) })
+	if len(refs) != 1 || refs[0] == nil {
+		return nil, errors.New("its hosts lead to several servers, or to none. Name one Service in the URL")
+	}
+	return refs[0], nil
+}
+
+// locate returns the location of a path, or nil if only an expression could tell.
+func (s *server) locate(path string) *location {
+	if l := s.byKey[locationKey{path, true}]; l != nil {
+		return l
+	}
+	for end := len(path); end > 1; end-- {
+		if l := s.byKey[locationKey{path: path[:end]}]; l != nil {
+			return l
+		}
+	}
+	if s.regex {
+		return nil
+	}
+	return s.byKey[locationKey{path: "/"}]
+}
+
+// readSignIn converts the URL of a sign-in page. A parameter with the request's URI becomes the one to return to, and
+// parameters with other variables are left out.
+func readSignIn(address, parameter string) (_ Map, ok bool) {
+	page, query, _ := strings.Cut(address, "?")
+	if _, rest, absolute := strings.Cut(page, "://"); absolute {
+		if host, path, _ := strings.Cut(rest, "/"); isOwnHost(host) {
+			page = "/" + path
+		}
+	}
+	page = strings.Replace(page, "$scheme://", "https://", 1)
+	var kept []string
+	for pair := range strings.SplitSeq(query, "&") {
+		if name, value, _ := strings.Cut(pair, "="); strings.Contains(value, "request_uri") {
+			parameter = name
+		} else if pair != "" && !strings.Contains(pair, "$") {
+			kept = append(kept, pair)
+		}
+	}
+	signIn := Map{"url": strings.TrimSuffix(page+"?"+strings.Join(kept, "&"), "?")}
+	if parameter != "rd" {
+		signIn["returnParameter"] = parameter
+	}
+	return signIn, !strings.ContainsAny(page, "$#")
+}
+
+// keepAlive keeps idle connections to the server. The first Ingress that asks for it decides for the Service.
+func (c *conversion) keepAlive(ing *ingress, server Map) {
+	if ing.number("auth-keepalive", 0) == 0 {
+		return
+	}
+	idle := duration(min(3600, max(1, ing.number("auth-keepalive-timeout", 60))))
+	name := server["name"].(string)
+	namespace, _ := cmp.Or[any](server["namespace"], ing.namespace).(string)
+	key := "keepalive/" + namespace + "/" + name
+	if c.shared[key] == "" {
+		c.shared[key] = idle
+		target := Map{"group": cmp.Or[any](server["group"], ""), "kind": cmp.Or[any](server["kind"], "Service"),
+			"name": name}
+		c.once(ing.notes, convert.Fleetgate, "TrafficPolicy", namespace, name+"-keepalive",
+			Map{"targetRefs": []Map{target}, "connectionIdleTimeout": idle})
+	} else if c.shared[key] != idle {
+		ing.differs("auth-keepalive-timeout", "it is "+c.shared[key]+", as another Ingress has it for the same server")
+	}
+}

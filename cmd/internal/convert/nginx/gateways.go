@@ -1,0 +1,362 @@
+package nginx
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// gateway is a Gateway of the output.
+type gateway struct {
+	profile
+	namespace, name string
+	listeners       map[string]*listener // on port 443, by hostname
+	ingresses       []*ingress           // with repetitions
+	mixedTargets    bool                 // they differ in the target for external-dns
+}
+
+// listener is a listener on port 443.
+type listener struct {
+	hostname   string
+	owner      *ingress // whose ListenerSet has it; nil for the Gateway's own, with the default certificate
+	gateway    *gateway
+	secret     string // "" for passthrough
+	set        string // name of the ListenerSet
+	namespaces map[string]bool
+}
+
+// maxListeners is the limit of a ListenerSet.
+const maxListeners = 64
+
+// assignGateways gives each server a Gateway, and a listener for HTTPS.
+func (c *conversion) assignGateways(cl *class) {
+	byProfile := map[profile]*gateway{}
+	for _, s := range cl.hosts {
+		p, from := s.readProfile()
+		if byProfile[p] == nil {
+			byProfile[p] = c.newGateway(cl, p, from)
+		}
+		s.gateway = byProfile[p]
+		s.gateway.ingresses = append(s.gateway.ingresses, s.ingresses...)
+		c.readPassthrough(s)
+	}
+	for _, ing := range cl.ingresses {
+		ing.claimListed()
+	}
+	for _, s := range cl.hosts {
+		c.claimUnlisted(s)
+	}
+	for _, s := range cl.hosts {
+		s.attach()
+	}
+	for _, ing := range cl.ingresses {
+		for _, set := range ing.listenerSets() {
+			name := c.name("ListenerSet", ing.namespace, ing.name)
+			for _, l := range set {
+				l.set = name
+			}
+		}
+	}
+}
+
+func (c *conversion) newGateway(cl *class, p profile, from *ingress) *gateway {
+	g := &gateway{profile: p, namespace: c.Gateway.Namespace, listeners: map[string]*listener{}}
+	parts := []string{c.Gateway.Name}
+	if from != nil {
+		g.namespace, parts = from.namespace, []string{from.name}
+	} else if len(c.classes) > 1 {
+		parts = append(parts, cl.name)
+	}
+	g.name = c.name("Gateway", g.namespace, parts...)
+	if c.controller.certificate != "" {
+		g.listeners[""] = &listener{gateway: g}
+	}
+	c.gateways = append(c.gateways, g)
+	return g
+}
+
+func (c *conversion) readPassthrough(s *server) {
+	ing := s.first("ssl-passthrough")
+	switch root := s.byKey[locationKey{path: "/"}]; {
+	case ing == nil || s.onlyRedirects || !ing.flag("ssl-passthrough", false):
+	case c.controller.found && c.controller.args["enable-ssl-passthrough"] != "true":
+		ing.ignore("ssl-passthrough", "the controller runs without --enable-ssl-passthrough")
+	case root == nil || root.backend == nil || s.host == "":
+		ing.ignore("ssl-passthrough", "ingress-nginx passes through only a host that has the path /")
+	default:
+		s.passthrough = root.ingress
+		s.gateway.claim(s.host, root.ingress, "")
+	}
+}
+
+// claim adds a listener, unless an older Ingress has one for the hostname.
+func (g *gateway) claim(hostname string, ing *ingress, secret string) {
+	first := g.listeners[hostname]
+	switch {
+	case first == nil:
+		l := &listener{hostname: hostname, owner: ing, gateway: g, secret: secret,
+			namespaces: map[string]bool{ing.namespace: true}}
+		g.listeners[hostname], ing.listeners = l, append(ing.listeners, l)
+	case first.secret != "" && (first.owner.namespace != ing.namespace || first.secret != secret):
+		ing.notes.Different("spec.tls "+hostname, "the certificate is that of "+first.owner.object.String())
+	}
+}
+
+// claimListed adds a listener for each host in spec.tls. One without a rule gets it too: cert-manager takes the names
+// of a certificate from the listeners.
+func (ing *ingress) claimListed() {
+	var gateways []*gateway
+	for _, s := range ing.servers {
+		gateways = append(gateways, s.gateway)
+	}
+	gateways = distinct(gateways)
+	for _, entry := range ing.spec.TLS {
+		for _, host := range entry.Hosts {
+			host = strings.ToLower(host)
+			on := gateways
+			if s := ing.class.servers[host]; s != nil && len(on) > 0 {
+				on = []*gateway{s.gateway}
+			}
+			for _, g := range on {
+				if entry.SecretName != "" && validHost(host) {
+					g.claim(host, ing, entry.SecretName)
+				}
+			}
+		}
+	}
+}
+
+// claimUnlisted finds a certificate for a host that needs one, and that no entry of spec.tls with a Secret covers.
+// ingress-nginx looks for it in the Ingress's other certificates, and then takes its default one.
+func (c *conversion) claimUnlisted(s *server) {
+	i := slices.IndexFunc(s.ingresses, func(ing *ingress) bool { return len(ing.spec.TLS) > 0 })
+	s.secured = i >= 0 && s.host != ""
+	if !s.secured {
+		i = slices.IndexFunc(s.ingresses, func(ing *ingress) bool {
+			return ing.flag("force-ssl-redirect", false) && !c.controller.behindProxy() || s.clients.secret != ""
+		})
+	}
+	if l := s.gateway.listenerFor(s.host); i < 0 || l != nil && l.owner != nil {
+		return
+	}
+	ing := s.ingresses[i]
+	switch secret := ing.certificateFor(s.host); {
+	case secret != "" && s.secured:
+		s.gateway.claim(s.host, ing, secret)
+		ing.notes.Different("spec.tls", "it does not list "+s.host+", which gets the certificate "+secret)
+	case c.controller.certificate != "":
+	case s.main != s:
+		s.secured = false
+	default:
+		s.gateway.listeners[""] = &listener{gateway: s.gateway}
+		ing.lose("spec.tls", "a host has the default certificate of ingress-nginx. Name it with --default-certificate")
+	}
+}
+
+// certificateFor returns the Secret that may have a certificate for a host that is not listed with one, or "".
+func (ing *ingress) certificateFor(host string) (secret string) {
+	for _, entry := range ing.spec.TLS {
+		if slices.Contains(entry.Hosts, host) {
+			return ""
+		}
+		if len(entry.Hosts) == 0 || !ing.managed() {
+			secret = cmp.Or(secret, entry.SecretName)
+		}
+	}
+	return secret
+}
+
+// listenerFor returns the listener that a handshake for a host reaches, or nil.
+func (g *gateway) listenerFor(host string) *listener {
+	for _, hostname := range covering(host) {
+		if l := g.listeners[hostname]; l != nil {
+			return l
+		}
+	}
+	return nil
+}
+
+func (s *server) attach() {
+	l := s.gateway.listenerFor(s.host)
+	if l == nil || l.owner != nil && l.secret == "" && s.passthrough == nil {
+		return
+	}
+	if s.https = l; l.owner != nil {
+		for _, ing := range s.ingresses {
+			l.namespaces[ing.namespace] = true
+		}
+	}
+}
+
+func (ing *ingress) listenerSets() (sets [][]*listener) {
+	var gateways []*gateway
+	byGateway := map[*gateway][]*listener{}
+	for _, l := range ing.listeners {
+		gateways, byGateway[l.gateway] = append(gateways, l.gateway), append(byGateway[l.gateway], l)
+	}
+	for _, g := range distinct(gateways) {
+		sets = slices.AppendSeq(sets, slices.Chunk(byGateway[g], maxListeners))
+	}
+	return sets
+}
+
+func (ing *ingress) writeListenerSets() {
+	for _, set := range ing.listenerSets() {
+		var listeners []Map
+		var owners []owner
+		names := map[string]bool{}
+		for _, l := range set {
+			name := convert.Name(strings.Replace(l.hostname, "*", "any", 1))
+			if names[name] {
+				name = l.hostname
+			}
+			if names[name] = true; l.secret != "" {
+				owners = []owner{certManager}
+			}
+			listeners = append(listeners, l.spec(name))
+		}
+		g := set[0].gateway
+		ing.add(convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].set,
+			Map{"parentRef": reference(g.namespace, g.name, ing), "listeners": listeners}), owners...)
+	}
+}
+
+func (l *listener) spec(name string) Map {
+	spec := Map{"name": name, "hostname": l.hostname, "port": 443, "protocol": "HTTPS",
+		"tls": Map{"certificateRefs": []Map{{"name": l.secret}}}}
+	if l.secret == "" {
+		spec["protocol"], spec["tls"] = "TLS", Map{"mode": "Passthrough"}
+	}
+	if len(l.namespaces) > 1 {
+		spec["allowedRoutes"] = Map{"namespaces": Map{"from": "Selector", "selector": Map{"matchExpressions": []Map{{
+			"key": "kubernetes.io/metadata.name", "operator": "In",
+			"values": slices.Sorted(maps.Keys(l.namespaces))}}}}}
+	}
+	return spec
+}
+
+// reference names an object, with its namespace if that is not the one of the Ingress.
+func reference(namespace, name string, from *ingress) Map {
+	if namespace == from.namespace {
+		return Map{"name": name}
+	}
+	return Map{"name": name, "namespace": namespace}
+}
+
+func (g *gateway) parent(section string, from *ingress) Map {
+	ref := reference(g.namespace, g.name, from)
+	ref["sectionName"] = section
+	return ref
+}
+
+func (l *listener) parent(from *ingress) Map {
+	if l.owner == nil {
+		return l.gateway.parent("https", from)
+	}
+	ref := reference(l.owner.namespace, l.set, from)
+	ref["kind"] = "ListenerSet"
+	return ref
+}
+
+func (c *conversion) writeGateways() {
+	for _, g := range c.gateways {
+		c.writeGateway(g)
+	}
+}
+
+func (c *conversion) writeGateway(g *gateway) {
+	notes, fromAll := c.controller.notes, Map{"namespaces": Map{"from": "All"}}
+	secret := func(ref string) Map {
+		namespace, name := qualified(ref, g.namespace)
+		c.grant(notes, "Gateway", g.namespace, "Secret", namespace, name)
+		if namespace == g.namespace {
+			return Map{"group": "", "kind": "Secret", "name": name}
+		}
+		return Map{"group": "", "kind": "Secret", "name": name, "namespace": namespace}
+	}
+	listeners := []Map{{"name": "http", "protocol": "HTTP", "port": 80, "allowedRoutes": fromAll}}
+	if g.listeners[""] != nil {
+		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
+			"tls": Map{"certificateRefs": []Map{secret(cmp.Or(c.controller.certificate, "default-certificate"))}}})
+	}
+	spec := Map{"gatewayClassName": c.GatewayClass, "listeners": listeners, "allowedListeners": fromAll}
+	if tls := g.tls(secret); len(tls) > 0 {
+		spec["tls"] = tls
+	}
+	fleet := g.fleet(c.controller.fleet())
+	if len(fleet) > 0 {
+		spec["infrastructure"] = Map{"parametersRef": Map{"group": convert.FleetgateGroup, "kind": "EnvoyFleet",
+			"name": g.name}}
+		notes.Add(convert.New(convert.Fleetgate, "EnvoyFleet", g.namespace, g.name, fleet))
+	}
+	u := convert.New(convert.GatewayAPI, "Gateway", g.namespace, g.name, spec)
+	u.SetAnnotations(g.dnsTargets())
+	notes.Add(u)
+	c.writeGatewayPolicies(g)
+}
+
+func (g *gateway) tls(secret func(ref string) Map) Map {
+	tls := Map{}
+	if g.authority != "" {
+		validation := Map{"caCertificateRefs": []Map{secret(g.authority)}}
+		if g.optional {
+			validation["mode"] = "AllowInsecureFallback"
+		}
+		tls["frontend"] = Map{"default": Map{"validation": validation}}
+	}
+	if g.backendCertificate != "" {
+		tls["backend"] = Map{"clientCertificateRef": secret(g.backendCertificate)}
+	}
+	return tls
+}
+
+// fleet adds the profile to the spec of an EnvoyFleet.
+func (g *gateway) fleet(spec Map) Map {
+	if g.authority != "" {
+		details := []string{"Subject"}
+		if g.passesCertificate {
+			details = append(details, "Cert")
+		}
+		spec["forwardClientCertificate"] = Map{"details": details}
+	}
+	if tls, _ := spec["tls"].(Map); g.ciphers != "" && tls["minVersion"] != "1.3" {
+		spec["tls"] = Map{"cipherSuites": strings.Split(g.ciphers, ":"), "maxVersion": tls["maxVersion"]}
+	}
+	return spec
+}
+
+// dnsTargets returns the annotations for external-dns that all Ingresses of the Gateway have in common.
+func (g *gateway) dnsTargets() map[string]string {
+	targets := g.ingresses[0].dnsTargets()
+	g.mixedTargets = slices.ContainsFunc(g.ingresses, func(ing *ingress) bool {
+		return !maps.Equal(targets, ing.dnsTargets())
+	})
+	if g.mixedTargets || len(targets) == 0 {
+		return nil
+	}
+	return targets
+}
+
+func (c *conversion) writeGatewayPolicies(g *gateway) {
+	k, target := c.controller, convert.Target("Gateway", g.name, "")
+	defaults := k.defaults()
+	defaults["targetRefs"] = []Map{target}
+	c.once(k.notes, convert.Fleetgate, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
+	blocked, err := ranges(k.text("block-cidrs"))
+	if err != nil {
+		k.deny("block-cidrs", err.Error())
+	}
+	switch {
+	case len(k.denials) > 0: // a target has only one AccessPolicy
+		if len(blocked) > 0 {
+			k.lose("block-cidrs", "the Gateway's AccessPolicy denies all addresses. Leave these in it")
+		}
+		k.notes.Deny(g.namespace, c.name("AccessPolicy", g.namespace, g.name, "review"), k.whyDenied(), target)
+	case len(blocked) > 0:
+		c.once(k.notes, convert.Fleetgate, "AccessPolicy", g.namespace, g.name+"-blocked",
+			Map{"targetRefs": []Map{target}, "addresses": Map{"deny": blocked}})
+	}
+}

@@ -1,0 +1,203 @@
+package nginx
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	networkingv1 "k8s.io/api/networking/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/fleetgate/fleetgate/cluster/suggest"
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+const (
+	annotationPrefix = "nginx.ingress.kubernetes.io/"
+	earlierPrefix    = "ingress.kubernetes.io/"
+	classAnnotation  = "kubernetes.io/ingress.class"
+	defaultClass     = "nginx"
+)
+
+// ingress is an Ingress, and what its annotations ask for.
+type ingress struct {
+	*settings
+	object          convert.Object
+	namespace, name string
+	created         time.Time // zero in most files
+	spec            networkingv1.IngressSpec
+	others          map[string]string // annotations without the prefix of ingress-nginx
+	className       string
+	named           bool // it names its class
+	proven          bool // an IngressClass says that ingress-nginx serves it
+
+	class     *class
+	servers   []*server   // those that it names, with their aliases
+	listeners []*listener // for its certificates
+	access    access
+	grpc      bool
+	traffic   traffic
+	denyName  string // of the AccessPolicy that denies its paths
+}
+
+// readIngresses returns the Ingresses to convert, sorted by namespace and name.
+func (c *conversion) readIngresses() ([]*ingress, error) {
+	var all []*ingress
+	annotated := map[string]bool{} // classes
+	fallback := c.defaultClass()
+	for _, o := range slices.Concat(c.in.All(ingressGroup, "Ingress"), c.in.All("extensions", "Ingress")) {
+		ing, err := parseIngress(o)
+		if err != nil { // its paths are unknown, so they cannot be denied
+			return nil, fmt.Errorf("%s: %s: %w. Correct it", o.Source, o, err)
+		}
+		ing.named, ing.className = ing.className != "", cmp.Or(ing.className, fallback)
+		annotated[ing.className] = annotated[ing.className] || len(ing.values) > 0
+		all = append(all, ing)
+	}
+	all = slices.DeleteFunc(all, func(ing *ingress) bool {
+		why := c.whySkipped(ing, annotated[ing.className])
+		if why != "" {
+			c.out.About(ing.object).NoEffect("", why)
+		}
+		return why != ""
+	})
+	for _, ing := range all {
+		ing.notes = c.out.About(ing.object)
+	}
+	return all, nil
+}
+
+func (c *conversion) defaultClass() string {
+	for _, o := range c.in.All(ingressGroup, "IngressClass") {
+		if o.GetAnnotations()[networkingv1.AnnotationIsDefaultIngressClass] == "true" {
+			return o.GetName()
+		}
+	}
+	return defaultClass
+}
+
+// whySkipped says why an Ingress is left out, or returns "". annotated means that its class has Ingresses with
+// annotations of ingress-nginx.
+func (c *conversion) whySkipped(ing *ingress, annotated bool) string {
+	controller := ""
+	if o, ok := c.in.Get(ingressGroup, "IngressClass", "", ing.className); ok {
+		controller, _, _ = unstructured.NestedString(o.Object, "spec", "controller")
+	}
+	ing.proven = strings.HasPrefix(controller, "k8s.io/") && strings.Contains(controller, "nginx")
+	switch {
+	case ing.object.GetLabels()["acme.cert-manager.io/http01-solver"] == "true":
+		return "cert-manager has created it for a challenge"
+	case len(c.IngressClasses) > 0 && !slices.Contains(c.IngressClasses, ing.className):
+		return "its class " + ing.className + " is not among those of --ingress-class"
+	case len(c.IngressClasses) > 0, ing.proven, controller == "" &&
+		(annotated || strings.Contains(ing.className, "nginx")):
+		return ""
+	}
+	return "nothing shows that ingress-nginx serves its class. If it does, pass --ingress-class " + ing.className
+}
+
+func parseIngress(o convert.Object) (*ingress, error) {
+	var in struct {
+		Metadata struct {
+			Annotations       map[string]any // people forget the quotes of "true"
+			CreationTimestamp time.Time
+		}
+		Spec networkingv1.IngressSpec
+	}
+	upgraded := convert.Object{Unstructured: o.DeepCopy()}
+	if strings.HasSuffix(o.GetAPIVersion(), "v1beta1") {
+		upgradeBackends(upgraded.Object["spec"])
+	}
+	if err := upgraded.Decode(&in); err != nil {
+		return nil, err
+	}
+	ing := &ingress{settings: newSettings(nil), object: o, namespace: o.GetNamespace(), name: o.GetName(),
+		created: in.Metadata.CreationTimestamp, spec: in.Spec, others: map[string]string{}}
+	for key, value := range in.Metadata.Annotations {
+		if name, ok := strings.CutPrefix(key, annotationPrefix); ok {
+			ing.values[name] = strings.TrimSpace(scalar(value))
+		} else {
+			ing.others[key] = scalar(value)
+		}
+	}
+	if ing.className = ing.others[classAnnotation]; in.Spec.IngressClassName != nil {
+		ing.className = cmp.Or(*in.Spec.IngressClassName, ing.className)
+	}
+	delete(ing.others, classAnnotation)
+	return ing, nil
+}
+
+// scalar returns the text of a decoded JSON value.
+func scalar(value any) string {
+	switch v := value.(type) {
+	case nil:
+		return ""
+	case float64:
+		return strings.TrimSuffix(fmt.Sprintf("%f", v), ".000000")
+	}
+	return fmt.Sprint(value)
+}
+
+// upgradeBackends rewrites the spec of a v1beta1 Ingress to v1.
+func upgradeBackends(value any) {
+	switch v := value.(type) {
+	case []any:
+		for _, item := range v {
+			upgradeBackends(item)
+		}
+	case Map:
+		for _, field := range v {
+			upgradeBackends(field)
+		}
+		v["defaultBackend"] = v["backend"] // only the spec has such a field; elsewhere it is ignored
+		if name, ok := v["servicePort"].(string); ok {
+			v["service"] = Map{"name": v["serviceName"], "port": Map{"name": name}}
+		} else if v["serviceName"] != nil {
+			v["service"] = Map{"name": v["serviceName"], "port": Map{"number": v["servicePort"]}}
+		}
+	}
+}
+
+func (ing *ingress) isCanary() bool { return ing.flag("canary", false) }
+
+// denyUnknown denies for the annotations that are unknown or not converted, and may restrict access.
+func (ing *ingress) denyUnknown() {
+	if ing.object.Doubt != "" {
+		ing.deny("the manifest", ing.object.Doubt)
+	}
+	ing.denyBy(lookupAnnotation, func(key string) string {
+		if guess := suggest.Nearest(key, slices.Sorted(maps.Keys(annotationsByName))); guess != "" {
+			return "ingress-nginx documents no such annotation. Did you mean " + guess + "?"
+		}
+		return "ingress-nginx documents no such annotation. Remove it if it has no effect"
+	})
+	for _, key := range slices.Sorted(maps.Keys(ing.others)) {
+		if ownerOf(key) != otherController {
+			continue
+		}
+		name, earlier := strings.CutPrefix(key, earlierPrefix)
+		if earlier && (!mayRestrict(name) || ing.values[name] == ing.others[key]) {
+			ing.notes.NoEffect(key, "ingress-nginx ignores annotations with its earlier prefix")
+		} else if ing.proven || ing.named && strings.Contains(ing.className, "nginx") && !mayBeForNginx(key) {
+			ing.notes.NoEffect(key, "ingress-nginx ignores the annotations of other controllers")
+		} else {
+			ing.deny(key, "another controller may read it. Remove it if ingress-nginx serves this Ingress")
+		}
+	}
+}
+
+// report records the verdicts that the table has.
+func (ing *ingress) report() {
+	unread := "ingress-nginx ignores it without the annotation or the path that it belongs to"
+	if ing.isCanary() {
+		for _, key := range slices.Sorted(maps.Keys(ing.values)) {
+			if !ing.read[key] && !strings.Contains(key, "canary") {
+				ing.ignore(key, "a canary has the settings of its main Ingress")
+			}
+		}
+	}
+	ing.reportBy(lookupAnnotation, unread)
+}

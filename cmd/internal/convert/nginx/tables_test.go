@@ -1,0 +1,71 @@
+package nginx
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
+)
+
+func documented(t *testing.T, file string) []string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, names, _ := strings.Cut(string(text), "\n")
+	return strings.Fields(names)
+}
+
+func TestEverythingDocumentedHasAVerdict(t *testing.T) {
+	want, got := documented(t, "testdata/annotations.txt"), slices.Sorted(maps.Keys(annotationsByName))
+	for _, name := range slices.Concat(want, got) {
+		if slices.Contains(want, name) != slices.Contains(got, name) {
+			t.Errorf("the annotation %s is only in the table, or only in the user guide", name)
+		}
+	}
+	for _, key := range documented(t, "testdata/keys.txt") {
+		if _, known := lookupKey(key); !known {
+			t.Errorf("the key %s has no verdict", key)
+		}
+	}
+}
+
+var fateNames = map[fate]string{denies: "denies", lost: "not converted", needless: "no effect", different: "different",
+	exact: "exact"}
+
+func tableOf(head, quote string, entries []entry) string {
+	rows := [][]string{{head, "verdict", "what it becomes, how that differs, or what to do"}}
+	for _, e := range entries {
+		names, note := quote+strings.Join(strings.Fields(e.names), "`, `")+quote, readme.Plain(e.note)
+		if quote == "" {
+			names = e.names
+		}
+		if e.harmless != "" && !e.converted() && e.fate != needless {
+			note += ". `" + e.harmless + "` needs nothing"
+		}
+		rows = append(rows, []string{names, fateNames[e.fate], note})
+	}
+	return readme.Table(rows)
+}
+
+func TestDocs(t *testing.T) {
+	const page = "../../../../deploy/docs/from-ingress-nginx.md"
+	n := map[fate]int{}
+	for _, e := range annotationsByName {
+		n[e.fate]++
+	}
+	readme.Generated(t, page, "annotations",
+		fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 documents, %d "+
+			"are converted: %d exactly, and %d with a difference.\n%d need no conversion, %d are not converted, and "+
+			"%d "+
+			"deny.\n\n",
+			len(annotationsByName), n[exact]+n[different], n[exact], n[different], n[needless], n[lost], n[denies])+
+			tableOf("annotation", "`", append(slices.Clone(annotations), mistaken)))
+	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeys))
+	readme.Generated(t, page, "defaults", tableOf("default", "", silentDefaults))
+}
