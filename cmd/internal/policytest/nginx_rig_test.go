@@ -177,8 +177,7 @@ func (r *nginxRig) ask(request string) string {
 func (r *nginxRig) client(req *http.Request) *http.Transport {
 	config := &tls.Config{InsecureSkipVerify: true}
 	if certificate, ok := r.certificates[req.Header.Get("Certificate")]; ok {
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate,
-			error) {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &certificate, nil
 		}
 	}

@@ -26,7 +26,8 @@ var ingressSuites = []ingressSuite{
 		"ssl-redirect": "false"},
 		asks: []string{"error <- GET https://mutual.example/", "308 <- GET /",
 			"error <- GET https://mutual.example/ | Certificate: stranger",
-			`403 <- GET https://mutual.example/ | Certificate: bob | X-Forwarded-Client-Cert: Hash=1;Subject="CN=alice"`,
+			`403 <- GET https://mutual.example/ | Certificate: bob | ` +
+				`X-Forwarded-Client-Cert: Hash=1;Subject="CN=alice"`,
 			"200|-----BEGIN%20CERTIFICATE-----%0A|!forged <- GET https://mutual.example/ | Certificate: alice | " +
 				"Ssl-Client-Subject-Dn: forged"}}),
 	alone(ingressCase{name: "optional", tls: []string{"optional"}, with: annotated{"auth-tls-secret": "shop/clients",
@@ -120,8 +121,8 @@ var accessCases = []ingressCase{
 		"401 <- GET / | From: 127.0.0.16", "401 <- GET / | X-Forwarded-For: 127.0.0.9", "200 <- GET / | " + asAlice}},
 	{name: "forward", with: annotated{"auth-url": authURL, "auth-response-headers": "X-User",
 		"auth-signin": "https://login.example/start", "auth-signin-redirect-param": "next"}, asks: []string{
-		"302|location: https://login.example/start?next=http%3A%2F%2Fforward.example%2Fa\n <- GET /a | Accept: " +
-			"text/html",
+		"302|location: https://login.example/start?next=http%3A%2F%2Fforward.example%2Fa\n <- " +
+			"GET /a | Accept: text/html",
 		"200|> x-user: alice\n|!x-private <- GET / | X-User: root" + withToken}},
 	{name: "proxy", with: annotated{"auth-url": "https://$host/oauth2/auth",
 		"auth-signin": "https://$host/oauth2/start?rd=$escaped_request_uri"},

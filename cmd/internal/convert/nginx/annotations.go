@@ -167,10 +167,8 @@ var annotations = []entry{
 	{"session-cookie-name session-cookie-max-age", exact, "", "the cookie's name and lifetime"},
 	{"session-cookie-expires", different, "", "the cookie has Max-Age in place of Expires"},
 	{"session-cookie-path session-cookie-secure session-cookie-samesite", different, "",
-		"a path, `true` and `Strict` " +
-			"need sessionPersistence. Its sessions are not rebalanced, and its cookie is SameSite=Strict, and Secure " +
-			"on " +
-			"HTTPS"},
+		"a path, `true` and `Strict` need sessionPersistence. Its sessions are not rebalanced, and its cookie is " +
+			"SameSite=Strict, and Secure on HTTPS"},
 	{"session-cookie-domain", lost, "", "the cookie belongs to one host. Hash by a cookie that the backend sets"},
 	{"session-cookie-conditional-samesite-none", needless, "false", "the cookie never has SameSite=None"},
 	{"session-cookie-change-on-failure", lost, "false", "a session moves when its endpoint is not ready. Set " +

@@ -14,6 +14,9 @@ type canary struct {
 	backend *networkingv1.IngressServiceBackend
 }
 
+// maxWeight is the limit of a backendRef.
+const maxWeight = 1_000_000
+
 // choice says how the requests with a header are shared between the main backend and the canary.
 type choice struct {
 	header       Map // nil = all other requests
@@ -76,11 +79,11 @@ func (k *canary) choices(sticky string) (out []choice) {
 	if sticky != "" {
 		either(cookieIs, sticky)
 	}
-	switch header := ing.text("canary-by-header"); {
+	switch header := ing.checked("canary-by-header", headerName); {
 	case header == "":
-	case ing.text("canary-by-header-value") != "":
+	case ing.checked("canary-by-header-value", headerValue) != "":
 		out = append(out, choice{headerIs(header, ing.text("canary-by-header-value")), 0, 1})
-	case ing.text("canary-by-header-pattern") != "":
+	case ing.checked("canary-by-header-pattern", headerValue) != "":
 		pattern := ing.text("canary-by-header-pattern")
 		if _, err := regexp.Compile(pattern); err != nil {
 			ing.lose("canary-by-header-pattern", "RE2 cannot read this expression. Write one without lookaheads")
@@ -90,11 +93,14 @@ func (k *canary) choices(sticky string) (out []choice) {
 	default:
 		either(headerIs, header)
 	}
-	if cookie := ing.text("canary-by-cookie"); cookie != "" {
+	if cookie := ing.checked("canary-by-cookie", cookieName); cookie != "" {
 		either(cookieIs, cookie)
 	}
 	total := max(100, ing.number("canary-weight-total", 100))
 	weight := min(total, ing.number("canary-weight", 0))
+	if total > maxWeight {
+		weight, total = weight*maxWeight/total, maxWeight
+	}
 	return append(out, choice{nil, total - weight, weight})
 }
 

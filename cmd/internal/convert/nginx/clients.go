@@ -57,11 +57,7 @@ func readClientTLS(ing *ingress) clientTLS {
 			certificateHeader+". Add their authorities, and let it read that header")
 	}
 	if !out.optional {
-		out.errorPage = ing.text("auth-tls-error-page")
-	}
-	if strings.Contains(out.errorPage, "$") {
-		out.errorPage = ""
-		ing.lose("auth-tls-error-page", "it has variables, so the handshake fails instead. Write a fixed URL")
+		out.errorPage = ing.checked("auth-tls-error-page", fixedValue)
 	}
 	if pattern := ing.text("auth-tls-match-cn"); pattern != "" {
 		if out.subject = subjectPattern(pattern); out.subject == "" {
@@ -84,7 +80,7 @@ func subjectPattern(pattern string) string {
 	}
 	anchored := before == "" || after == ""
 	if _, err := regexp.Compile(pattern); err != nil || anchored && len(alternatives(pattern)) > 1 ||
-		strings.ContainsAny(strings.ReplaceAll(pattern, "[^", "["), "^$") {
+		!headerValue.MatchString(pattern) || strings.ContainsAny(strings.ReplaceAll(pattern, "[^", "["), "^$") {
 		return ""
 	}
 	return `Hash=\w+;(Cert="[^"]*";)?Subject="` + before + "(?:" + pattern + ")" + after + `"`

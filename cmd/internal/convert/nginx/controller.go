@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/netip"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -98,8 +99,8 @@ func controllerArgs(o convert.Object) map[string]string {
 			if !joined && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
 				value = words[i+1]
 			}
-			args[strings.TrimLeft(name, "-")] = cmp.Or(strings.ReplaceAll(value, "$(POD_NAMESPACE)", o.GetNamespace()),
-				"true")
+			value = strings.ReplaceAll(value, "$(POD_NAMESPACE)", o.GetNamespace())
+			args[strings.TrimLeft(name, "-")] = cmp.Or(value, "true")
 		}
 		return args
 	}
@@ -162,21 +163,23 @@ func (c *conversion) readLoadBalancer(k *controller, workload convert.Object) {
 		if !ofController(o) || k.found && o.GetNamespace() != workload.GetNamespace() || o.Decode(&service) != nil {
 			continue
 		}
-		restricted := len(service.Spec.LoadBalancerSourceRanges) > 0
-		for key, value := range service.Annotations {
-			restricted = restricted || slices.ContainsFunc([]string{"internal", "private", "source-ranges",
-				"security-group"},
-				func(word string) bool {
-					return strings.Contains(strings.ToLower(key+"="+value), word) &&
-						!strings.HasPrefix(key, "kubectl.") &&
-						!strings.HasPrefix(key, "meta.helm.sh/") && value != "false"
-				})
-		}
-		if restricted {
+		if isRestricted(service) {
 			k.deny(o.String(), "its load balancer is internal, or admits only some addresses. Set service.annotations "+
 				"in the EnvoyFleet of the GatewayClass, or allow these addresses in the Gateway's AccessPolicy")
 		}
 	}
+}
+
+// restricting matches the annotations with which clouds make a load balancer internal, or limit its clients.
+var restricting = regexp.MustCompile(`(?i)internal|private|source-ranges|security-group`)
+
+func isRestricted(service corev1.Service) bool {
+	for key, value := range convert.WithoutOwners(service.Annotations) {
+		if value != "false" && restricting.MatchString(key+"="+value) {
+			return true
+		}
+	}
+	return len(service.Spec.LoadBalancerSourceRanges) > 0
 }
 
 // behindProxy reports whether X-Forwarded-Proto says if a request came over HTTPS.

@@ -33,7 +33,7 @@ func (c *conversion) readForward(ing *ingress) Map {
 		if signIn, ok := readSignIn(page, cmp.Or(from.text(prefix+"signin-redirect-param"), "rd")); ok {
 			forward["signIn"] = signIn
 		} else {
-			from.lose(prefix+"signin", "it has variables in its host or path, so browsers get 401. Set signIn.url")
+			from.lose(prefix+"signin", "it is no URL without variables, so browsers get 401. Set signIn.url")
 		}
 	}
 	c.keepAlive(ing, server)
@@ -96,6 +96,8 @@ func (s *server) locate(path string) *location {
 	return s.byKey[locationKey{path: "/"}]
 }
 
+var signInURL = regexp.MustCompile(`^(https?://[-\w.:]+|/)[-\w/.~!&'()*+,;=:@?%]*$`)
+
 // readSignIn converts the URL of a sign-in page. A parameter with the request's URI becomes the one to return to, and
 // parameters with other variables are left out.
 func readSignIn(address, parameter string) (_ Map, ok bool) {
@@ -118,7 +120,7 @@ func readSignIn(address, parameter string) (_ Map, ok bool) {
 	if parameter != "rd" {
 		signIn["returnParameter"] = parameter
 	}
-	return signIn, !strings.ContainsAny(page, "$#")
+	return signIn, signInURL.MatchString(signIn["url"].(string))
 }
 
 // keepAlive keeps idle connections to the server. The first Ingress that asks for it decides for the Service.

@@ -10,7 +10,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-var headerName = regexp.MustCompile(`^[-\w]+$`)
+var (
+	headerName  = regexp.MustCompile(`^[-\w]{1,256}$`)
+	headerValue = regexp.MustCompile(`^[ -~]+$`)
+	fixedValue  = regexp.MustCompile(`^[ -#%-~]+$`) // without variables
+	cookieName  = regexp.MustCompile(`^[-\w.]{1,128}$`)
+	cookiePath  = regexp.MustCompile(`^/[!-:<-~]*$`)
+)
 
 // headerChanges are the settings of a header modifier.
 type headerChanges struct {
@@ -75,7 +81,7 @@ func (c *conversion) setHeaders(h headerChanges, s *settings, key, namespace str
 			s.lose(key, "no filter can set "+header+". Leave it to Envoy")
 		case value == "":
 			h.remove = append(h.remove, header)
-		case len(h.set) >= maxHeaders || strings.Contains(value, "\n") ||
+		case len(h.set) >= maxHeaders || !headerValue.MatchString(value) ||
 			strings.Contains(value, "$") && key != "custom-headers":
 			h.remove = append(h.remove, header)
 			s.lose(key, header+" is removed: a filter sets 15 headers of one line, without variables. Set it elsewhere")

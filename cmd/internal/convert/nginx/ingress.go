@@ -92,8 +92,8 @@ func (c *conversion) whySkipped(ing *ingress, annotated bool) string {
 		return "cert-manager has created it for a challenge"
 	case len(c.IngressClasses) > 0 && !slices.Contains(c.IngressClasses, ing.className):
 		return "its class " + ing.className + " is not among those of --ingress-class"
-	case len(c.IngressClasses) > 0, ing.proven, controller == "" &&
-		(annotated || strings.Contains(ing.className, "nginx")):
+	case len(c.IngressClasses) > 0, ing.proven,
+		controller == "" && (annotated || strings.Contains(ing.className, "nginx")):
 		return ""
 	}
 	return "nothing shows that ingress-nginx serves its class. If it does, pass --ingress-class " + ing.className

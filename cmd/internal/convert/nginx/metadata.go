@@ -83,10 +83,10 @@ func isForSolver(annotation string) bool {
 
 // reportTools gives the verdicts on the annotations of cert-manager and external-dns.
 func (ing *ingress) reportTools() {
+	mixed := slices.ContainsFunc(ing.servers, func(s *server) bool { return s.gateway.mixedTargets })
 	for _, key := range slices.Sorted(maps.Keys(ing.annotationsFor(certManager, externalDNS))) {
 		switch {
-		case isDNSTarget(key) && slices.ContainsFunc(ing.servers,
-			func(s *server) bool { return s.gateway.mixedTargets }):
+		case isDNSTarget(key) && mixed:
 			ing.notes.NotConverted(key, "external-dns reads it from the Gateway, whose Ingresses differ in it. "+
 				"Convert those with the same target to a Gateway of their own, or create a DNSEndpoint")
 		case ownerOf(key) == externalDNS:

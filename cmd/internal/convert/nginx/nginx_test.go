@@ -208,10 +208,9 @@ func TestAddressPatternAgreesWithContains(t *testing.T) {
 
 // someValues are values for any annotation: valid ones of each type, and mistakes.
 var someValues = []string{"true", "false", "on", "off", "0", "1", "7", "308", "99999999999", "-1", "8m", "cookie",
-	"any",
-	"basic", "users", "other/users", "GRPC", "HTTPS", "/", "/$1", "/a b", "$2", "10.0.0.0/8", "10.1.2.3, ::1", "X-User",
-	"a,a", "http://auth.shop.svc/a?b", "https://$host/a", "https://b.example:8443/$request_uri", "http_502 error",
-	"$http_x_user", "CN=(a|b)", "(", "*", "www.a.example", "persistent", "Strict", "optional", "ä\n\"", "%"}
+	"any", "basic", "users", "other/users", "GRPC", "HTTPS", "/", "/$1", "/a b", "$2", "10.0.0.0/8", "10.1.2.3, ::1",
+	"X-User", "a,a", "http://auth.shop.svc/a?b", "https://$host/a", "https://b.example:8443/$request_uri", "(", "*",
+	"http_502 error", "$http_x_user", "CN=(a|b)", "www.a.example", "persistent", "Strict", "optional", "ä\n\"", "%"}
 
 var somePaths = []string{"/", "/a", "/a/", "/a/b", "/a(/|$)(.*)", "/(.*)", "/a|/b", "/*", "/(?!a)", "/a b", "/ä", "//a",
 	"/a.B/C", ""}
@@ -241,8 +240,7 @@ func randomIngress(random *rand.Rand, name string) string {
 }
 
 // TestNoRouteIsRefused: whatever the annotations say, an API server must accept the routes. The requests of a route
-// that
-// it refuses would go to another one, which may be open. And a conversion that is complete passes translate.
+// that it refuses would go to another one, which may be open. And a conversion that is complete passes translate.
 func TestNoRouteIsRefused(t *testing.T) {
 	for seed := range uint64(*seeds) {
 		random := rand.New(rand.NewPCG(seed, 0))

@@ -80,7 +80,7 @@ func (l *location) readRewrite(target string) (ok bool) {
 
 // redirectTo returns the filters that redirect to a URL of nginx, or nil. Its groups are those of the path groupsOf.
 func redirectTo(target string, code int, groupsOf string) []filter {
-	if !strings.Contains(target, "$") && (strings.ContainsAny(target, "?#") || !slices.Contains(redirectCodes, code)) {
+	if fixedValue.MatchString(target) && (strings.ContainsAny(target, "?#") || !slices.Contains(redirectCodes, code)) {
 		return fixedRedirect(target, code)
 	}
 	rest, keepsPath := strings.CutSuffix(target, "$request_uri")
@@ -129,7 +129,7 @@ func redirectOrigin(target string) (to Map, path string, ok bool) {
 		authority, path = rest[:i], rest[i:]
 	}
 	u := url.URL{Host: strings.ToLower(authority)}
-	if port, err := strconv.Atoi(u.Port()); err == nil {
+	if port, err := strconv.ParseUint(u.Port(), 10, 16); err == nil && port > 0 {
 		to["port"] = port
 	}
 	if !isOwnHost(u.Hostname()) {

@@ -3,7 +3,6 @@ package nginx
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
@@ -121,9 +120,7 @@ func (s *server) forwardingFilters(l *location) []filter {
 		}
 		filters = append(filters, standard("URLRewrite", "urlRewrite", settings))
 	}
-	if l.rewrite != nil && strings.Contains(ing.text("x-forwarded-prefix"), "$") {
-		ing.lose("x-forwarded-prefix", "a header cannot have variables. Give each path a rule with its own value")
-	} else if l.rewrite != nil && ing.own("x-forwarded-prefix") {
+	if l.rewrite != nil && ing.checked("x-forwarded-prefix", fixedValue) != "" {
 		t.request = t.request.with("X-Forwarded-Prefix", ing.text("x-forwarded-prefix"))
 	}
 	if s.clients.secret != "" { // backends trust them, because nginx has replaced a client's

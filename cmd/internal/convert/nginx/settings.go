@@ -3,6 +3,7 @@ package nginx
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -61,6 +62,16 @@ func (s *settings) number(key string, otherwise int) int {
 		return otherwise
 	}
 	return int(value)
+}
+
+// checked is like text, but returns "" for a value that a route cannot have.
+func (s *settings) checked(key string, valid *regexp.Regexp) string {
+	value := s.text(key)
+	if value != "" && !valid.MatchString(value) {
+		s.lose(key, "it has characters that a route cannot have here, or variables. Correct it")
+		return ""
+	}
+	return value
 }
 
 func (s *settings) invalid(key, want string) {

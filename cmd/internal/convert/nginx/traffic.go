@@ -125,9 +125,10 @@ func readAffinity(ing *ingress) {
 		return
 	}
 	t := &ing.traffic
-	t.cookie = cmp.Or(ing.text("session-cookie-name"), "INGRESSCOOKIE")
+	t.cookie = cmp.Or(ing.checked("session-cookie-name", cookieName), "INGRESSCOOKIE")
 	sameSite := strings.ToLower(ing.text("session-cookie-samesite"))
-	persistent, path := ing.text("affinity-mode") == "persistent", cmp.Or(ing.text("session-cookie-path"), "/")
+	persistent := ing.text("affinity-mode") == "persistent"
+	path := cmp.Or(ing.checked("session-cookie-path", cookiePath), "/")
 	secure := ing.flag("session-cookie-secure", false)
 	t.persistence = persistent || path != "/" || sameSite == "strict" || secure && sameSite == ""
 	if sameSite == "none" || sameSite == "lax" && t.persistence {
@@ -147,10 +148,11 @@ func (ing *ingress) cookieLifetime() int {
 
 func sessionPersistence(l *location) Map {
 	path := l.written
-	if literalPrefix(path) != path {
+	if literalPrefix(path) != path || !cookiePath.MatchString(path) {
 		path = "/"
 	}
-	cookie := Map{"name": l.ingress.traffic.cookie, "path": cmp.Or(l.ingress.text("session-cookie-path"), path)}
+	path = cmp.Or(l.ingress.checked("session-cookie-path", cookiePath), path)
+	cookie := Map{"name": l.ingress.traffic.cookie, "path": path}
 	out := Map{"type": "Cookie", "cookie": cookie}
 	if seconds := l.ingress.cookieLifetime(); seconds > 0 {
 		out["absoluteTimeout"], cookie["lifetimeType"] = duration(seconds), "Permanent"
@@ -167,7 +169,7 @@ func readRetry(ing *ingress) {
 	retry := Map{"attempts": tries - 1}
 	var codes []int
 	for _, condition := range conditions {
-		if code, err := strconv.Atoi(strings.TrimPrefix(condition, "http_")); err == nil {
+		if code, err := strconv.Atoi(strings.TrimPrefix(condition, "http_")); err == nil && code/200 == 2 {
 			codes = append(codes, code)
 		}
 	}
