@@ -14,6 +14,7 @@ import (
 
 // TestConvertReadsACluster: a Service gives the number of a named port, and the ConfigMaps need more than one page.
 func TestConvertReadsACluster(t *testing.T) {
+	t.Parallel()
 	s := apiserver.Start(t)
 	configMap := func(name, data string) {
 		s.Apply("/api/v1/namespaces/default/configmaps/"+name,
