@@ -3,8 +3,13 @@ package gitops
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"maps"
+	"regexp"
 	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/member/manifest"
@@ -60,11 +65,31 @@ func (c *RawContents) parse(l *layout, name string, f File, base manifest.Option
 		if !listed && (file.Foreign || file.Broken && !mayDeclare(f.Data, o.Kinds)) {
 			return
 		}
-		c.Problems = append(c.Problems, file.Problems...)
+		c.Problems = append(append(c.Problems, file.Problems...), misspeltKinds(name, f.Data, o.Kinds)...)
 		for _, raw := range file.Raw {
 			c.Objects = append(c.Objects, RawObject{raw, name, l.isPatched(raw.Ref, placed[namespace])})
 		}
 	}
+}
+
+var kindLine = regexp.MustCompile(`^kind: +["']?([^\s"']+)`)
+
+// misspeltKinds finds objects that would be skipped as unrelated, although they are meant as one of the kinds.
+func misspeltKinds(name string, text []byte, kinds []string) (problems []member.Problem) {
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		m := kindLine.FindSubmatch(line)
+		if m == nil || slices.Contains(kinds, string(m[1])) {
+			continue
+		}
+		plain := strings.TrimRight(norm.NFKC.String(string(m[1])), ".,;")
+		if i := slices.IndexFunc(kinds, func(kind string) bool { return strings.EqualFold(kind, plain) }); i >= 0 {
+			problems = append(problems, member.Problem{File: name, Line: number,
+				Message: fmt.Sprintf("there is no kind %s. Write %s", m[1], kinds[i])})
+		}
+	}
+	return problems
 }
 
 // mayDeclare judges a text that cannot be parsed. Zero bytes are a sign of UTF-16.
