@@ -53,7 +53,7 @@ image: $(GO) ## Build the container image, for amd64 and arm64, into bin/fleetga
 release: $(GO) $(HELM) $(SYFT) ## Build a release into bin/release: image, chart, manifests, archives, SBOMs, checksums (VERSION=v1.2.3 IMAGE=registry.example/fleetgate)
 	@$(GO) run ./deploy/internal/release -helm $(HELM) -syft $(SYFT) -version '$(VERSION)' $(if $(IMAGE),-image '$(IMAGE)') $(ARGS)
 
-lint: $(GO) $(LINT) ## Check new code with gofmt and golangci-lint, and that go.mod is tidy
+lint: $(GO) $(LINT) ## Check new code with gofmt and golangci-lint, the console with tsc and Biome, and that go.mod is tidy
 	@BASE=$(BASE) LINT=$(LINT) .ci/lint
 
 check: lint $(ENVOY) ## What a change must pass: lint, go vet, unit tests; under two minutes when warm
@@ -63,7 +63,10 @@ check: lint $(ENVOY) ## What a change must pass: lint, go vet, unit tests; under
 test: $(GO) $(LINT) $(SUM) ## All that must hold, and what CI runs: lint, unit tests, a tenth of `measure`, the conformance suite and the labs (PACKAGES=./xds/... for some)
 	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test $(PACKAGES)
 
-tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) $(PROM) $(RULES) ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
+tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) $(PROM) $(RULES) chromium ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
+
+chromium:
+	@.ci/chromium
 
 lab: $(GO) $(ENVOY) $(KUBE) ## The labs on a local Kubernetes, from install to uninstall
 	$(GO) test -v -timeout 30m ./loadtest/promises/lab
@@ -98,8 +101,9 @@ generate: $(GO) $(GEN) ## Generate the CRDs and deep copies of the group fleetga
 	$(GEN) object paths=./cluster/policy/... paths=./cluster/fleet/v1alpha1
 	$(GEN) crd paths=./cluster/policy/... paths=./cluster/fleet/v1alpha1/internal/crd output:crd:dir=deploy/crds
 
-fmt: $(GO) ## Format the Go code
+fmt: $(GO) ## Format the Go code and the console
 	$(dir $(GO))gofmt -w cluster cmd loadtest shard translate xds
+	.ci/lint-console --write
 
 clean: ## Remove what was built and what dev keeps; .cache (toolchain, Envoy, linter) stays
 	rm -rf bin .fleetgate
@@ -154,4 +158,4 @@ $(GEN): | $(GO)
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: help run build kube image release lint check test tools fuzz lab oldest measure study bench conformance docs generate fmt clean
+.PHONY: chromium help run build kube image release lint check test tools fuzz lab oldest measure study bench conformance docs generate fmt clean

@@ -6,7 +6,8 @@ kind: ClusterRole
 metadata:
   name: fleetgate-view
 rules:
-- nonResourceURLs: [/v1/view, /v1/hash, /v1/openapi.json, /metrics] # the history also shows what routes contain
+# Not the history or graphs, which show what routes contain.
+- nonResourceURLs: [/v1/view, /v1/overview, /v1/search, /v1/hash, /v1/openapi.json, /metrics, /ui/*]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -14,7 +15,7 @@ kind: ClusterRole
 metadata:
   name: fleetgate-operate
 rules:
-- nonResourceURLs: [/v1/*, /metrics, /debug/pprof/*]
+- nonResourceURLs: [/v1/*, /metrics, /ui/*, /debug/pprof/*]
   verbs: [get]
 - nonResourceURLs: [/v1/*]
   verbs: [post]

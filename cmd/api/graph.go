@@ -72,6 +72,15 @@ type GraphRule struct {
 	Filters  []string     `json:"filters,omitempty"`  // in words, such as "RequestHeaderModifier: set x-env = prod"
 	Backends []GraphShare `json:"backends,omitempty"` // none = a filter answers, or the proxies do with 500
 	Problems []string     `json:"problems,omitempty"`
+	// Effective is set only for the subject of the graph, and for its first listeners that have any policy.
+	Effective []EffectivePolicies `json:"effective,omitempty"`
+}
+
+// EffectivePolicies apply to the requests of a rule at one listener: from the Gateway's to the rule's, and then those
+// of the backends.
+type EffectivePolicies struct {
+	ListenerRef
+	Policies []explain.Policy `json:"policies"`
 }
 
 // GraphShare is the share of one backend in the traffic of a rule.

@@ -95,6 +95,7 @@ func (in *installation) places(v api.View) []string {
 		program += " --server " + in.group.Servers[0]
 	}
 	return slices.Concat([]string{
+		"Console      http://" + in.group.Servers[0] + "/ui/",
 		"Manifests    " + in.shownManifests() + "   (edit them: a saved change is live at once)",
 		"Status       " + state + "/status" + map[bool]string{true: "-*"}[len(in.Manifests) > 1],
 		"Logs         " + state + "/replica-*/serve.log, " + state + "/proxy/*/{envoy,agent}.log",

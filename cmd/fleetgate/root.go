@@ -60,6 +60,7 @@ func newRootCommand(t terminal) *cobra.Command {
 		newStatusCommand(a), newWaitCommand(a), newHealthCommand(a),
 		newCheckCommand(a), newBundleCommand(a),
 		newExplainCommand(a), newDriftCommand(a), newHistoryCommand(a), newRollbackCommand(a),
+		newConsoleCommand(a),
 		newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a), newProxyCommand(a),
 		newReplicaCommand(a), newShardCommand(a), newLogLevelCommand(a),
 		newDeletionsCommand(a), newClusterCommand(a),

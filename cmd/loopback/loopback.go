@@ -13,8 +13,9 @@ import (
 // loopback.
 func RejectWebPages(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		site := req.Header.Get("Sec-Fetch-Site")
-		if req.Header.Get("Origin") != "" || site != "" && site != "none" && site != "same-origin" {
+		site, origin := req.Header.Get("Sec-Fetch-Site"), req.Header.Get("Origin")
+		own := req.Method == http.MethodGet && origin == "http://"+req.Host // as when the console loads its modules
+		if origin != "" && !own || site != "" && site != "none" && site != "same-origin" {
 			http.Error(w, "requests from web pages are rejected", http.StatusForbidden)
 			return
 		}

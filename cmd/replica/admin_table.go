@@ -13,7 +13,8 @@ import (
 
 // adminTable returns all endpoints of the admin port. After a change, run `make docs`.
 func (r *replica) adminTable() []admin.Endpoint {
-	return slices.Concat(r.processEndpoints(), r.readingEndpoints(), r.groupEndpoints(), r.clusterEndpoints())
+	return slices.Concat(r.processEndpoints(), r.readingEndpoints(), r.groupEndpoints(), r.clusterEndpoints(),
+		r.consoleEndpoints())
 }
 
 // processEndpoints are about this process.

@@ -40,6 +40,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -84,6 +85,7 @@ type replica struct {
 	journal   *admin.Journal
 	inspector admin.Inspector
 	views     admin.Views
+	survey    survey.Survey
 
 	ready   chan struct{} // closed when this replica takes part in the group
 	ended   chan error    // receives the reason why the group stops this replica; see stopFor
@@ -167,6 +169,7 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 		})
 	}
 	run("serving committed state", r.pipe.Run)
+	run("looking for problems", r.survey.Run)
 	run("renewing certificates for traffic between clusters", r.pipe.RenewTraffic)
 	if r.cfg.HomeNamespace != "" {
 		run("renewing own certificates", r.renewOwn)
@@ -313,11 +316,12 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
 		Open: r.key.Open, AskOwner: r.ownerCaller(),
 		Issuer: r.issuer, Check: r.checkSealed, Touch: r.touch, Selects: r.touchSelections,
-		Stepped: r.tracker.Assembled}, records)
+		Changed: r.survey.Observe, Stepped: r.tracker.Assembled}, records)
 	if err != nil {
 		return nil, err
 	}
 	r.pipe, r.xds = pipe, pipe.Server()
+	r.survey.Source = r.surveySource()
 	r.progress = &converge.Progress{Store: r.db, Pipeline: pipe, Acks: r.acks}
 	lis, err := listen("xDS port", "--xds-listen", r.cfg.XDSListen)
 	if err != nil {

@@ -70,8 +70,9 @@ type Delta struct {
 	Status []record.Key // records of objects whose GatewayStatus or RouteStatus may have changed
 	// Selections are the policy records of XBackends whose Selection may have changed.
 	Selections []record.Key
-	Unusable   []Unusable // contents that were set aside because assembly panicked on them
-	Unreadable []Unusable // contents that were set aside because they cannot be decoded
+	Backends   []record.Key // records of backends that may have changed, or whose endpoints may have
+	Unusable   []Unusable   // contents that were set aside because assembly panicked on them
+	Unreadable []Unusable   // contents that were set aside because they cannot be decoded
 }
 
 // GatewayStatus is the status of a Gateway as far as it follows from committed records. The status writer adds the

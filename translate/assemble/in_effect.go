@@ -10,6 +10,7 @@ import (
 // InEffect is the content of a record that proxies are served, which need not be its newest one.
 type InEffect struct {
 	Value      any    // *record.Route etc., by the kind of the key
+	Hash       string // of the content; Value lacks the parts of a route that assembly does not need
 	Pending    string // why the newest content is not fully served, "" = it is
 	RolledBack bool
 	Degraded   bool // the matches of the route answer 500, and its streams are closed
@@ -31,7 +32,8 @@ func (s *State) InEffect(fleet string, k record.Key) (InEffect, bool) {
 	if l.decoded == nil {
 		return InEffect{}, false
 	}
-	return InEffect{Value: l.value, Pending: l.pending, RolledBack: l.rolledBack, Degraded: l.degraded}, true
+	return InEffect{Value: l.value, Hash: l.Hash, Pending: l.pending, RolledBack: l.rolledBack,
+		Degraded: l.degraded}, true
 }
 
 // Keys returns the keys of all records of some kinds, in no order.

@@ -650,6 +650,7 @@ func (s *State) delta(w *work) Delta {
 	slices.SortFunc(out.Fleets, func(a, b FleetDelta) int { return strings.Compare(a.Fleet, b.Fleet) })
 	out.Status = slices.SortedFunc(maps.Keys(w.status), record.Key.Compare)
 	out.Selections = s.selections(w)
+	out.Backends = slices.SortedFunc(maps.Keys(w.backends), record.Key.Compare)
 	return out
 }
 

@@ -105,6 +105,22 @@ func (r Views) serve(c *call) error {
 	return nil
 }
 
+// Read returns the view that Handler answers with.
+func (r Views) Read(ctx context.Context, q api.Query) (v api.View, err error) {
+	if g := r.Following(); g != nil {
+		var body []byte
+		if body, _, err = askLeader(ctx, g, viewRequest{Query: q}); err == nil {
+			err = json.Unmarshal(body, &v)
+			return v, err
+		}
+	}
+	own, _ := r.Compose(q, "")
+	if err != nil {
+		return withoutLeader(*own, err, r.Proxies()), nil
+	}
+	return *own, nil
+}
+
 // withoutLeader adapts the view of a follower that could not get the leader's. Only the leader has the reports of all
 // proxies and all replicas.
 func withoutLeader(v api.View, why error, own []xds.Report) api.View {

@@ -29,6 +29,7 @@ type Pipeline struct {
 	check   func(*store.Record) error // returns an error if this replica must not start with a record
 	touch   func(keys []record.Key)   // called with the records whose objects may need a new status
 	selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
+	changed func(assemble.Delta)      // called with the effects of each step
 	log     *slog.Logger
 
 	stepped func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
@@ -209,6 +210,9 @@ func (p *Pipeline) publish(at span, d assemble.Delta) {
 	}
 	if p.selects != nil {
 		p.selects(d.Selections)
+	}
+	if p.changed != nil {
+		p.changed(d)
 	}
 }
 

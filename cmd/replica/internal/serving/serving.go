@@ -24,11 +24,12 @@ type Config struct {
 	// AskOwner sends OwnerCall to a replica of the group, which may be this one; nil = this replica is in no group.
 	AskOwner func(ctx context.Context, replica string) ([]byte, error)
 
-	// The rest may be nil. Touch and Selects are called during a step, so they must not call the pipeline.
+	// The rest may be nil. Touch, Selects and Changed are called during a step, so they must not call the pipeline.
 	Issuer  *Issuer
 	Check   func(*store.Record) error // returns an error if this replica must not start with a record
 	Touch   func(keys []record.Key)   // called with the records whose objects may need a new status
 	Selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
+	Changed func(assemble.Delta)      // called with the effects of each step
 	// Stepped is called at the end of a step too, with its events, the time at which it began, and the index that each
 	// fleet which it changed has to ACK.
 	Stepped func(events []store.Event, began time.Time, fleets map[string]uint64)
@@ -38,7 +39,7 @@ type Config struct {
 // opened, and nothing may have been applied to the store since.
 func New(c Config, records []*store.Record) (*Pipeline, error) {
 	p := &Pipeline{db: c.Store, open: c.Open, issuer: c.Issuer, check: c.Check, touch: c.Touch, selects: c.Selects,
-		stepped: c.Stepped, log: c.Logger, config: c.Assembly}
+		changed: c.Changed, stepped: c.Stepped, log: c.Logger, config: c.Assembly}
 	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.await
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm

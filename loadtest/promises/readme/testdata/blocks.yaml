@@ -30,6 +30,9 @@ deploy/docs/clusters.md:
 deploy/docs/commands.md:
   "*": "not run: these are the examples of --help, which name objects and clusters that do not exist"
 
+deploy/docs/console.md:
+  "## Open it": "not run: it serves until Ctrl-C; TestConsole runs it with --server"
+
 deploy/docs/development.md:
   "## Tests": "not run: these are the commands that run the tests"
   "## The manual": "not run: it rewrites the checkout; the tests that it runs check the same text without writing"

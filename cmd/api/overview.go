@@ -1,0 +1,265 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Overview is the response to GET /v1/overview: the state of all member clusters, or of one. Its size does not depend
+// on the number of routes. Lists have what is wrong first, and each "more" field counts what is left out.
+type Overview struct {
+	Index  uint64       `json:"index"`
+	Time   time.Time    `json:"time"`
+	Leader string       `json:"leader"`           // "" = none
+	Notice string       `json:"notice,omitempty"` // why the answer may be incomplete or out of date
+	Edge   *EdgeReplica `json:"edgeReplica,omitempty"`
+
+	// These count in all clusters, whatever the query selects: clusters that are synced, Gateways that are programmed,
+	// routes without a finding of their own, proxies that are current, and replicas that are live.
+	ClusterCount Count `json:"clusterCount"`
+	Gateways     Count `json:"gateways"`
+	Routes       Count `json:"routes"`
+	Proxies      Count `json:"proxies"`
+	Replicas     Count `json:"replicas"`
+
+	Tally
+	Findings     []Finding `json:"findings"`
+	MoreFindings int       `json:"moreFindings,omitempty"`
+	// Unchecked is the number of objects that have changed and have not been examined for findings yet.
+	Unchecked    int              `json:"unchecked,omitempty"`
+	Clusters     []ClusterSummary `json:"clusters"`
+	MoreClusters int              `json:"moreClusters,omitempty"`
+}
+
+// Tally counts findings by severity.
+type Tally struct {
+	Errors   int `json:"errors"`
+	Warnings int `json:"warnings"`
+}
+
+// Add counts a finding of a severity.
+func (t *Tally) Add(severity string) {
+	if severity == SeverityError {
+		t.Errors++
+	} else {
+		t.Warnings++
+	}
+}
+
+// The severities of findings.
+const (
+	SeverityError   = "Error"   // requests fail, or changes do not take effect
+	SeverityWarning = "Warning" // it is temporary or intended, or it does not affect requests
+)
+
+// Finding is something that needs attention.
+type Finding struct {
+	Severity string `json:"severity"`
+	// Subject is an object, or has the kind Group, Replica, Cluster or Proxy.
+	Subject Ref    `json:"subject"`
+	Reason  string `json:"reason"` // CamelCase
+	Message string `json:"message"`
+	// Graph is the Gateway or route whose Graph shows it, nil = none.
+	Graph     *Ref     `json:"graph,omitempty"`
+	Hostnames []string `json:"hostnames,omitempty"` // the first ones of a route
+}
+
+// ClusterSummary is a member cluster in an Overview.
+type ClusterSummary struct {
+	Name  string `json:"name"`
+	State string `json:"state"` // as MemberCluster.State returns it, or Unknown
+	Tally
+	Proxies      Count            `json:"proxies"`
+	Gateways     []GatewaySummary `json:"gateways"`
+	MoreGateways int              `json:"moreGateways,omitempty"`
+}
+
+// GatewaySummary is a Gateway in an Overview. It counts the findings about the Gateway and about what it serves.
+type GatewaySummary struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+	Tally
+	Routes  int   `json:"routes"`
+	Proxies Count `json:"proxies"` // the good ones are current
+}
+
+// OverviewQuery is the parameters of GET /v1/overview.
+type OverviewQuery struct {
+	Cluster string // "" = all
+}
+
+// ParseOverviewQuery reads an OverviewQuery. Its errors are for the author of the request.
+func ParseOverviewQuery(parameters string) (OverviewQuery, error) {
+	v, err := url.ParseQuery(parameters)
+	if err != nil {
+		return OverviewQuery{}, fmt.Errorf("the parameters cannot be read: %w", err)
+	}
+	return OverviewQuery{Cluster: v.Get("cluster")}, nil
+}
+
+// State returns in one word whether the changes of a cluster take effect: Synced, or else why not.
+func (c MemberCluster) State() string {
+	disconnected := false
+	for _, r := range c.Replicas {
+		disconnected = disconnected || r.Disconnected
+	}
+	switch {
+	case !c.Configured:
+		return "NotConfigured"
+	case c.IsPaused():
+		return "Paused"
+	case disconnected:
+		return "Disconnected"
+	case !c.Synced || c.Incomplete:
+		return "NotSynced"
+	}
+	return "Synced"
+}
+
+// Findings returns what Summarize finds about the group, the member clusters, the Gateways and the proxies of a view,
+// each with its subject.
+func (v View) Findings() []Finding {
+	out := v.groupFindings()
+	for _, c := range v.Clusters {
+		out = append(out, v.clusterFindings(c)...)
+	}
+	for _, p := range v.Problems {
+		out = append(out, Finding{Severity: SeverityError, Subject: clusterRef(p.Cluster), Reason: "Problem",
+			Message: p.Where() + ": " + p.Message})
+	}
+	for _, h := range v.Held {
+		out = append(out, Finding{Severity: SeverityWarning, Subject: clusterRef(h.Cluster), Reason: "DeletionsHeld",
+			Message: fmt.Sprintf("%d objects were deleted, but are still served: %s", h.Count, h.Reason)})
+	}
+	for _, g := range v.Gateways {
+		if v.IsConfigured(g.Cluster) {
+			out = append(out, g.findings()...)
+		}
+	}
+	for _, p := range v.Proxies {
+		if state, why := ProxyState(p); state != "Current" {
+			cluster, namespace, name := record.SplitName(p.Fleet)
+			out = append(out, Finding{Severity: errorIf(state == "Rejected"), Reason: state, Message: why,
+				Subject: Ref{Cluster: cluster, Kind: "Proxy", Namespace: namespace, Name: p.Name()},
+				Graph:   &Ref{Cluster: cluster, Kind: "Gateway", Namespace: namespace, Name: name}})
+		}
+	}
+	return out
+}
+
+func clusterRef(name string) Ref { return Ref{Cluster: name, Kind: "Cluster", Name: name} }
+
+func errorIf(grave bool) string {
+	if grave {
+		return SeverityError
+	}
+	return SeverityWarning
+}
+
+func (v View) groupFindings() (out []Finding) {
+	add := func(grave bool, kind, name, reason, message string) {
+		out = append(out, Finding{Severity: errorIf(grave), Subject: Ref{Kind: kind, Name: name}, Reason: reason,
+			Message: message})
+	}
+	if v.Edge != nil {
+		for _, message := range summarizeEdge(View{Edge: v.Edge}).Findings {
+			add(true, "Replica", v.Knowledge.Replica, "EdgeReplica", message)
+		}
+		return out
+	}
+	if v.Leader == "" {
+		add(true, "Group", "", "NoLeader", cmp.Or(v.Notice, "the group has no leader: changes are not accepted"))
+	} else if v.Notice != "" {
+		add(true, "Group", "", "LeaderSilent", v.Notice)
+	}
+	for _, r := range v.Replicas {
+		if !r.Live && v.Knowledge.IsLeader { // others get no heartbeats
+			add(false, "Replica", r.ID, "Unreachable", "it does not answer"+inParentheses(since(r.LastHeard)))
+		}
+		if r.Drained {
+			add(false, "Replica", r.ID, "Drained", "it is drained for maintenance, and gets no shards")
+		}
+	}
+	return out
+}
+
+func (v View) clusterFindings(c MemberCluster) (out []Finding) {
+	s, reason := summary{Status: Status{Knowledge: v.Knowledge}}, c.State()
+	s.member(c)
+	grave := reason != "Synced" && reason != "Paused"
+	if reason == "Synced" {
+		reason = "NeedsAttention"
+	}
+	if len(s.Findings) > 0 {
+		out = append(out, Finding{Severity: errorIf(grave), Subject: clusterRef(c.Name), Reason: reason,
+			Message: strings.Join(s.Findings, "\n")})
+	}
+	if r := c.Rollout; r != nil && r.State != RolloutQueued {
+		out = append(out, Finding{Severity: errorIf(r.State == "Stopped"), Subject: clusterRef(c.Name),
+			Reason: "Rollout" + r.State, Message: r.String()})
+	}
+	return out
+}
+
+func (g Gateway) findings() (out []Finding) {
+	ref := Ref{Cluster: g.Cluster, Kind: "Gateway", Namespace: g.Namespace, Name: g.Name}
+	add := func(c Condition, prefix string) {
+		lags := c.Reason == "Pending" && g.Acked > 0
+		out = append(out, Finding{Severity: errorIf(!lags), Subject: ref, Graph: &ref,
+			Reason: cmp.Or(c.Reason, "Unknown"), Message: prefix + cmp.Or(c.Message, "it has no status yet")})
+	}
+	for _, c := range g.problems() {
+		add(c, "")
+	}
+	for _, l := range g.Listeners {
+		if bad := FirstBad(l.Conditions); bad != nil && (bad.Reason != "Pending" || g.Programmed == "True") {
+			add(*bad, "listener "+l.Name+": ")
+		}
+	}
+	return out
+}
+
+// SearchResult is the response to GET /v1/search.
+type SearchResult struct {
+	Hits []Hit `json:"hits"` // the best matches first, and among equal ones those with a finding
+	More int   `json:"more,omitempty"`
+}
+
+// Hit is a route or a Gateway that a search found.
+type Hit struct {
+	Ref
+	Hostname string `json:"hostname"` // the one that matches best, "" = any
+	// Match is Exact, Wildcard (Hostname covers the text), Partial, Name (of the object) or AnyHost.
+	Match    string   `json:"match"`
+	Gateways []string `json:"gateways,omitempty"` // of a route, as namespace/name
+	Finding  *Finding `json:"finding,omitempty"`
+}
+
+// SearchQuery is the parameters of GET /v1/search.
+type SearchQuery struct {
+	Text string // a hostname or a part of one, in lower case; * stands for any characters
+}
+
+// ParseSearchQuery reads a SearchQuery. It takes the host of a URL. Its errors are for the author of the request.
+func ParseSearchQuery(parameters string) (SearchQuery, error) {
+	const longest = 253 // of a DNS name
+	v, err := url.ParseQuery(parameters)
+	if err != nil {
+		return SearchQuery{}, fmt.Errorf("the parameters cannot be read: %w", err)
+	}
+	text := strings.ToLower(strings.TrimSpace(v.Get("q")))
+	if _, rest, ok := strings.Cut(text, "://"); ok {
+		text = rest
+	}
+	text = strings.TrimSuffix(text[:strings.IndexAny(text+"/", "/:?#")], ".")
+	if text == "" || len(text) > longest {
+		return SearchQuery{}, errors.New("want a hostname or a part of one, of at most 253 characters")
+	}
+	return SearchQuery{Text: text}, nil
+}

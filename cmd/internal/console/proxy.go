@@ -1,0 +1,63 @@
+package console
+
+import (
+	"context"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/fleetgate/fleetgate/cmd/client"
+	"github.com/fleetgate/fleetgate/cmd/loopback"
+)
+
+// pages are all that the console reads of the admin API.
+var pages = []string{"overview", "search", "graph", "explain", "history", "drift", "view"}
+
+// Proxy serves the console on loopback, and reads its data with the credentials of the user. Other users of the machine
+// reach that port too, so a request for data must have a secret. It is sent as a header: browsers would send a cookie
+// to every port of the host.
+type Proxy struct {
+	Secret string
+	// Read reads a page of the admin API, as client.Client.Read does. It is called concurrently.
+	Read func(ctx context.Context, page string, into any) error
+	// Flags are those with which the commands that the console shows reach the same replicas.
+	Flags []string
+}
+
+// URL returns the address that opens the console at host:port. Browsers do not send its fragment.
+func (p Proxy) URL(host string) string {
+	return "http://" + host + Path + "#secret=" + url.QueryEscape(p.Secret)
+}
+
+// Handler returns the handler of the proxy. It passes on nothing but GET requests for the pages of the console.
+func (p Proxy) Handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /{$}", http.RedirectHandler(Path, http.StatusFound))
+	mux.Handle("GET "+Path, Files())
+	for _, page := range pages {
+		mux.HandleFunc("GET /v1/"+page, p.forward)
+	}
+	return loopback.RejectWebPages(mux)
+}
+
+func (p Proxy) forward(w http.ResponseWriter, req *http.Request) {
+	isolate(w.Header())
+	if p.Secret == "" || subtle.ConstantTimeCompare([]byte(req.Header.Get("Fleetgate-Secret")), []byte(p.Secret)) != 1 {
+		http.Error(w, "this page lacks the secret: open the address that fleetgate console has printed",
+			http.StatusUnauthorized)
+		return
+	}
+	var answer json.RawMessage
+	switch err := p.Read(req.Context(), req.URL.Path+"?"+req.URL.Query().Encode(), &answer); {
+	case errors.As(err, new(client.Refusal)):
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	case err != nil:
+		http.Error(w, err.Error(), http.StatusBadGateway)
+	default:
+		w.Header().Set("Fleetgate-Flags", url.Values{"flag": p.Flags}.Encode())
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(answer)
+	}
+}

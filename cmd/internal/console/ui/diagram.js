@@ -1,0 +1,204 @@
+// Draws a graph in four columns, from the listeners to the pods. CSS places the nodes, and drawEdges connects them.
+
+/** @import { Backend, Child, Graph, Listener, Policy, Route, Rule, Tone } from "./types.d.ts" */
+import { element, h, patch } from "./dom.js";
+import * as p from "./parts.js";
+
+const svgNamespace = "http://www.w3.org/2000/svg";
+
+/**
+ * @param {Tone} tone
+ * @param {{id?: string, from?: string[], to?: string[]}} edges its id, and those of the nodes that it is connected to
+ * @param {Child[]} children
+ */
+function node(tone, { id, from = [], to = [] }, ...children) {
+  const edges = { "data-id": id, "data-from": JSON.stringify(from), "data-to": JSON.stringify(to) };
+  return element(`div.node.${tone}`, edges, children);
+}
+
+/** @param {Policy[]} policies */
+function chips(policies) {
+  return policies.map((policy) => h(`span.chip.${p.policyTone(policy)}`, `${policy.kind} ${policy.name}`));
+}
+
+/**
+ * @param {Graph} graph
+ * @param {Route} route
+ * @returns {Tone}
+ */
+export function routeTone(graph, route) {
+  const conditions = route.parents.flatMap((parent) => parent.conditions).map(p.conditionTone);
+  return p.worst([...conditions, ...route.rules.map((rule) => ruleTone(graph, rule))]);
+}
+
+/**
+ * @param {Graph} graph
+ * @param {Rule} rule
+ * @returns {Tone}
+ */
+function ruleTone(graph, rule) {
+  const used = (rule.backends ?? []).filter((share) => share.percent > 0).map((share) => share.backend);
+  return rule.problems || graph.backends.some((b) => b.problem && used.includes(b.id)) ? "bad" : "good";
+}
+
+/** @param {Route} route */
+function listenersOf(route) {
+  return route.listeners.map((l) => `${l.gateway} ${l.listener}`);
+}
+
+/** @param {Rule} rule */
+function backendsOf(rule) {
+  return (rule.backends ?? []).map((share) => share.backend);
+}
+
+/**
+ * @param {string} gateway
+ * @param {Listener} l
+ * @param {Policy[]} policies of its Gateway and the ListenerSets
+ */
+function listenerNode(gateway, l, policies) {
+  const [set, section = set] = l.name.split(/\/(?=[^/]*$)/);
+  const owner = set === section ? `Gateway ${gateway}` : `ListenerSet ${set}`;
+  const tone = p.worst(l.conditions.map(p.conditionTone));
+  return node(
+    tone,
+    { id: `${gateway} ${l.name}` },
+    h("div.line", p.mark(tone), h("b", l.name)),
+    h("div", h("code", `${l.protocol} ${l.hostname ?? "*"}:${l.port}`)),
+    h("div.muted", `${gateway} · ${p.plural(l.attachedRoutes, "route")}`),
+    chips(policies.filter(({ target }) => target === owner || target === `${owner}, listener ${section}`)),
+  );
+}
+
+/**
+ * @param {Graph} graph
+ * @param {Route} route
+ */
+function routeNode(graph, route) {
+  const tone = routeTone(graph, route);
+  const failing = route.parents.flatMap((parent) => parent.conditions).find((c) => p.conditionTone(c) !== "good");
+  return node(
+    tone,
+    { from: listenersOf(route), to: [...new Set(route.rules.flatMap(backendsOf))] },
+    h("div.line", p.mark(tone), p.objectLink(route)),
+    h("div.hosts", route.hostnames.join(", ") || "any host"),
+    failing && p.badge(p.conditionTone(failing), failing.reason),
+    chips(route.policies ?? []),
+  );
+}
+
+/**
+ * @param {Graph} graph
+ * @param {Route} route
+ * @param {Rule} rule
+ * @param {number} index
+ */
+function ruleNode(graph, route, rule, index) {
+  const tone = ruleTone(graph, rule);
+  const shares = (rule.backends ?? []).map(({ backend, percent }) => {
+    return `${p.percent(percent)} ${graph.backends.find((b) => b.id === backend)?.name}`;
+  });
+  const own = (rule.effective?.[0]?.policies ?? []).filter((policy) => policy.target.startsWith(route.kind));
+  return node(
+    tone,
+    { from: listenersOf(route), to: backendsOf(rule) },
+    h("div.line", p.mark(tone), h("b", `Rule ${index}`), h("span.muted", rule.name)),
+    (rule.matches ?? []).map((match) => h("div", h("code", match))),
+    (rule.filters ?? []).map((filter) => h("div.muted", filter)),
+    shares.length > 1 && h("div", shares.join(" · ")),
+    (rule.problems ?? []).map((problem) => h("div.problem", problem)),
+    chips(own.filter((policy) => !policy.replacedBy)),
+  );
+}
+
+/**
+ * @param {Backend} b
+ * @param {boolean} detailed whether the addresses of its pods are listed
+ */
+function backendNodes(b, detailed) {
+  const idle = b.endpoints === 0 ? "plain" : "good";
+  const tone = b.problem ? "bad" : idle;
+  const more = b.endpoints - b.addresses.length;
+  return h(
+    "div.pair",
+    node(
+      tone,
+      { id: b.id },
+      h("div.line", p.mark(tone), h("span.object", h("span.kind", b.kind), " ", p.nameOf(b), b.port && `:${b.port}`)),
+      b.problem && h("div.problem", b.problem),
+      chips(b.policies ?? []),
+    ),
+    node(
+      tone,
+      { from: [b.id] },
+      h("b", b.endpoints > 0 ? `${p.number(b.endpoints)} ready` : "None"),
+      detailed &&
+        h(
+          "div.addresses",
+          b.addresses.map((address) => h("code", address)),
+          more > 0 && `${p.number(more)} more`,
+        ),
+    ),
+  );
+}
+
+/** @param {Graph} graph */
+export function diagram(graph) {
+  const route = p.isRoute(graph.subject.kind) ? graph.routes[0] : undefined;
+  const listeners = graph.gateways.map((g) => [
+    g.listeners.map((l) => listenerNode(`${g.namespace}/${g.name}`, l, g.policies ?? [])),
+    !route && g.moreListeners ? p.note(`And ${p.plural(g.moreListeners, "more listener")}.`) : null,
+  ]);
+  const middle = route
+    ? route.rules.map((rule, i) => ruleNode(graph, route, rule, i))
+    : graph.routes.map((r) => routeNode(graph, r));
+  const more = graph.moreRoutes ? p.note(`And ${p.plural(graph.moreRoutes, "more route")}: search by hostname.`) : null;
+  return h(
+    "div.scroll.window",
+    h(
+      "div.diagram",
+      h("div.lane", h("h3", "Listeners"), listeners.length > 0 ? listeners : p.note("No Gateway serves it.")),
+      h("div.lane", h("h3", route ? "Rules" : "Routes"), middle.length > 0 ? middle : p.note("None is served."), more),
+      h(
+        "div.lane",
+        h("div.pair", h("h3", "Backends"), h("h3", "Pods")),
+        graph.backends.map((b) => backendNodes(b, route !== undefined)),
+      ),
+      document.createElementNS(svgNamespace, "svg"),
+    ),
+  );
+}
+
+/** Connects the nodes of the diagram on the page, if there is one. */
+export function drawEdges() {
+  const canvas = document.querySelector(".diagram > svg");
+  if (!canvas) return;
+  const nodes = [...document.querySelectorAll(".node")];
+  const byID = new Map(nodes.map((n) => [n.getAttribute("data-id"), n]));
+  const origin = canvas.getBoundingClientRect();
+  const next = document.createElementNS(svgNamespace, "svg");
+  for (const n of nodes) {
+    /** @type {(name: string) => Element[]} */
+    const others = (name) =>
+      JSON.parse(n.getAttribute(name) ?? "[]").flatMap((/** @type {string} */ id) => byID.get(id) ?? []);
+    next.append(...others("data-from").map((from) => edge(from, n, origin)));
+    next.append(...others("data-to").map((to) => edge(n, to, origin)));
+  }
+  patch(canvas, next);
+}
+
+/**
+ * @param {Element} from
+ * @param {Element} to
+ * @param {DOMRect} origin
+ */
+function edge(from, to, origin) {
+  const titleMiddle = 20;
+  const [a, b] = [from.getBoundingClientRect(), to.getBoundingClientRect()];
+  const [x1, y1] = [a.right - origin.left, a.top + titleMiddle - origin.top];
+  const [x2, y2] = [b.left - origin.left, b.top + titleMiddle - origin.top];
+  const path = document.createElementNS(svgNamespace, "path");
+  path.setAttribute("d", `M${x1} ${y1}C${(x1 + x2) / 2} ${y1} ${(x1 + x2) / 2} ${y2} ${x2} ${y2}`);
+  if (to.classList.contains("bad")) path.setAttribute("class", "bad");
+  return path;
+}

@@ -1,0 +1,257 @@
+// Small parts that several views share.
+
+/** @import { Child, Condition, Parameters, Policy, Ref, Tally, Tone } from "./types.d.ts" */
+import { query } from "./api.js";
+import { element, h } from "./dom.js";
+
+/**
+ * Returns the address of a view.
+ * @param {string} view
+ * @param {Parameters} [parameters]
+ */
+export function href(view, parameters = {}) {
+  return `#/${view}${query(parameters)}`;
+}
+
+/** @param {Ref} ref */
+export function refParameters({ cluster, kind, namespace, name }) {
+  return { cluster, kind, namespace, name };
+}
+
+/** @param {string} kind */
+export function isRoute(kind) {
+  return kind.endsWith("Route");
+}
+
+/** @param {Ref} ref */
+export function nameOf({ namespace, name }) {
+  return namespace ? `${namespace}/${name}` : name;
+}
+
+/**
+ * @param {string} to
+ * @param {Child[]} children
+ */
+export function link(to, ...children) {
+  return element("a", { href: to }, children);
+}
+
+/**
+ * Returns a link that the keys j and k stop at.
+ * @param {string} to
+ * @param {Child[]} children
+ */
+export function entry(to, ...children) {
+  return element("a.entry", { href: to }, children);
+}
+
+/**
+ * Returns the kind and the name of an object, as a link if it has a graph.
+ * @param {Ref} ref
+ */
+export function objectLink(ref) {
+  const text = [h("span.kind", ref.kind), " ", nameOf(ref)];
+  const hasGraph = ref.kind === "Gateway" || isRoute(ref.kind);
+  return hasGraph ? entry(href("graph", refParameters(ref)), text) : h("span.object", text);
+}
+
+/** @param {string | undefined} cluster */
+export function clusterTag(cluster) {
+  return cluster && element("a.tag", { href: href("cluster", { name: cluster }) }, cluster);
+}
+
+/**
+ * Returns the tags of some clusters, folded if there are many.
+ * @param {Node[]} tags
+ */
+export function clusterTags(tags) {
+  const all = h("div.line.wrap", tags);
+  return tags.length > 6 ? h("details", h("summary", plural(tags.length, "cluster")), all) : all;
+}
+
+const marks = { good: "OK", warn: "Warning", bad: "Error", plain: "Note" };
+
+/**
+ * Returns a sign whose shape and name tell the tone, besides its colour.
+ * @param {Tone} tone
+ */
+export function mark(tone) {
+  return element(`span.mark.${tone}`, { role: "img", "aria-label": marks[tone] });
+}
+
+/**
+ * @param {Tone} tone
+ * @param {Child[]} children
+ */
+export function badge(tone, ...children) {
+  return h(`span.badge.${tone}`, children);
+}
+
+/**
+ * @param {Tally} tally
+ * @returns {Tone}
+ */
+export function toneOf({ errors, warnings }) {
+  if (errors > 0) return "bad";
+  return warnings > 0 ? "warn" : "good";
+}
+
+/**
+ * @param {Tone[]} tones
+ * @returns {Tone}
+ */
+export function worst(tones) {
+  return toneOf({ errors: Number(tones.includes("bad")), warnings: Number(tones.includes("warn")) });
+}
+
+/**
+ * Returns the tone of a condition, by the rules of api.Condition.Bad and of the overview's severities.
+ * @param {Condition} condition
+ * @returns {Tone}
+ */
+export function conditionTone({ type, status, reason }) {
+  if (["OverlappingTLSConfig", "InsecureFrontendValidationMode"].includes(type)) return "plain";
+  if ((status === "True") !== ["Conflicted", "Conflict", "PartiallyInvalid"].includes(type)) return "good";
+  const harmless = ["RolledBack", "Pending", "Overruled", "NotServed"].includes(reason);
+  return harmless || type === "fleetgate.io/HeadersEffective" ? "warn" : "bad";
+}
+
+/** @param {number} n */
+export function number(n) {
+  return n.toLocaleString("en");
+}
+
+/**
+ * @param {number} n
+ * @param {string} one
+ * @param {string} [many]
+ */
+export function plural(n, one, many = `${one}s`) {
+  return `${number(n)} ${n === 1 ? one : many}`;
+}
+
+/** @param {number} share */
+export function percent(share) {
+  return `${Number(share.toPrecision(3))}%`;
+}
+
+/** @param {number} seconds */
+export function duration(seconds) {
+  if (seconds < 60) return `${Math.floor(Math.max(seconds, 0))} s`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
+  return seconds < 172800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86400)} days`;
+}
+
+/**
+ * Returns a local time, with its date unless that is today.
+ * @param {Date} at
+ */
+export function clock(at) {
+  const today = at.toDateString() === new Date().toDateString();
+  return today ? at.toLocaleTimeString("sv") : at.toLocaleString("sv"); // Swedish has the format of ISO 8601
+}
+
+/**
+ * @param {Child} title
+ * @param {Child} aside
+ * @param {Child[]} children
+ */
+export function panel(title, aside, ...children) {
+  return h("section.panel", h("div.head", h("h2", title), h("span.aside", aside)), children);
+}
+
+/** @param {Child[]} children */
+export function note(...children) {
+  return h("p.note", children);
+}
+
+/**
+ * @param {string[]} heads
+ * @param {Child[][]} rows
+ */
+export function table(heads, rows) {
+  const head = h(
+    "thead",
+    h(
+      "tr",
+      heads.map((text) => element("th", { scope: "col" }, text)),
+    ),
+  );
+  const body = h(
+    "tbody",
+    rows.map((cells) =>
+      h(
+        "tr",
+        cells.map((cell) => h("td", cell)),
+      ),
+    ),
+  );
+  return h("div.scroll", h("table", head, body));
+}
+
+/**
+ * Returns a text field of a form, with the value that the address has.
+ * @param {URLSearchParams} params
+ * @param {string} name
+ * @param {string} label
+ * @param {string} [placeholder]
+ */
+export function field(params, name, label, placeholder) {
+  const attributes = { name, value: params.get(name) ?? "", placeholder, autocomplete: "off", spellcheck: "false" };
+  return h(`label.${name}`, label, element("input", attributes));
+}
+
+/**
+ * Returns a form that puts its fields into the address of a view.
+ * @param {string} view
+ * @param {string} action the text of its button
+ * @param {Child[]} fields
+ */
+export function form(view, action, ...fields) {
+  return element("form.filters", { "data-view": view }, fields, element("button.primary", { type: "submit" }, action));
+}
+
+/**
+ * @param {Policy} policy
+ * @returns {Tone}
+ */
+export function policyTone(policy) {
+  return policy.problem ? "bad" : worst((policy.conditions ?? []).map(conditionTone));
+}
+
+/** @param {Policy[]} policies */
+export function policyTable(policies) {
+  return table(
+    ["Policy", "Applies by", "Settings"],
+    policies.map((p) => {
+      const failing = (p.conditions ?? []).filter((c) => conditionTone(c) !== "good").map((c) => c.message);
+      const settings = (p.settings ?? []).map(({ field, value, overriddenBy }) =>
+        h("div", h("code.path", field), " ", overriddenBy ? [h("s", value), ` overridden by ${overriddenBy}`] : value),
+      );
+      const problems = [...new Set([p.problem, ...failing])].map((text) => text && h("div.problem", text));
+      const replaced = p.replacedBy && h("div.muted", `Replaced by ${p.replacedBy}`);
+      return [h("span.line", mark(policyTone(p)), objectLink(p)), p.target, [problems, replaced, settings]];
+    }),
+  );
+}
+
+/**
+ * Returns a line of the history or of a drift, with the old and the new value set apart.
+ * @param {string} line
+ */
+export function difference(line) {
+  const [, path, change = ""] = /^(\S+): (.*)$/s.exec(line) ?? [];
+  if (!path) return h("div.difference", line);
+  const [, verb, value] = /^(added|removed)\b ?(.*)$/s.exec(change) ?? [];
+  const values = change.split(" -> ");
+  /** @type {Child} */
+  let shown = change;
+  if (verb) {
+    shown = verb === "added" ? h("ins", `+ ${value || verb}`) : h("del", `− ${value || verb}`);
+  } else if (/^[+-]/.test(change) && values.length === 1 && !/ [+-]/.test(change)) {
+    shown = h(change.startsWith("+") ? "ins" : "del", change);
+  } else if (values.length === 2) {
+    shown = [h("del", values[0]), " → ", h("ins", values[1])];
+  }
+  return h("div.difference", h("code.path", path), " ", shown);
+}

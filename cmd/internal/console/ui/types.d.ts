@@ -1,0 +1,218 @@
+// The parts of the admin API's answers that the console reads. Package cmd/api defines and documents them.
+
+export type Count = { good: number; total: number };
+export type Tally = { errors: number; warnings: number };
+export type Ref = { cluster?: string; kind: string; namespace?: string; name: string };
+export type Condition = { type: string; status: string; reason: string; message: string };
+
+export type Finding = {
+  severity: "Error" | "Warning";
+  subject: Ref;
+  reason: string;
+  message: string;
+  graph?: Ref;
+  hostnames?: string[];
+};
+export type GatewaySummary = Tally & { namespace: string; name: string; routes: number; proxies: Count };
+export type ClusterSummary = Tally & {
+  name: string;
+  state: string;
+  proxies: Count;
+  gateways: GatewaySummary[];
+  moreGateways?: number;
+};
+export type Overview = Tally & {
+  index: number;
+  leader: string;
+  notice?: string;
+  edgeReplica?: { cluster: string; connected: boolean; current?: string };
+  clusterCount: Count;
+  gateways: Count;
+  routes: Count;
+  proxies: Count;
+  replicas: Count;
+  findings: Finding[];
+  moreFindings?: number;
+  unchecked?: number;
+  clusters: ClusterSummary[];
+  moreClusters?: number;
+};
+
+export type Hit = Ref & { hostname: string; match: string; gateways?: string[]; finding?: Finding };
+export type SearchResult = { hits: Hit[]; more?: number };
+
+export type Policy = Ref & {
+  target: string;
+  settings?: { field: string; value: string; overriddenBy?: string }[];
+  problem?: string;
+  replacedBy?: string;
+  conditions?: Condition[];
+};
+export type Listener = {
+  name: string;
+  port: number;
+  protocol: string;
+  hostname?: string;
+  attachedRoutes: number;
+  conditions: Condition[];
+};
+export type ListenerRef = { gateway: string; listener: string };
+export type ProxyVersion = {
+  acked: number;
+  state: string;
+  why?: string;
+  hasSubject: boolean;
+  count: number;
+  proxies: string[];
+};
+export type Gateway = {
+  cluster: string;
+  namespace: string;
+  name: string;
+  class: string;
+  addresses: string[];
+  generation: number;
+  where?: string;
+  conditions: Condition[];
+  listeners: Listener[];
+  moreListeners?: number;
+  policies?: Policy[];
+  versions: ProxyVersion[];
+};
+export type Rule = {
+  name?: string;
+  matches?: string[];
+  filters?: string[];
+  backends?: { backend: string; percent: number }[];
+  problems?: string[];
+  effective?: (ListenerRef & { policies: Policy[] })[];
+};
+export type Route = Ref & {
+  hostnames: string[];
+  generation: number;
+  index: number;
+  where?: string;
+  rolledBack?: string;
+  parents: { parent: string; conditions: Condition[] }[];
+  listeners: ListenerRef[];
+  rules: Rule[];
+  policies?: Policy[];
+};
+export type Backend = Ref & {
+  id: string;
+  port?: number;
+  endpoints: number;
+  problem?: string;
+  addresses: string[];
+  policies?: Policy[];
+};
+export type Graph = {
+  subject: Ref;
+  found: boolean;
+  index: number;
+  notice?: string;
+  gateways: Gateway[];
+  routes: Route[];
+  moreRoutes?: number;
+  backends: Backend[];
+};
+
+export type Outcome = {
+  action: "Forward" | "Redirect" | "Respond" | "Close";
+  percent: number;
+  backend?: Ref & { port?: number; endpoints: number };
+  status?: number;
+  location?: string;
+  reason?: string;
+  body?: string;
+  host?: string;
+  path?: string;
+};
+export type Explanation = {
+  cluster: string;
+  namespace: string;
+  gateway: string;
+  listener?: string;
+  hostname: string;
+  route: string;
+  others?: string[];
+  outcomes?: Outcome[];
+  requires?: string[];
+  notes?: string[];
+  policies?: Policy[];
+};
+
+export type Liveness = {
+  state: string;
+  proxies?: Count;
+  time?: string;
+  seconds?: number;
+  stages?: { name: string; seconds: number }[];
+  reason?: string;
+};
+export type Change = Ref & {
+  index: number;
+  time: string;
+  action: string;
+  by?: string;
+  operation?: string;
+  differences?: string[];
+  live?: Liveness;
+};
+
+export type Drift = Ref & {
+  same: string[];
+  others: { clusters: string[]; missing?: boolean; differences?: string[] }[];
+  outdated?: Record<string, string>;
+};
+
+export type Replica = {
+  id: string;
+  role: string;
+  admin: string;
+  applied: number;
+  shards: number;
+  proxies: number;
+  version: string;
+  live: boolean;
+  drained?: boolean;
+};
+export type Shard = {
+  id: number;
+  cluster: string;
+  from: string;
+  to: string;
+  owner: string;
+  next?: string;
+  placed?: string;
+  loadPercent: number;
+};
+export type View = {
+  index: number;
+  replicas: Replica[];
+  shards: Shard[];
+  format?: { level: number; target: number; behind?: { kind: string; name: string; remedy: string }[] };
+};
+
+/** The answer of each page below /v1/. */
+export type Pages = {
+  overview: Overview;
+  search: SearchResult;
+  graph: Graph;
+  explain: Explanation[];
+  history: Change[];
+  drift: Drift[];
+  view: View;
+};
+
+export type Parameters = Record<string, string | string[] | undefined>;
+
+/** What a view of the console is made from. */
+export type Context = {
+  params: URLSearchParams;
+  overview: Promise<Overview>;
+  get: <P extends keyof Pages>(page: P, parameters?: Parameters) => Promise<Pages[P]>;
+};
+
+export type Child = Node | string | number | false | null | undefined | Child[];
+export type Tone = "good" | "warn" | "bad" | "plain";

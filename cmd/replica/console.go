@@ -1,0 +1,37 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/console"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
+)
+
+// consoleEndpoints are the console, and what only it and `fleetgate route show` read.
+func (r *replica) consoleEndpoints() []admin.Endpoint {
+	return []admin.Endpoint{
+		{Route: "GET " + console.Path, Needs: admin.View, About: "The files of the [console](console.md).",
+			Handler: admin.Raw("text/html", console.Files())},
+		{Route: "GET /v1/overview", Needs: admin.View, Handler: admin.Query(api.ParseOverviewQuery, r.survey.Overview),
+			About:      "The worst findings, and a summary of each cluster and Gateway. Its size is bounded.",
+			Parameters: admin.Parameters{inCluster}},
+		{Route: "GET /v1/search", Needs: admin.View, Handler: admin.Query(api.ParseSearchQuery, r.survey.Search),
+			About: "The routes and Gateways of all clusters with a hostname or a name.", Serial: true,
+			Parameters: admin.Parameters{{Name: "q", Required: true, About: "a hostname or a part; * is any text"}}},
+		{Route: "GET /v1/graph", Needs: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, r.survey.Graph),
+			About: "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
+			Parameters: admin.Parameters{
+				{Name: "cluster", Required: true, About: "of the object"},
+				{Name: "kind", Required: true, About: "Gateway, or the kind of a route"},
+				{Name: "namespace", Required: true, About: "of the object"},
+				{Name: "name", Required: true, About: "of the object"}}},
+	}
+}
+
+// surveySource returns what the survey reads of this replica.
+func (r *replica) surveySource() survey.Source {
+	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, Due: r.pipe.Due,
+		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
+}

@@ -1,0 +1,198 @@
+package survey
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The bounds of an overview.
+const (
+	maxFindings = 100
+	maxClusters = 500
+	maxGateways = 600 // of all clusters together, in equal shares
+)
+
+// Overview returns the state of the member clusters that a query selects.
+func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overview, error) {
+	v, err := s.View(ctx, api.Query{Only: api.Gateways, OmitLive: true})
+	if err != nil {
+		return api.Overview{}, err
+	}
+	troubles, unchecked := s.current()
+	troubles = append(troubles, viewTroubles(v)...)
+	state := s.State()
+	out := api.Overview{Index: v.Index, Time: v.Knowledge.Time, Leader: v.Leader, Notice: v.Notice, Edge: v.Edge,
+		Unchecked: unchecked}
+	clusters := summarize(state, v, troubles)
+	count(&out, v, clusters, troubles, state.RouteCount())
+	if q.Cluster != "" {
+		clusters = slices.DeleteFunc(clusters, func(c api.ClusterSummary) bool { return c.Name != q.Cluster })
+		troubles = slices.DeleteFunc(troubles, func(t *trouble) bool { return t.Subject.Cluster != q.Cluster })
+	}
+	out.Clusters, out.MoreClusters = head(clusters, maxClusters)
+	for i := range out.Clusters {
+		c := &out.Clusters[i]
+		c.Gateways, c.MoreGateways = head(c.Gateways, maxGateways/len(out.Clusters))
+	}
+	for _, t := range troubles {
+		out.Add(t.Severity)
+	}
+	out.Findings = mostUrgent(troubles)
+	out.MoreFindings = len(troubles) - len(out.Findings)
+	return out, nil
+}
+
+func viewTroubles(v api.View) (out []*trouble) {
+	for _, f := range v.Findings() {
+		f.Message = clip(f.Message)
+		t := &trouble{Finding: f}
+		if f.Graph != nil {
+			t.gateways = []record.Key{keyOf(*f.Graph)}
+		}
+		out = append(out, t)
+	}
+	return out
+}
+
+// summarize returns all member clusters with their Gateways, the worst first.
+func summarize(state *assemble.State, v api.View, troubles []*trouble) []api.ClusterSummary {
+	clusters := map[string]*api.ClusterSummary{}
+	cluster := func(name string) *api.ClusterSummary {
+		if clusters[name] == nil { // only the leader knows the state of clusters
+			clusters[name] = &api.ClusterSummary{Name: name, State: "Unknown"}
+		}
+		return clusters[name]
+	}
+	for _, c := range v.Clusters {
+		cluster(c.Name).State = c.State()
+	}
+	tallies := map[record.Key]api.Tally{}
+	for _, t := range troubles {
+		if t.Subject.Cluster != "" {
+			cluster(t.Subject.Cluster).Add(t.Severity)
+		}
+		for _, g := range t.gateways {
+			tally := tallies[g]
+			tally.Add(t.Severity)
+			tallies[g] = tally
+		}
+	}
+	proxies := countProxies(v)
+	for _, g := range v.Gateways {
+		k, c := keyOf(api.Ref{Cluster: g.Cluster, Kind: "Gateway", Namespace: g.Namespace, Name: g.Name}),
+			cluster(g.Cluster)
+		_, routes := state.SizeOf(k)
+		n := proxies[fleetOf(k)]
+		n.Total = max(n.Total, g.Proxies) // some may never have connected
+		c.Gateways = append(c.Gateways, api.GatewaySummary{Namespace: g.Namespace, Name: g.Name, Tally: tallies[k],
+			Routes: routes, Proxies: n})
+		c.Proxies = api.Count{Good: c.Proxies.Good + n.Good, Total: c.Proxies.Total + n.Total}
+	}
+	var out []api.ClusterSummary
+	for _, name := range slices.Sorted(maps.Keys(clusters)) {
+		c := clusters[name]
+		slices.SortStableFunc(c.Gateways, func(a, b api.GatewaySummary) int { return grade(a.Tally) - grade(b.Tally) })
+		out = append(out, *c)
+	}
+	slices.SortStableFunc(out, func(a, b api.ClusterSummary) int { return grade(a.Tally) - grade(b.Tally) })
+	return out
+}
+
+// countProxies counts the proxies of each fleet. The good ones are current.
+func countProxies(v api.View) map[string]api.Count {
+	out := map[string]api.Count{}
+	for _, p := range v.Proxies {
+		state, _ := api.ProxyState(p)
+		n := out[p.Fleet]
+		add(&n, state == "Current")
+		out[p.Fleet] = n
+	}
+	return out
+}
+
+func add(c *api.Count, good bool) {
+	if c.Total++; good {
+		c.Good++
+	}
+}
+
+// grade orders what has errors before what has warnings, and that before the rest. The numbers do not matter, so that
+// the order rarely changes while somebody looks at it.
+func grade(t api.Tally) int {
+	switch {
+	case t.Errors > 0:
+		return 0
+	case t.Warnings > 0:
+		return 1
+	}
+	return 2
+}
+
+// count sets the totals of an overview.
+func count(out *api.Overview, v api.View, clusters []api.ClusterSummary, troubles []*trouble, routes int) {
+	for _, c := range clusters {
+		add(&out.ClusterCount, c.State == "Synced")
+		out.Proxies = api.Count{Good: out.Proxies.Good + c.Proxies.Good, Total: out.Proxies.Total + c.Proxies.Total}
+	}
+	for _, g := range v.Gateways {
+		add(&out.Gateways, g.Programmed == "True")
+	}
+	for _, r := range v.Replicas {
+		add(&out.Replicas, r.Live)
+	}
+	out.Routes = api.Count{Good: routes, Total: routes}
+	for _, t := range troubles {
+		if t.key.Kind == record.KindRoute && out.Routes.Good > 0 {
+			out.Routes.Good--
+		}
+	}
+}
+
+// reach orders the kinds of subjects by how much a finding about them affects.
+var reach = map[string]int{"Group": -4, "Cluster": -3, "Gateway": -2, "Replica": -1, "Proxy": 1}
+
+// urgency orders troubles by severity, then by reach, and then has the newest first.
+func urgency(a, b *trouble) int {
+	if c := cmp.Or(strings.Compare(a.Severity, b.Severity), reach[a.Subject.Kind]-reach[b.Subject.Kind],
+		cmp.Compare(b.index, a.index)); c != 0 {
+		return c
+	}
+	return cmp.Or(strings.Compare(a.Subject.Cluster, b.Subject.Cluster), a.key.Compare(b.key),
+		strings.Compare(a.Subject.Name, b.Subject.Name), strings.Compare(a.Message, b.Message))
+}
+
+// mostUrgent returns the first findings. Clusters take turns within a severity, so that a thousand broken routes in one
+// do not hide the only one in another.
+func mostUrgent(troubles []*trouble) []api.Finding {
+	clusters := map[string]*first[*trouble]{}
+	for _, t := range troubles {
+		if clusters[t.Subject.Cluster] == nil {
+			clusters[t.Subject.Cluster] = &first[*trouble]{n: maxFindings, compare: urgency}
+		}
+		clusters[t.Subject.Cluster].add(t)
+	}
+	type turn struct {
+		*trouble
+		round int
+	}
+	chosen := first[turn]{n: maxFindings, compare: func(a, b turn) int {
+		return cmp.Or(strings.Compare(a.Severity, b.Severity), a.round-b.round, urgency(a.trouble, b.trouble))
+	}}
+	for _, c := range clusters {
+		for round, t := range c.values {
+			chosen.add(turn{t, round})
+		}
+	}
+	out := []api.Finding{}
+	for _, t := range chosen.values {
+		out = append(out, t.Finding)
+	}
+	return out
+}

@@ -1,0 +1,147 @@
+package survey
+
+import (
+	"cmp"
+	"encoding/json"
+	"math"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// servedRoute returns the version of a route that a fleet is served, or an empty one. It reads the store, because the
+// state keeps neither the spec nor the backends of rules.
+func (s Source) servedRoute(fleet string, k record.Key) (route record.Route) {
+	served, ok := s.State().InEffect(fleet, k)
+	stored, err := s.Record(k)
+	if !ok || err != nil || stored == nil {
+		return route
+	}
+	content := stored.Cur // also if the store is so far ahead that it no longer has the served version
+	if stored.Prev != nil && stored.Prev.Hash == served.Hash {
+		content = *stored.Prev
+	} else if stored.Rollback != nil && stored.Rollback.Content.Hash == served.Hash {
+		content = stored.Rollback.Content
+	}
+	if record.Unmarshal(content.Payload, &route) != nil {
+		return record.Route{}
+	}
+	return route
+}
+
+// backendsOf returns the records of the backends of a rule, with those of its filters.
+func backendsOf(rule record.Rule) (out []record.Key) {
+	for _, m := range rule.Matches {
+		out = appendNew(out, m.Backends, math.MaxInt)
+	}
+	for _, s := range rule.Stream {
+		if s.Backend != nil {
+			out = append(out, *s.Backend)
+		}
+	}
+	return out
+}
+
+// addRoute adds a route with its backends, as the proxies of a Gateway have it; the zero key = any Gateway.
+func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bindings []assemble.Binding) {
+	fleet := ""
+	if gateway != (record.Key{}) {
+		fleet = fleetOf(gateway)
+	}
+	served := d.source.servedRoute(fleet, k)
+	out := api.GraphRoute{Route: route, Listeners: []api.ListenerRef{}, Rules: []api.GraphRule{},
+		Policies: d.policies(explain.PoliciesOf(served.Object, served.Policies))}
+	for _, b := range bindings {
+		out.Listeners = appendNew(out.Listeners, []api.ListenerRef{listenerOf(b)}, math.MaxInt)
+	}
+	var spec struct{ Rules []ruleSpec }
+	known := json.Unmarshal(served.Spec, &spec) == nil && len(spec.Rules) == len(served.Rules)
+	for i, compiled := range served.Rules {
+		written := specOfCompiled(compiled)
+		if known {
+			written = spec.Rules[i]
+		}
+		rule := api.GraphRule{Name: compiled.Name, Matches: written.matches(), Filters: written.filters()}
+		for _, p := range served.Problems {
+			if p.Rule == i {
+				rule.Problems = append(rule.Problems, clip(p.Message))
+			}
+		}
+		rule.Backends = d.shares(k, gateway, written.BackendRefs, backendsOf(compiled))
+		if refOf(k) == d.Subject {
+			rule.Effective = d.effective(k, i, bindings, backendsOf(compiled))
+		}
+		out.Rules = append(out.Rules, rule)
+	}
+	d.Routes = append(d.Routes, out)
+}
+
+func listenerOf(b assemble.Binding) api.ListenerRef {
+	return api.ListenerRef{Gateway: nameOf(b.Gateway), Listener: b.Listener}
+}
+
+// shares returns the shares of a rule's backendRefs, and adds their backends. resolved are the records of the rule.
+func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved []record.Key) (out []api.GraphShare) {
+	total := 0.0
+	for _, ref := range refs {
+		total += ref.weight()
+	}
+	for _, ref := range refs {
+		b := explain.Backend{Kind: cmp.Or(ref.Kind, "Service"), Namespace: cmp.Or(ref.Namespace, route.Namespace),
+			Name: ref.Name, Port: ref.Port}
+		node := api.GraphBackend{ID: b.String(), Backend: b, Addresses: []string{}}
+		i := slices.IndexFunc(resolved, func(k record.Key) bool {
+			o := explain.BackendOf(k)
+			return o.Kind == b.Kind && o.Namespace == b.Namespace && o.Name == b.Name &&
+				cmp.Or(o.Port, b.Port) == b.Port
+		})
+		if i < 0 { // another route may resolve the same reference
+			node.ID += " (not used)"
+		}
+		out = append(out, api.GraphShare{Backend: node.ID, Percent: 100 * ref.weight() / max(total, 1)})
+		switch {
+		case slices.ContainsFunc(d.Backends, func(known api.GraphBackend) bool { return known.ID == node.ID }):
+			continue
+		case i >= 0:
+			d.describeBackend(&node, gateway, resolved[i])
+		case ref.weight() > 0:
+			node.Problem = "it cannot be used by this route"
+		}
+		d.Backends = append(d.Backends, node)
+	}
+	return out
+}
+
+func (d *drawing) describeBackend(node *api.GraphBackend, gateway, k record.Key) {
+	to := explain.DestinationOf(d.state, gateway, k)
+	node.Endpoints, node.Problem = to.Endpoints, clip(to.Problem)
+	node.Addresses, _ = head(to.Addresses, maxAddresses)
+	for _, key := range d.state.PoliciesOf(k.Cluster, k.Namespace) { // those of the Gateway API
+		served, _ := d.state.InEffect("", key)
+		p, ok := served.Value.(*record.Policy)
+		if ok && node.Kind == "Service" && !record.HasTargets(p.Object.Kind) && slices.Contains(p.Services, node.Name) {
+			to.Policies = append(to.Policies, explain.Policy{Kind: p.Object.Kind, Namespace: k.Namespace,
+				Name: p.Object.Name, Target: "Service " + k.Namespace + "/" + node.Name})
+		}
+	}
+	node.Policies = d.policies(to.Policies)
+}
+
+// effective returns the policies that apply to a rule at its first listeners.
+func (d *drawing) effective(route record.Key, rule int, bindings []assemble.Binding,
+	backends []record.Key) (out []api.EffectivePolicies) {
+	var seen []api.ListenerRef
+	for _, b := range bindings {
+		if len(seen) == maxEffective || slices.Contains(seen, listenerOf(b)) {
+			continue
+		}
+		seen = append(seen, listenerOf(b))
+		if policies := explain.RulePolicies(d.state, b, route, rule, backends); len(policies) > 0 {
+			out = append(out, api.EffectivePolicies{ListenerRef: listenerOf(b), Policies: policies})
+		}
+	}
+	return out
+}

@@ -1,0 +1,156 @@
+// Package survey answers the questions of the console: what is wrong in the fleet, who serves a hostname, and how a
+// Gateway or a route leads to pods. Every answer has a bounded size.
+//
+// Each replica keeps the findings about the objects that it serves, and examines only those that change. So the
+// overview costs the same with a thousand routes as with a hundred thousand, and needs no leader.
+package survey
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Source is what a Survey reads of its replica.
+type Source struct {
+	State func() *assemble.State
+	// View returns the leader's view, or else that of this replica with a notice.
+	View func(context.Context, api.Query) (api.View, error)
+	// Record returns a record of the store, nil = there is none.
+	Record func(record.Key) (*store.Record, error)
+	// Due returns the index that a fleet must have acknowledged for everything up to an index to be live.
+	Due func(fleet string, index uint64) uint64
+}
+
+// Survey keeps the findings of one replica. Source must be set before any method but Observe is called.
+type Survey struct {
+	Source
+
+	mu      sync.Mutex // guards changed, and is held only briefly: Observe is on the path of every change
+	changed map[record.Key]struct{}
+
+	examining sync.Mutex // guards the fields below
+	state     *assemble.State
+	troubles  map[record.Key]*trouble
+	empty     map[record.Key]struct{} // backends without a ready endpoint
+}
+
+// Observe notes what a change of the state may have affected.
+func (s *Survey) Observe(d assemble.Delta) {
+	s.mark(d.Status)
+	s.mark(d.Backends)
+}
+
+func (s *Survey) mark(keys []record.Key) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.changed == nil {
+		s.changed = map[record.Key]struct{}{}
+	}
+	for _, k := range keys {
+		s.changed[k] = struct{}{}
+	}
+}
+
+// batch is the number of records that are examined at once, which takes some milliseconds.
+const batch = 1000
+
+// take removes a batch of changed records, and returns it with the number of those that are left.
+func (s *Survey) take() (keys []record.Key, left int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k := range s.changed {
+		if len(keys) == batch {
+			break
+		}
+		keys = append(keys, k)
+		delete(s.changed, k)
+	}
+	if left = len(s.changed); left == 0 {
+		s.changed = nil // a map keeps its size
+	}
+	return keys, left
+}
+
+// Run examines changed records in the background, with at most a fifth of a core, until ctx is done.
+func (s *Survey) Run(ctx context.Context) error {
+	for pause := time.Second; loop.Pause(ctx, pause); {
+		began := time.Now()
+		s.examining.Lock()
+		left := s.examine()
+		s.examining.Unlock()
+		if pause = time.Second; left > 0 {
+			pause = min(pause, 4*time.Since(began))
+		}
+	}
+	return nil
+}
+
+// first collects the n smallest of many values.
+type first[T any] struct {
+	n       int
+	compare func(a, b T) int
+	values  []T // sorted
+	more    int // how many others there were
+}
+
+func (f *first[T]) add(v T) {
+	if len(f.values) == f.n {
+		if f.more++; f.compare(v, f.values[f.n-1]) >= 0 {
+			return
+		}
+		f.values = f.values[:f.n-1]
+	}
+	i, _ := slices.BinarySearchFunc(f.values, v, f.compare)
+	f.values = slices.Insert(f.values, i, v)
+}
+
+// head returns the first n values of a list, never nil, and the number of the others.
+func head[T any](all []T, n int) (some []T, more int) {
+	n = min(n, len(all))
+	return append([]T{}, all[:n]...), len(all) - n
+}
+
+// clip shortens a text that contains what users wrote.
+func clip(text string) string {
+	const longest = 600
+	if len(text) <= longest {
+		return text
+	}
+	return strings.ToValidUTF8(text[:longest], "") + "…"
+}
+
+func refOf(k record.Key) api.Ref {
+	kind, namespace, name := translate.ObjectOf(k)
+	return api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: namespace, Name: name}
+}
+
+// keyOf returns the record of a Gateway or a route.
+func keyOf(r api.Ref) record.Key {
+	k := record.Key{Cluster: r.Cluster, Namespace: r.Namespace, Kind: record.KindGateway, Name: r.Name}
+	if r.Kind != "Gateway" {
+		k.Kind, k.Name = record.KindRoute, record.Join(r.Kind, r.Name)
+	}
+	return k
+}
+
+func fleetOf(gateway record.Key) string {
+	return record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)
+}
+
+func gatewayOf(fleet string) record.Key {
+	k := record.Key{Kind: record.KindGateway}
+	k.Cluster, k.Namespace, k.Name = record.SplitName(fleet)
+	return k
+}
+
+func nameOf(k record.Key) string { return k.Namespace + "/" + k.Name }

@@ -1,0 +1,251 @@
+package survey
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// trouble is a finding with what it affects. It is never modified.
+type trouble struct {
+	api.Finding
+	key      record.Key   // of its subject; zero if that has no record
+	index    uint64       // at which its subject changed last, 0 = unknown
+	gateways []record.Key // that it affects
+}
+
+// caughtUp is the convergence with which objects are examined. Proxies that lag are a finding of their own, and not one
+// for each of their routes.
+var caughtUp = status.Convergence{Counted: 1, Acked: 1}
+
+// examine brings the findings about a batch of changed records up to date, and returns how many are left. The caller
+// holds s.examining.
+func (s *Survey) examine() (left int) {
+	keys, left := s.take()
+	state := s.State() // after take: the state has all changes that marked these records
+	if s.state == nil {
+		s.troubles, s.empty = map[record.Key]*trouble{}, map[record.Key]struct{}{}
+	}
+	if state != s.state { // a rebuilt state does not report what it lacks
+		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
+		s.state = state
+	}
+	for _, k := range keys {
+		delete(s.troubles, k)
+		delete(s.empty, k)
+		if k.Kind == record.KindBackend && explain.LacksEndpoints(state, k) {
+			s.empty[k] = struct{}{}
+		} else if t := troubleOf(state, k); t != nil {
+			s.troubles[k] = t
+		}
+	}
+	return left
+}
+
+// current returns the troubles of all objects in no order, and the number of records that have not been examined yet.
+func (s *Survey) current() (all []*trouble, unchecked int) {
+	s.examining.Lock()
+	defer s.examining.Unlock()
+	unchecked = s.examine()
+	all = slices.Collect(maps.Values(s.troubles))
+	for k := range s.empty {
+		if t := emptyBackend(s.state, k); t != nil {
+			all = append(all, t)
+		}
+	}
+	return all, unchecked
+}
+
+// troubleOf returns what is wrong with the object of a record, nil = nothing. The view has the findings about Gateways.
+func troubleOf(state *assemble.State, k record.Key) *trouble {
+	switch k.Kind {
+	case record.KindRoute:
+		return routeTrouble(state, k)
+	case record.KindListenerSet:
+		return setTrouble(state, k)
+	case record.KindPolicy:
+		return policyTrouble(state, k)
+	case record.KindExport:
+		s, _ := state.ExportStatus(k)
+		return worst(k, api.Conditions(s.Conditions))
+	}
+	return nil
+}
+
+// harmless are the reasons of conditions with which requests are still answered as before.
+var harmless = []string{api.RolledBack, "Pending", "Overruled", assemble.ReasonNotServed}
+
+// worst returns the trouble that the worst of an object's conditions shows, nil = none.
+func worst(k record.Key, conditions []api.Condition) (t *trouble) {
+	for _, c := range conditions {
+		if !c.Bad() {
+			continue
+		}
+		f := api.Finding{Severity: api.SeverityError, Subject: refOf(k), Reason: c.Reason, Message: clip(c.Message)}
+		if !slices.Contains(harmless, c.Reason) && c.Type != record.ConditionHeadersEffective {
+			return &trouble{Finding: f, key: k}
+		}
+		f.Severity = api.SeverityWarning
+		t = cmp.Or(t, &trouble{Finding: f, key: k})
+	}
+	return t
+}
+
+func routeTrouble(state *assemble.State, k record.Key) *trouble {
+	s, _ := state.RouteStatus(k)
+	var conditions []api.Condition
+	for _, p := range parentsOf(s, func(string) status.Convergence { return caughtUp }) {
+		conditions = append(conditions, p.Conditions...)
+	}
+	t := worst(k, conditions)
+	if t != nil {
+		t.Graph, t.index, t.gateways = &t.Subject, s.Index, gatewaysOf(k, s)
+		t.Hostnames, _ = head(s.Hostnames, 3)
+	}
+	return t
+}
+
+// parentsOf composes the status of a route as the status writer does, and adds the parents that do not exist.
+func parentsOf(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
+	out := []api.Parent{}
+	for _, p := range status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil).Parents {
+		name := parentName(p.ParentRef, s.Object.Namespace)
+		out = append(out, api.Parent{Parent: name, Conditions: api.Conditions(p.Conditions)})
+	}
+	for _, name := range s.MissingParents {
+		out = append(out, api.Parent{Parent: name, Conditions: []api.Condition{{Type: "Accepted", Status: "False",
+			Reason: "NoMatchingParent", Message: name + " does not exist; create it or correct parentRefs"}}})
+	}
+	return out
+}
+
+func parentName(p gatewayv1.ParentReference, namespace string) string {
+	if p.Namespace != nil {
+		namespace = string(*p.Namespace)
+	}
+	return namespace + "/" + string(p.Name)
+}
+
+// gatewaysOf returns the Gateways that a route is attached to or that it names, sorted.
+func gatewaysOf(route record.Key, s assemble.RouteStatus) (out []record.Key) {
+	for _, p := range s.Parents {
+		if p.Fleet != "" {
+			out = append(out, gatewayOf(p.Fleet))
+		} else if p.Ref.Kind == nil || *p.Ref.Kind == "Gateway" {
+			out = append(out, gatewayOf(record.Join(route.Cluster)+"/"+parentName(p.Ref, route.Namespace)))
+		}
+	}
+	slices.SortFunc(out, record.Key.Compare)
+	return slices.Compact(out)
+}
+
+// listenersOf returns the listeners of a ListenerSet, named as in a graph.
+func listenersOf(k record.Key, s assemble.ListenerSetStatus) (listeners []api.Listener, own []api.Condition) {
+	st := status.ListenerSet(s, caughtUp, metav1.Time{}, gatewayv1.ListenerSetStatus{})
+	listeners = api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts, api.ListenersOfEntries(st.Listeners))
+	for i, l := range listeners {
+		listeners[i].Name = record.Join(k.Namespace, k.Name, l.Name)
+	}
+	return listeners, api.Conditions(st.Conditions)
+}
+
+func setTrouble(state *assemble.State, k record.Key) *trouble {
+	s, ok := state.ListenerSetStatus(k)
+	if !ok {
+		return nil
+	}
+	listeners, own := listenersOf(k, s)
+	var conditions []api.Condition
+	for _, l := range listeners { // they are more precise
+		conditions = append(conditions, l.Conditions...)
+	}
+	t := worst(k, append(conditions, own...))
+	if t != nil {
+		t.Graph, t.index, t.gateways = new(refOf(s.Gateway)), s.Index, []record.Key{s.Gateway}
+	}
+	return t
+}
+
+// policyConditions returns the conditions of a policy at its first ancestor with a problem, or else at its first.
+func policyConditions(s assemble.PolicyStatus) (out []api.Condition) {
+	if s.Unserved != nil {
+		return api.Conditions(s.Unserved.Conditions)
+	}
+	for _, a := range s.Ancestors {
+		conditions := api.Conditions(s.Conditions)
+		if a.Conditions != nil {
+			conditions = api.Conditions(a.Conditions)
+		}
+		if out == nil || api.FirstBad(out) == nil && api.FirstBad(conditions) != nil {
+			out = conditions
+		}
+	}
+	return out
+}
+
+func policyTrouble(state *assemble.State, k record.Key) *trouble {
+	s, _ := state.PolicyStatus(k)
+	t := worst(k, policyConditions(s))
+	if t == nil || len(s.Ancestors) == 0 {
+		return t
+	}
+	for _, a := range s.Ancestors {
+		t.gateways = append(t.gateways, a.Gateway)
+	}
+	t.Graph = new(refOf(t.gateways[0]))
+	served, _ := state.InEffect("", k)
+	if p, ok := served.Value.(*record.Policy); ok && len(p.Targets) > 0 {
+		if to := p.Targets[0]; slices.Contains(api.RouteKinds, to.Kind) {
+			t.Graph = &api.Ref{Cluster: k.Cluster, Kind: to.Kind, Namespace: k.Namespace, Name: to.Name}
+		}
+	}
+	return t
+}
+
+// emptyBackend returns the trouble of a backend without a ready endpoint, nil = no route leads to it.
+func emptyBackend(state *assemble.State, k record.Key) *trouble {
+	route, n := state.RoutesTo(k)
+	if n == 0 {
+		return nil
+	}
+	b, ref := explain.BackendOf(k), refOf(route)
+	s, _ := state.RouteStatus(route)
+	routes := fmt.Sprintf("%s %s/%s", ref.Kind, ref.Namespace, ref.Name)
+	if n > 1 {
+		routes += fmt.Sprintf(" and %d more", n-1)
+	}
+	t := &trouble{key: k, gateways: gatewaysOf(route, s), Finding: api.Finding{Severity: api.SeverityError,
+		Subject: api.Ref{Cluster: k.Cluster, Kind: b.Kind, Namespace: b.Namespace, Name: b.Name}, Graph: &ref,
+		Reason: "NoEndpoints", Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s", b, routes)}}
+	t.Hostnames, _ = head(s.Hostnames, 3)
+	return t
+}
+
+// routeFinding returns what is wrong with a route or with one of its backends, nil = nothing.
+func (s Source) routeFinding(state *assemble.State, k record.Key) *api.Finding {
+	t := routeTrouble(state, k)
+	if t != nil && t.Severity == api.SeverityError {
+		return &t.Finding
+	}
+	for _, rule := range s.servedRoute("", k).Rules {
+		for _, b := range backendsOf(rule) {
+			if explain.LacksEndpoints(state, b) {
+				t = cmp.Or(emptyBackend(state, b), t)
+			}
+		}
+	}
+	if t == nil {
+		return nil
+	}
+	return &t.Finding
+}

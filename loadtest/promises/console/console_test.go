@@ -1,0 +1,233 @@
+package console
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/client"
+	"github.com/fleetgate/fleetgate/loadtest/internal/browser"
+	"github.com/fleetgate/fleetgate/loadtest/local"
+)
+
+// markup would add an element and run a script if a page parsed it.
+const markup = `<img src=x onerror=alert(1)>`
+
+// installation is `fleetgate dev` with the clusters east and west, and `fleetgate console` for it.
+type installation struct {
+	browser       *browser.Browser
+	dev           *local.Process
+	east, west    string // directories of manifests
+	admin         string // host:port
+	direct, proxy string // addresses of the console
+}
+
+func TestConsole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: make test runs it")
+	}
+	dir, program := t.TempDir(), build(t)
+	in := installation{browser: browser.Start(t), east: filepath.Join(dir, "east"), west: filepath.Join(dir, "west")}
+	for _, cluster := range []string{in.east, in.west} {
+		newCluster(t, cluster)
+		save(t, cluster, "cart.yaml", route("cart", to("web")))
+		save(t, cluster, "notes.yaml", route("notes", to("web")))
+	}
+	save(t, in.east, "checkout.yaml", route("checkout", to("web")))
+	save(t, in.west, "checkout.yaml", route("checkout", to("wbe")))
+	in.direct, in.dev = serveConsole(t, program, "dev", "--dir", in.east, "--dir", in.west, "--envoys", "1",
+		"--state", filepath.Join(dir, "state"))
+	in.admin = strings.TrimSuffix(strings.TrimPrefix(in.direct, "http://"), "/ui/")
+	in.proxy, _ = serveConsole(t, program, "console", "--no-browser", "--server", in.admin)
+
+	in.awaitStart(t)
+
+	t.Run("a broken route is found in three clicks", in.findBrokenRoute)
+	t.Run("markup stays text", in.showMarkup)
+	t.Run("commands are quoted", in.quoteCommands)
+	t.Run("the keyboard is enough", in.useKeyboard)
+	t.Run("another site neither reads nor acts", in.visitAnotherSite)
+	t.Run("it updates by itself and says when it cannot", in.followAndGoStale) // last: it stops the replicas
+}
+
+// awaitStart waits until all is served, and the broken route is the only finding.
+func (in installation) awaitStart(t *testing.T) {
+	group := client.Client{Servers: []string{in.admin}}
+	until(t, "both clusters are served", 5*time.Minute, func() bool {
+		var o api.Overview
+		return group.Read(t.Context(), "/v1/overview", &o) == nil && len(o.Findings) == 1 &&
+			o.Routes == api.Count{Good: 5, Total: 6} && o.Proxies == api.Count{Good: 2, Total: 2}
+	})
+}
+
+func (in installation) findBrokenRoute(t *testing.T) {
+	p := open(t, in.browser, in.direct)
+	arrived := func() {
+		p.See("h1", "HTTPRoute shop/checkout")
+		p.See(".title .tag", "west")
+		p.See(".callout.bad", "BackendNotFound")
+		p.See(".node.bad", "Service shop/wbe:80")
+		p.See(".command", "fleetgate rollback httproute/checkout -n shop --cluster west")
+	}
+	p.See("h1", "1 error")
+	p.Click(".findings a", "shop/checkout")
+	arrived()
+
+	p.Go(in.direct + "#/") // and by way of the clusters, following what is marked
+	p.Click(".tile.bad a", "west")
+	p.Click("tr:has(.mark.bad) a", "shop/edge")
+	p.See(".node.good", "2 ready")
+	p.See(".node .chip", "AccessPolicy limits")
+	p.Click(".node.bad a", "shop/checkout")
+	arrived()
+
+	var address string
+	p.Eval("location.href", &address)
+	p = open(t, in.browser, address) // the view has an address of its own
+	arrived()
+	p.See(".panel", "1 of 1 have this version")
+	p.Wait(`document.querySelectorAll(".diagram path").length === 3`) // listener, rule, backend, pods
+}
+
+func (in installation) showMarkup(t *testing.T) {
+	p := open(t, in.browser, in.direct)
+	p.See(".tile", "east")
+	header := fmt.Sprintf("{name: x-note, value: %q}", markup)
+	save(t, in.east, "notes.yaml", route("notes", to("web")+", matches: [{headers: ["+header+"]}], "+
+		"filters: [{type: ResponseHeaderModifier, responseHeaderModifier: {set: ["+header+"]}}]"))
+	save(t, in.east, markup+".yaml", route("odd", to("web")))
+	for _, c := range []struct{ view, selector, text string }{
+		{"graph?cluster=east&kind=HTTPRoute&namespace=shop&name=notes", ".node", "header x-note = " + markup},
+		{"graph?cluster=east&kind=HTTPRoute&namespace=shop&name=odd", ".facts", markup + ".yaml"},
+		{"history?name=notes", ".difference", "img src=x onerror=alert(1)"},
+		{"drift?name=notes", ".difference", "img src=x onerror=alert(1)"},
+		{"search?q=" + url.QueryEscape(markup), "h1", markup},
+		{"cluster?name=" + url.QueryEscape("a\u202e"+markup), "main", `a\u{202e}` + markup},
+	} {
+		p.Go(in.direct + "#/" + c.view)
+		p.See(c.selector, c.text)
+		var images int
+		if p.Eval(`document.querySelectorAll("main img").length`, &images); images > 0 {
+			t.Errorf("%s has parsed the markup", c.view)
+		}
+	}
+}
+
+// quoteCommands lets a shell split a command that the console shows.
+func (in installation) quoteCommands(t *testing.T) {
+	request, header := "http://cart.example.com/?a=1&b=$HOME", "x-note: it's `echo a`; $(echo b)\n\\ \"!"
+	p := open(t, in.browser, in.proxy)
+	p.See("h1", "error")
+	base, _, _ := strings.Cut(in.proxy, "#")
+	p.Go(base + "#/explain?" + url.Values{"url": {request}, "header": {header}}.Encode())
+	p.See(".command", "fleetgate explain")
+	var line string
+	p.Eval(`document.querySelector(".command code").textContent`, &line)
+	out, err := exec.Command("bash", "-c", `fleetgate() { printf '%s\0' "$@"; }; `+line).Output()
+	want := []string{"explain", request, "-H", header, "--server", in.admin, ""}
+	got := strings.Split(string(out), "\x00")
+	if err != nil || !slices.Equal(got, want) || strings.Contains(line, "\n") {
+		t.Errorf("%s\npasses %q (%v), want %q", line, got, err, want)
+	}
+}
+
+func (in installation) useKeyboard(t *testing.T) {
+	p := open(t, in.browser, in.proxy)
+	p.See("h1", "error")
+	p.Press(slices.Concat([]string{"/"}, strings.Split("ca*.example.com", ""), []string{"Enter"})...)
+	p.See("h2", "2 matches")
+	p.Press("j", "j", "j", "Enter") // the route, and its clusters east and west
+	p.See("h1", "HTTPRoute shop/cart")
+	p.See(".title .tag", "west")
+	p.See(".node.good", "192.0.2.2:8080")
+	for key, title := range map[string]string{"2": "History", "3": "Explain", "4": "Drift", "5": "Replicas"} {
+		p.Press(key)
+		p.See("h1", title)
+	}
+	p.Press("3")
+	p.See("h1", "Explain")
+	p.Press("Tab", "Tab")
+	p.Wait(`document.activeElement.name === "url"`)
+	p.Press("Escape")
+
+	const background = "getComputedStyle(document.body).backgroundColor"
+	var before string
+	p.Eval(background, &before)
+	p.Press("t")
+	p.Wait(background + " !== " + browser.Quote(before))
+	p.Press("?")
+	p.See("dialog", "Search by hostname")
+}
+
+// visitAnotherSite opens a page of another origin in a browser that has the console's secret.
+func (in installation) visitAnotherSite(t *testing.T) {
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<!doctype html><h1>Another site</h1>")
+	}))
+	defer site.Close()
+	group := client.Client{Servers: []string{in.admin}}
+	view, err := group.View(t.Context(), api.Query{Only: api.NoObjects})
+	must(t, err)
+	proxy, secret, _ := strings.Cut(in.proxy, "/ui/#secret=")
+
+	p := in.browser.NewPage(t)
+	p.Go(proxy + "/ui/")
+	p.See("main", "lacks the secret")
+	p.Go(in.proxy)
+	p.See("h1", "error")
+	p.Wait(`!location.href.includes("secret")`)
+	p.Go(site.URL)
+	p.See("h1", "Another site")
+	for _, server := range []string{"http://" + in.admin, proxy} {
+		var succeeded []string
+		p.Eval(fmt.Sprintf(`(async (server, secret, body) => {
+			const script = () => new Promise((onload, onerror) =>
+				document.body.append(Object.assign(document.createElement("script"),
+					{src: server + "/ui/dom.js", onload, onerror})));
+			const json = {"Content-Type": "application/json"};
+			await fetch(server + "/v1/replicas/drain", {method: "POST", mode: "no-cors", body}).catch(() => {});
+			const attempts = {
+				read: fetch(server + "/v1/overview"),
+				"read with the secret": fetch(server + "/v1/overview", {headers: {"Fleetgate-Secret": secret}}),
+				act: fetch(server + "/v1/replicas/drain", {method: "POST", headers: json, body}),
+				script: script(),
+			};
+			const results = await Promise.allSettled(Object.values(attempts));
+			return Object.keys(attempts).filter((_, i) => results[i].status === "fulfilled");
+		})(%q, %q, '{"replica": %q, "drained": true}')`, server, secret, view.Replicas[0].ID), &succeeded)
+		if len(succeeded) > 0 {
+			t.Errorf("at %s, another site could: %q", server, succeeded)
+		}
+	}
+	view, err = group.View(t.Context(), api.Query{Only: api.NoObjects})
+	if err != nil || view.Replicas[0].Drained {
+		t.Errorf("another site has drained a replica, or: %v", err)
+	}
+}
+
+func (in installation) followAndGoStale(t *testing.T) {
+	p := open(t, in.browser, in.proxy)
+	p.See(".findings", "shop/checkout")
+	save(t, in.west, "checkout.yaml", route("checkout", to("web")))
+	p.See(".changes li", "wbe → web")
+	p.See("h1", "No problems")
+	p.See("#freshness", "Live")
+
+	for _, offline := range []bool{true, false} {
+		p.Call("Network.emulateNetworkConditions", browser.Params{"offline": offline, "latency": 0,
+			"downloadThroughput": -1, "uploadThroughput": -1})
+		p.See("#freshness", map[bool]string{true: "Stale", false: "Live"}[offline])
+	}
+	_ = in.dev.Stop()
+	p.See("#notice", "no replica could be reached")
+	p.See("#notice", "This page is stale")
+	p.See(".tile", "west") // what was known stays
+}

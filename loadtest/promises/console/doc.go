@@ -1,0 +1,2 @@
+// Package console tests the web console in a headless Chromium, with real replicas and Envoys.
+package console

@@ -1,0 +1,106 @@
+package console
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/loadtest/internal/browser"
+	kubebuild "github.com/fleetgate/fleetgate/loadtest/kube/build"
+	"github.com/fleetgate/fleetgate/loadtest/local"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func build(t *testing.T) string {
+	t.Helper()
+	program, err := kubebuild.Command(t.Context(), "fleetgate", t.TempDir())
+	must(t, err)
+	return program
+}
+
+// until polls a condition, because other processes send no events.
+func until(t *testing.T, what string, limit time.Duration, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(limit); !ok(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("not within %v: %s", limit, what)
+		}
+	}
+}
+
+func save(t *testing.T, dir, name, text string) {
+	t.Helper()
+	must(t, os.MkdirAll(dir, 0o755))
+	must(t, atomicfile.WriteUnsynced(filepath.Join(dir, name), []byte(text), 0o644))
+}
+
+// newCluster writes the manifests of a cluster without routes.
+func newCluster(t *testing.T, dir string) {
+	t.Helper()
+	text, err := os.ReadFile("testdata/cluster.yaml")
+	must(t, err)
+	save(t, dir, "cluster.yaml", strings.ReplaceAll(string(text), "$PORT", strconv.Itoa(freeport.Take(t))))
+}
+
+// route returns an HTTPRoute for NAME.example.com with one rule.
+func route(name, rule string) string {
+	return fmt.Sprintf(`---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: %s, namespace: shop}
+spec: {parentRefs: [{name: edge}], hostnames: [%[1]s.example.com], rules: [{%s}]}
+`, name, rule)
+}
+
+func to(service string) string { return "backendRefs: [{name: " + service + ", port: 80}]" }
+
+var printed = regexp.MustCompile(`Console:? +(http://\S+)\n`)
+
+// serveConsole runs a command until the test ends, and returns the address of the console that it prints.
+func serveConsole(t *testing.T, program string, args ...string) (url string, p *local.Process) {
+	t.Helper()
+	log := filepath.Join(t.TempDir(), "output")
+	p, err := local.StartProcess(exec.Command(program, args...), log)
+	must(t, err)
+	t.Cleanup(func() {
+		_ = p.Stop()
+		if output, _ := os.ReadFile(log); t.Failed() {
+			t.Logf("output of fleetgate %s:\n%s", args[0], output)
+		}
+	})
+	until(t, "fleetgate "+args[0]+" prints the address of the console", 5*time.Minute, func() bool {
+		output, _ := os.ReadFile(log)
+		if found := printed.FindSubmatch(output); found != nil {
+			url = string(found[1])
+		}
+		return url != ""
+	})
+	return url, p
+}
+
+// open opens a page of the console, which must not throw or be blocked by its own security policy.
+func open(t *testing.T, b *browser.Browser, url string) *browser.Page {
+	t.Helper()
+	p := b.NewPage(t)
+	t.Cleanup(func() {
+		if problems := p.Problems(); len(problems) > 0 {
+			t.Errorf("the page has reported %q", problems)
+		}
+	})
+	p.Go(url)
+	return p
+}

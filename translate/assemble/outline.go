@@ -1,0 +1,158 @@
+package assemble
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The queries in this file tell how Gateways, routes and backends are connected.
+
+// Binding means that a listener serves a route for a hostname.
+type Binding struct {
+	Gateway  record.Key
+	Set      *record.Key // the ListenerSet of the listener, nil = the Gateway has it itself
+	Listener string      // its name; for a ListenerSet, namespace/set/name
+	Port     int32
+	UDP      bool
+	Hostname string // "" = any
+}
+
+// Bindings returns where the served content of a route is attached, sorted by Gateway.
+func (s *State) Bindings(route record.Key) (out []Binding) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	r := s.routes[route]
+	if r == nil {
+		return nil
+	}
+	for _, a := range r.attachments {
+		for _, b := range a.bindings {
+			l := b.listener
+			next := Binding{Gateway: a.gateway.key, Listener: l.id, Port: l.Port, UDP: l.Protocol == "UDP",
+				Hostname: anyHost(b.domain)}
+			if l.set != nil {
+				next.Set = new(l.set.key)
+			}
+			out = append(out, next)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Binding) int { return a.Gateway.Compare(b.Gateway) })
+	return out
+}
+
+// Hostnames yields the hostnames of all Gateways, with those of their ListenerSets, and of all routes that name a
+// managed or a missing Gateway; "" = any. A route has those for which it is served, or else those of its spec. The
+// loop must not call the State.
+func (s *State) Hostnames() iter.Seq2[record.Key, string] {
+	return func(yield func(record.Key, string) bool) {
+		var hosts []string
+		for e := range s.scan() {
+			hosts = hosts[:0]
+			switch e.key.Kind {
+			case record.KindRoute:
+				hosts = s.appendHostnames(hosts, e.key)
+			case record.KindGateway:
+				if f := s.fleets[e.key]; f != nil {
+					for l := range f.gateway.all() {
+						hosts = append(hosts, l.hostname)
+					}
+				}
+			}
+			for _, h := range hosts {
+				if !yield(e.key, h) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (s *State) appendHostnames(hosts []string, k record.Key) []string {
+	r := s.routes[k]
+	if r == nil || r.newest() == nil {
+		return hosts
+	}
+	for _, a := range r.attachments {
+		for _, b := range a.bindings {
+			hosts = append(hosts, anyHost(b.domain))
+		}
+	}
+	route := r.newest().route()
+	missing := func(p record.Parent) bool {
+		parent, ok := parentKey(k.Cluster, p)
+		return ok && !s.exists(parent)
+	}
+	switch {
+	case len(hosts) > 0, len(r.shown) == 0 && !slices.ContainsFunc(route.Parents, missing):
+		return hosts
+	case len(route.Hostnames) == 0:
+		return append(hosts, "")
+	}
+	return append(hosts, route.Hostnames...)
+}
+
+// EachRouteOf is like RoutesOf, but copies and sorts nothing. The loop must not call the State.
+func (s *State) EachRouteOf(gateway record.Key) iter.Seq[record.Key] {
+	return func(yield func(record.Key) bool) {
+		s.mu.RLock()
+		defer s.mu.RUnlock()
+		s.attached[gateway].All()(yield)
+	}
+}
+
+// SizeOf counts the listeners of a Gateway, with those of its ListenerSets, and the routes of RoutesOf.
+func (s *State) SizeOf(gateway record.Key) (listeners, routes int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if f := s.fleets[gateway]; f != nil {
+		for range f.gateway.all() {
+			listeners++
+		}
+	}
+	return listeners, s.attached[gateway].Len()
+}
+
+// RouteCount returns the number of routes.
+func (s *State) RouteCount() int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.routes)
+}
+
+// RoutesTo returns the number of routes that refer to a backend which a managed Gateway uses, and the first of them.
+func (s *State) RoutesTo(backend record.Key) (first record.Key, n int) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.users[backend].Len() == 0 {
+		return first, 0
+	}
+	for k := range s.referrers[backend].All() {
+		if k.Kind != record.KindRoute {
+			continue
+		}
+		if n++; n == 1 || k.Compare(first) < 0 {
+			first = k
+		}
+	}
+	return first, n
+}
+
+// Assignment returns the endpoints of a backend as a marshalled ClusterLoadAssignment. It returns nil if the backend is
+// not served, or if its Envoy cluster contains them.
+func (s *State) Assignment(fleet string, backend record.Key) []byte {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	b := liveAs[record.Backend](s.entries[backend].forFleet(fleet))
+	switch {
+	case b == nil || b.Missing:
+		return nil
+	case b.Import != nil:
+		return s.importedEndpoints(backend, b, fleet, s.endpoints(fleet)).Bytes[0]
+	}
+	if e := liveAs[record.Endpoints](s.entries[endpointsKey(backend)].forFleet(fleet)); e != nil {
+		return e.Bytes
+	}
+	return nil
+}

@@ -1,0 +1,96 @@
+package explain
+
+import (
+	"net"
+	"slices"
+	"strconv"
+
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The functions in this file explain the parts of a Gateway without a request. The zero key stands for any Gateway.
+
+// Destination is a backend with its endpoints.
+type Destination struct {
+	Backend
+	Addresses []string // of the endpoints that are ready, as host:port, sorted
+	Problem   string   // why requests to it fail, "" = they do not
+	Policies  []Policy // that target it
+}
+
+func traceOf(state *assemble.State, gateway record.Key, cluster string) *trace {
+	t := &trace{state: state, gateway: record.Key{Cluster: cluster}}
+	if gateway != (record.Key{}) {
+		t.gateway, t.fleet = gateway, record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)
+	}
+	return t
+}
+
+// DestinationOf describes the record of a backend as the proxies of a Gateway have it.
+func DestinationOf(state *assemble.State, gateway, backend record.Key) Destination {
+	t, out := traceOf(state, gateway, backend.Cluster), Destination{Backend: *backendOf(backend)}
+	groups, known := assignmentOf(state, t.fleet, backend)
+	if !known {
+		groups, _, known = t.endpoints(record.ClusterName(backend))
+	}
+	for _, g := range groups {
+		for i, e := range g.LbEndpoints {
+			if ready([]*endpointv3.LocalityLbEndpoints{{LbEndpoints: g.LbEndpoints[i : i+1]}}) > 0 {
+				a := e.GetEndpoint().GetAddress().GetSocketAddress()
+				port := strconv.Itoa(int(a.GetPortValue()))
+				out.Addresses = append(out.Addresses, net.JoinHostPort(a.GetAddress(), port))
+			}
+		}
+	}
+	slices.Sort(out.Addresses)
+	if out.Endpoints = len(out.Addresses); !known {
+		out.Problem = t.backendProblem(backend, "is not served")
+	} else if out.Endpoints == 0 {
+		out.Problem = t.backendProblem(backend, "has no ready endpoint")
+	}
+	t.showBackend(backend)
+	out.Policies = t.answer.Policies
+	return out
+}
+
+// LacksEndpoints reports whether a backend is served, but has no ready endpoint.
+func LacksEndpoints(state *assemble.State, backend record.Key) bool {
+	groups, known := assignmentOf(state, "", backend)
+	return known && ready(groups) == 0
+}
+
+// BackendOf returns the backend of a record, without its endpoints.
+func BackendOf(backend record.Key) Backend { return *backendOf(backend) }
+
+func assignmentOf(state *assemble.State, fleet string, backend record.Key) ([]*endpointv3.LocalityLbEndpoints, bool) {
+	var assignment endpointv3.ClusterLoadAssignment
+	b := state.Assignment(fleet, backend)
+	if len(b) == 0 || proto.Unmarshal(b, &assignment) != nil {
+		return nil, false
+	}
+	return assignment.Endpoints, true
+}
+
+// PoliciesOf describes the policies that the record of an object lists.
+func PoliciesOf(owner record.Object, policies []record.Attached) (out []Policy) {
+	for _, a := range policies {
+		out = append(out, policyOf(assemble.Applied{Attached: a, Owner: owner}))
+	}
+	return out
+}
+
+// RulePolicies returns the policies that apply to a rule of a route at a listener, in the order of Answer.Policies.
+func RulePolicies(state *assemble.State, at assemble.Binding, route record.Key, rule int,
+	backends []record.Key) []Policy {
+	t := traceOf(state, at.Gateway, route.Cluster)
+	t.show(state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied)
+	t.show(t.rulePolicies(route, rule))
+	for _, k := range backends {
+		t.showBackend(k)
+	}
+	return t.answer.Policies
+}
