@@ -15,7 +15,7 @@ func newRouteCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "route", Aliases: []string{"routes"}, Short: "Show routes, and whether they are live",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	cmd.AddCommand(routes().command(a))
+	cmd.AddCommand(routes().command(a), newRouteShow(a))
 	return cmd
 }
 

@@ -50,6 +50,11 @@ func TestCommandsShowPolicies(t *testing.T) {
 	ends(0, "AccessPolicy office: changed", "history", "httproute/shop")
 	ends(0, "AccessPolicy default/office", "history", "--host", "localhost")
 	ends(0, "PROGRAMMED", "policy", "list")
+	ends(0, "AccessPolicy default/office, of HTTPRoute default/shop\n        addresses.allow: 192.0.2.0/24", "route",
+		"show", "shop")
+	ends(0, "backend: Service default/a:8080, 100%", "route", "show", "httproute/shop")
+	ends(64, `did you mean "shop"`, "route", "show", "shpo")
+	ends(64, `there is no route "grpcroute/shop"`, "route", "show", "grpcroute/shop")
 
 	r.save("typo.yaml", rangesPolicy("typo", "shpo", "192.0.2.0/24"))
 	r.says("at HTTPRoute default/shpo: TargetNotFound", "status")
