@@ -39,8 +39,14 @@ func isCollected(b bench) {
 	b.followsSection(section{page: "upgrade.md", heading: "## Check first", replace: home,
 		shows: map[string]string{"check": "ready for the upgrade"}})
 
-	pod, node, _ := strings.Cut(b.kubectl("get", "pods", "-l", "gateway.networking.k8s.io/gateway-name=nginx-gateway",
-		"-o", "jsonpath={.items[0].metadata.name} {.items[0].spec.nodeName}"), " ")
+	var pod, node string
+	b.until("the Gateway has one pod, whose Envoy is connected", func() bool {
+		pod, node, _ = strings.Cut(b.kubectl("get", "pods", "-l",
+			"gateway.networking.k8s.io/gateway-name=nginx-gateway",
+			"-o", "jsonpath={.items[*].metadata.name} {.items[*].spec.nodeName}"), " ")
+		out, _ := b.replica("fleetgate-0", "proxy", "show", pod)
+		return !strings.Contains(node, " ") && strings.Contains(out, "Current")
+	})
 	b.Log(b.enters(0, fleetgate+" proxy show "+pod, "default/nginx-gateway"))
 	b.enters(0, fleetgate+" proxy show "+pod+" -o 'jsonpath=[{.items[0].node}]'", "["+node+"]")
 	b.kubectl("label", "httproute", "nginx-route", "team=web")
