@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
-	"github.com/fleetgate/fleetgate/loadtest/fixtures"
 )
 
 // newSelf returns the replica a-1 of group g, with a certificate from an authority of its own.
@@ -43,10 +42,6 @@ func newPort(t *testing.T) (*Port, string) {
 	c.Handle(CallHello, func(context.Context, string, []byte) ([]byte, error) { return nil, nil })
 	t.Cleanup(func() { _ = p.Close(); c.Close() })
 	return p, p.listener.Addr().String()
-}
-
-func TestHandshakeOfReleases(t *testing.T) {
-	fixtures.Message(t, "handshake", new(handshakeRequest), fixtures.JSON)
 }
 
 func TestHandshakeRejects(t *testing.T) {

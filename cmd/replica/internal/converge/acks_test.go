@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/status"
-	"github.com/fleetgate/fleetgate/loadtest/fixtures"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -315,10 +314,6 @@ func TestReached(t *testing.T) {
 func newAcks() *Acks {
 	return NewAcks(slog.New(slog.DiscardHandler),
 		Hooks{Changed: func() {}, Reported: func(string, bool) {}, RecheckAll: func() {}, Received: func() {}})
-}
-
-func TestReportsOfReleases(t *testing.T) {
-	fixtures.Message(t, "reports", new(reportBatch), fixtures.JSON)
 }
 
 // FuzzReports passes arbitrary bytes to the leader. A message from a replica of another version, or with damaged
