@@ -56,7 +56,7 @@ func (r *rig) signal(pid int, s syscall.Signal) {
 }
 
 // editsUntil saves a version of a route, and waits until the history has it with a liveness that is ok. If a change of
-// leader makes that unknown, it saves another version.
+// leader makes that unknown, or the route had to wait for its backend, it saves another version.
 func (r *rig) editsUntil(name string, version func(n int) string, ok func(api.Liveness) bool) (live api.Liveness) {
 	r.t.Helper()
 	var before uint64
@@ -76,7 +76,8 @@ func (r *rig) editsUntil(name string, version func(n int) string, ok func(api.Li
 		if newest.Index <= before {
 			return false
 		}
-		live, saved = *newest.Live, newest.Live.State != api.ChangeUnknown
+		live = *newest.Live
+		saved = live.State != api.ChangeUnknown && live.State != api.ChangeNotSent
 		return ok(live)
 	})
 	return live
