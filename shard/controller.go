@@ -109,15 +109,9 @@ func newController(shard store.Shard, m *Manager) *Controller {
 		}
 	}
 	c.onDemand = newOnDemand(m.requestFunc(c))
-	cfg := m.cfg.Translate
-	cfg.Cluster = shard.Cluster
+	cfg := m.CompilerConfig(shard.Cluster)
 	cfg.OnDemand = c.onDemand.request != nil
-	cfg.SlicesFollow = m.cfg.SlicesFollow != nil && m.cfg.SlicesFollow(shard.Cluster)
-	if m.cfg.Addresses != nil {
-		cfg.Addresses = m.cfg.Addresses(shard.Cluster)
-	}
 	cfg.Level = c.level
-	cfg.Committed = withoutPlaceholders(cfg.Committed)
 	cfg.NamespaceBudget = compileShare
 	cfg.MayGoOn = c.mayGoOn
 	cfg.Owns = func(ns string) bool { return Contains(shard, ns) }

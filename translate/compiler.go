@@ -55,7 +55,7 @@ type Compiler struct {
 	recount  map[quota]int // quotas whose objects were added or removed, with their limits
 	exceeded map[quota]bool
 
-	before func(record.Key) // called before a unit is compiled, so that tests can cause a panic
+	before func(record.Key) // called before a unit is compiled: see Observe
 }
 
 // input names a fact or a set of facts.

@@ -56,6 +56,7 @@ func newRootCommand(t terminal) *cobra.Command {
 		return checkDurations(cmd.Flags())
 	}
 	root.AddCommand(
+		newPlanCommand(a),
 		newDevCommand(t), newServeCommand(),
 		newStatusCommand(a), newWaitCommand(a), newHealthCommand(a),
 		newCheckCommand(a), newBundleCommand(a),

@@ -86,6 +86,7 @@ func (r *replica) readingEndpoints() []admin.Endpoint {
 				{Name: "name", About: "only resources whose name contains this"},
 				{Name: "brief", Type: admin.Boolean, About: "leave out their content"},
 				admin.IndexParameter}},
+		r.planEndpoint(),
 		{Route: "GET /v1/explain", Needs: admin.Operate, About: "Which route answers a request.",
 			Serial: true, Handler: r.inspector.CaughtUp(admin.Query(api.ParseExplainQuery, r.inspector.Explain)),
 			Parameters: admin.Parameters{

@@ -23,7 +23,8 @@ import (
 func theTable() []admin.Endpoint { return (&replica{metrics: metrics.New()}).adminTable() }
 
 // inquiries are the endpoints that change nothing, although they are no GET.
-var inquiries = []string{"POST /v1/clusters/check", "POST /v1/clusters/losses", "POST /v1/rollback/preview"}
+var inquiries = []string{"POST /v1/clusters/check", "POST /v1/clusters/losses", "POST /v1/rollback/preview",
+	"POST /v1/plan"}
 
 func TestEveryChangeIsRecorded(t *testing.T) {
 	for _, e := range theTable() {

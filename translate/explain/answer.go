@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strings"
 
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -19,10 +21,11 @@ type Probe struct {
 
 // Answer is what the Envoys of one Gateway do with a Probe.
 type Answer struct {
-	Listens  bool   // the Gateway has the port
-	Listener string // "" = unknown, or the listeners of the port share one filter chain
-	Hostname string // the most specific one that matches
-	Route    string // Kind namespace/name, rule N, match N; "" = no route is involved
+	Listens  bool           // the Gateway has the port
+	Listener string         // "" = unknown, or the listeners of the port share one filter chain
+	Hostname string         // the most specific one that matches
+	Route    string         // Kind namespace/name, rule N, match N; "" = no route is involved
+	Taken    *routev3.Route // what Route was compiled to; nil for a connection
 	Others   []string
 	Outcomes []Outcome
 	Requires []Requirement

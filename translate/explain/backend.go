@@ -45,14 +45,12 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 	if r.GetRoute().ClusterNotFoundResponseCode == routev3.RouteAction_SERVICE_UNAVAILABLE {
 		missing.Status = 503
 	}
-	parts := strings.SplitN(cluster, "/", 3) // see record.ClusterName
-	if len(parts) < 3 {
+	k, ok := backendKey(cluster)
+	if !ok {
 		from, _ := t.originOf(r)
 		missing.Reason = t.ruleProblem(from.key, from.rule)
 		return missing
 	}
-	k := record.Key{Kind: record.KindBackend, Name: parts[2]}
-	k.Cluster, k.Namespace, _ = record.SplitName(parts[0] + "/" + parts[1] + "/")
 	t.showBackend(k)
 	groups, _, exists := t.endpoints(cluster)
 	if !exists {
@@ -64,6 +62,17 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 		return Outcome{Action: Respond, Status: 503, Backend: b, Reason: t.backendProblem(k, "has no ready endpoint")}
 	}
 	return Outcome{Action: Forward, Backend: b}
+}
+
+// backendKey reverses record.ClusterName. It returns false for a cluster that stands for an invalid backend.
+func backendKey(cluster string) (record.Key, bool) {
+	parts := strings.SplitN(cluster, "/", 3)
+	if len(parts) < 3 {
+		return record.Key{}, false
+	}
+	k := record.Key{Kind: record.KindBackend, Name: parts[2]}
+	k.Cluster, k.Namespace, _ = record.SplitName(parts[0] + "/" + parts[1] + "/")
+	return k, true
 }
 
 // stream concludes what becomes of the connections or datagrams that are sent to the cluster of a listener. Its
@@ -132,12 +141,10 @@ func (t *trace) reachStream(k record.Key, groups []*endpointv3.LocalityLbEndpoin
 // endpoints returns the endpoints of a cluster and the records that they are from. It returns false if the fleet does
 // not have the cluster.
 func (t *trace) endpoints(name string) ([]*endpointv3.LocalityLbEndpoints, resource.Parts, bool) {
-	var cluster clusterv3.Cluster
-	r, exists := t.load(resource.Cluster, name, &cluster)
+	cluster, r, exists := load[clusterv3.Cluster](t, resource.Cluster, name)
 	assignment := cluster.LoadAssignment
 	if exists && assignment == nil {
-		assignment = new(endpointv3.ClusterLoadAssignment)
-		r, _ = t.load(resource.Endpoints, name, assignment)
+		assignment, r, _ = load[endpointv3.ClusterLoadAssignment](t, resource.Endpoints, name)
 	}
 	return assignment.GetEndpoints(), r.Parts, exists
 }

@@ -26,7 +26,7 @@ import (
 // trace follows a Probe through the resources of one fleet.
 type trace struct {
 	Probe
-	state   *assemble.State
+	*Tracer
 	gateway record.Key
 	fleet   string
 	client  netip.Addr // as AccessPolicies see it; the zero value = unknown
@@ -40,10 +40,7 @@ var errChanged = errors.New("the configuration is changing: try again")
 
 // Gateway returns what the Envoys of a Gateway do with a probe, once they have all that they are served.
 func Gateway(state *assemble.State, gateway record.Key, p Probe) (Answer, error) {
-	t := &trace{Probe: p, state: state, gateway: gateway, client: p.From,
-		fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)}
-	t.connect()
-	return t.answer, t.err
+	return NewTracer(state).Trace(gateway, p)
 }
 
 // port returns the port that the client connects to.
@@ -62,19 +59,6 @@ func (p Probe) serverName() string {
 		return ""
 	}
 	return strings.TrimSuffix(strings.ToLower(p.URL.Hostname()), ".")
-}
-
-// load decodes a resource of the fleet, and reports whether it exists.
-func (t *trace) load(kind resource.Type, name string, into proto.Message) (resource.Resource, bool) {
-	r, ok := t.state.Resource(t.fleet, kind, name)
-	if !ok {
-		return r, false
-	}
-	if err := proto.Unmarshal(slices.Concat(r.Bytes...), into); err != nil {
-		t.err = cmp.Or(t.err, fmt.Errorf("decoding the resource %s: %w", name, err))
-	}
-	t.answer.Index = max(t.answer.Index, r.Index)
-	return r, true
 }
 
 // unpack returns the message in an Any, or nil if it holds none of this type.
@@ -121,8 +105,8 @@ func (t *trace) connect() {
 	if t.URL.Scheme == "udp" {
 		name, protocol = name+"/udp", "UDP"
 	}
-	var l listenerv3.Listener
-	if _, t.answer.Listens = t.load(resource.Listener, name, &l); !t.answer.Listens {
+	l, _, listens := load[listenerv3.Listener](t, resource.Listener, name)
+	if t.answer.Listens = listens; !listens {
 		why := t.listenerProblem(t.serverName())
 		t.answer.Listens = why != ""
 		t.refuse(cmp.Or(why, fmt.Sprintf("no listener has %s port %s", protocol, t.port())))
@@ -146,7 +130,7 @@ func (t *trace) connect() {
 			return
 		}
 	}
-	chain := t.selectChain(l.FilterChains)
+	chain := t.selectChain(covering(t, l, l.FilterChains, serverNames, t.serverName()))
 	switch {
 	case chain != nil:
 		t.enter(chain)
@@ -159,6 +143,8 @@ func (t *trace) connect() {
 			"no listener of the port has a hostname that matches "+t.serverName()))
 	}
 }
+
+func serverNames(c *listenerv3.FilterChain) []string { return c.GetFilterChainMatch().GetServerNames() }
 
 // selectChain returns the chain with the most specific server name, and of those the one for the client's address.
 func (t *trace) selectChain(chains []*listenerv3.FilterChain) (chosen *listenerv3.FilterChain) {
@@ -198,9 +184,10 @@ func (p Probe) comesFrom(r *corev3.CidrRange) bool {
 
 // enter follows the probe through a filter chain.
 func (t *trace) enter(chain *listenerv3.FilterChain) {
-	tls := unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
-	last := t.configOf(chain.Filters[len(chain.Filters)-1])
-	manager := unpack[hcmv3.HttpConnectionManager](last)
+	tls := once(t, chain, func() *tlsv3.DownstreamTlsContext {
+		return unpack[tlsv3.DownstreamTlsContext](chain.GetTransportSocket().GetTypedConfig())
+	})
+	manager := t.managerOf(chain)
 	switch {
 	case tls != nil && !t.secure():
 		t.refuse("the port expects TLS")
@@ -213,7 +200,7 @@ func (t *trace) enter(chain *listenerv3.FilterChain) {
 	}
 	if manager == nil {
 		t.answer.Listener = chain.Name[:max(0, strings.LastIndex(chain.Name, "/"))]
-		t.stream(unpack[tcpproxyv3.TcpProxy](last).GetCluster())
+		t.stream(unpack[tcpproxyv3.TcpProxy](t.configOf(chain)).GetCluster())
 		return
 	}
 	if tls != nil {
@@ -222,21 +209,31 @@ func (t *trace) enter(chain *listenerv3.FilterChain) {
 	t.request(manager)
 }
 
-// configOf returns the configuration of a network filter, which may be a resource of its own.
-func (t *trace) configOf(f *listenerv3.Filter) *anypb.Any {
+// managerOf returns the connection manager of a chain, nil = it forwards bytes.
+func (t *trace) managerOf(chain *listenerv3.FilterChain) *hcmv3.HttpConnectionManager {
+	config := t.configOf(chain)
+	return once(t, config, func() *hcmv3.HttpConnectionManager { return unpack[hcmv3.HttpConnectionManager](config) })
+}
+
+// configOf returns the configuration of the last network filter of a chain, which may be a resource of its own.
+func (t *trace) configOf(chain *listenerv3.FilterChain) *anypb.Any {
+	f := chain.Filters[len(chain.Filters)-1]
 	if f.GetConfigDiscovery() == nil {
 		return f.GetTypedConfig()
 	}
-	var e corev3.TypedExtensionConfig
-	if _, ok := t.load(resource.Extension, f.Name, &e); !ok {
+	e, _, ok := load[corev3.TypedExtensionConfig](t, resource.Extension, f.Name)
+	if !ok {
 		t.err = cmp.Or(t.err, errChanged)
 	}
 	return e.TypedConfig
 }
 
 func (t *trace) isEastWest() bool {
-	status, _ := t.state.GatewayStatus(t.gateway)
-	return t.URL.Scheme != "udp" && slices.ContainsFunc(status.Facts, func(f assemble.ListenerFacts) bool {
+	facts := once(t, t.gateway, func() []assemble.ListenerFacts {
+		status, _ := t.state.GatewayStatus(t.gateway)
+		return status.Facts
+	})
+	return t.URL.Scheme != "udp" && slices.ContainsFunc(facts, func(f assemble.ListenerFacts) bool {
 		return f.Protocol == "fleetgate.io/EastWest" && fmt.Sprint(f.Port) == t.port()
 	})
 }

@@ -9,10 +9,9 @@ import (
 // askDirectory concludes what the directory of a port answers to a request for a host that the listener of the
 // connection does not have: see resource.DirectoryName.
 func (t *trace) askDirectory(percent float64, name string, q Request) {
-	var config routev3.RouteConfiguration
-	t.load(resource.Route, name, &config)
+	config, _, _ := load[routev3.RouteConfiguration](t, resource.Route, name)
 	o := Outcome{Action: Respond, Status: 404, Reason: "no route matches"}
-	if s := Select(&config, q); len(s.Routes) > 0 {
+	if s := t.choose(config, q); len(s.Routes) > 0 {
 		o.Status = int(s.Routes[0].GetDirectResponse().GetStatus())
 		o.Reason = t.whyDirect(s.Routes[0], o.Status, q)
 	}

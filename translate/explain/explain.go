@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	treev3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
@@ -68,12 +69,16 @@ func candidates(v *routev3.VirtualHost, q Request) []*routev3.Route {
 	if v.Matcher == nil {
 		return v.Routes
 	}
-	leaf, longest := v.Matcher.GetOnNoMatch(), -1
-	for key, l := range v.Matcher.GetMatcherTree().GetPrefixMatchMap().GetMap() {
-		if len(key) > longest && strings.HasPrefix(q.target(), key) {
-			leaf, longest = l, len(key)
+	leaves, target := v.Matcher.GetMatcherTree().GetPrefixMatchMap().GetMap(), q.target()
+	for end := len(target); end >= 0; end-- {
+		if leaf, ok := leaves[target[:end]]; ok {
+			return routesIn(leaf)
 		}
 	}
+	return routesIn(v.Matcher.GetOnNoMatch())
+}
+
+func routesIn(leaf *treev3.Matcher_OnMatch) []*routev3.Route {
 	return unpack[routev3.RouteList](leaf.GetAction().GetTypedConfig()).GetRoutes()
 }
 
@@ -192,6 +197,6 @@ func matchesString(m *matcherv3.StringMatcher, value string) bool {
 }
 
 func matchesRegex(m *matcherv3.RegexMatcher, value string) bool {
-	expr, err := regexp.Compile("^(?:" + m.Regex + ")$") // both are RE2
-	return err == nil && expr.MatchString(value)
+	expr := compile("^(?:" + m.Regex + ")$")
+	return expr != nil && expr.MatchString(value)
 }

@@ -17,7 +17,9 @@ type listener struct {
 }
 
 // listeners returns the Gateway's own listeners, followed by those of its ListenerSets.
-func (t *trace) listeners() (out []listener) {
+func (t *trace) listeners() []listener { return once(t, t.gateway, t.readListeners) }
+
+func (t *trace) readListeners() (out []listener) {
 	status, _ := t.state.GatewayStatus(t.gateway)
 	for i, l := range status.Listeners {
 		out = append(out, listener{status.Facts[i], string(l.Name), l.Conditions})

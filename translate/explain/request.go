@@ -41,8 +41,7 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 	t.addHeaders(m, q.Header)
 	config := m.GetRouteConfig()
 	if config == nil {
-		config = new(routev3.RouteConfiguration)
-		t.load(resource.Route, configName(m, q.Host), config)
+		config, _, _ = load[routev3.RouteConfiguration](t, resource.Route, configName(m, q.Host))
 	}
 	t.route(config, q)
 }
@@ -177,15 +176,23 @@ func (t *trace) noteHeaders(s Selection, q Request) {
 	}
 }
 
-// configName returns the name of the RouteConfiguration for a host. With scoped routes, it begins the value of the
-// header that selects the scope: see envoy.ScopeRoutes.
+// configName returns the name of the RouteConfiguration for a host.
 func configName(m *hcmv3.HttpConnectionManager, host string) string {
+	if name, scoped := scopedName(m); scoped {
+		return resource.ScopeName(name, envoy.ScopeOf(host))
+	}
+	return m.GetRds().GetRouteConfigName()
+}
+
+// scopedName returns the name of the RouteConfiguration that scopes replace. It begins the value of the header that
+// selects the scope: see envoy.ScopeRoutes.
+func scopedName(m *hcmv3.HttpConnectionManager) (string, bool) {
 	for _, e := range m.EarlyHeaderMutationExtensions {
 		for _, mutation := range unpack[earlyv3.HeaderMutation](e.TypedConfig).GetMutations() {
 			if name, _, ok := strings.Cut(mutation.GetAppend().GetHeader().GetValue(), "#%CEL("); ok {
-				return resource.ScopeName(strings.ReplaceAll(name, "%%", "%"), envoy.ScopeOf(host))
+				return strings.ReplaceAll(name, "%%", "%"), true
 			}
 		}
 	}
-	return m.GetRds().GetRouteConfigName()
+	return "", false
 }

@@ -47,9 +47,15 @@ func (o origin) String() string {
 
 func routeName(k record.Key) string { return strings.Replace(k.Name, "/", " "+k.Namespace+"/", 1) }
 
+// choose is like Select, but tries only the virtual hosts that cover the host.
+func (t *trace) choose(config *routev3.RouteConfiguration, q Request) Selection {
+	hosts := covering(t, config, config.VirtualHosts, (*routev3.VirtualHost).GetDomains, q.Host)
+	return Select(&routev3.RouteConfiguration{VirtualHosts: hosts}, q)
+}
+
 // route follows a request through a RouteConfiguration.
 func (t *trace) route(config *routev3.RouteConfiguration, q Request) {
-	s := Select(config, q)
+	s := t.choose(config, q)
 	t.answer.Hostname = s.Domain
 	t.noteHeaders(s, q)
 	if len(s.Routes) == 0 {
@@ -89,7 +95,7 @@ func (t *trace) list(r *routev3.Route) {
 	switch name := o.String(); {
 	case !ok || name == t.answer.Route || slices.Contains(t.answer.Others, name):
 	case t.answer.Route == "":
-		t.answer.Route = name
+		t.answer.Route, t.answer.Taken = name, r
 		t.noteVersion(o.key)
 	default:
 		t.answer.Others = append(t.answer.Others, name)
@@ -244,8 +250,8 @@ func location(a *routev3.RedirectAction, q Request) string {
 
 // rewrite applies a substitution, if there is one.
 func rewrite(s *matcherv3.RegexMatchAndSubstitute, path string) string {
-	expr, err := regexp.Compile(s.GetPattern().GetRegex())
-	if s == nil || err != nil {
+	expr := compile(s.GetPattern().GetRegex())
+	if s == nil || expr == nil {
 		return path
 	}
 	return expr.ReplaceAllString(path, goSubstitution.Replace(s.Substitution))

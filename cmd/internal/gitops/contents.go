@@ -16,11 +16,13 @@ import (
 
 // Contents is what files declare.
 type Contents struct {
-	Objects      []member.Object     // the valid ones, as directory.Decode returns them
-	Problems     []member.Problem    // sorted by file and line
-	Refused      map[member.Ref]bool // objects that are declared, but invalid or among Deferred
-	Experimental []member.Ref        // objects that only the CRDs of the experimental channel accept
-	Policies     []manifest.Skipped  // of other implementations; their problems are among Problems
+	Objects  []member.Object     // the valid ones, as directory.Decode returns them
+	Problems []member.Problem    // sorted by file and line
+	Refused  map[member.Ref]bool // objects that are declared, but invalid or among Deferred
+	// Places has the file and the line of each of Objects, except for the namespaces that are used but not declared.
+	Places       map[member.Ref]string
+	Experimental []member.Ref       // objects that only the CRDs of the experimental channel accept
+	Policies     []manifest.Skipped // of other implementations; their problems are among Problems
 	Deferred     []Deferred
 	Unrendered   []Unrendered
 
@@ -56,12 +58,16 @@ type loader struct {
 // Load parses and validates the files. namespace is that of objects that get no other; "" = default.
 func (files Files) Load(namespace string) *Contents {
 	l := &loader{layout: newLayout(files), namespace: namespace, seen: map[string]bool{},
-		Contents: Contents{Refused: map[member.Ref]bool{}, SkippedKinds: map[string]int{}}}
+		Contents: Contents{Refused: map[member.Ref]bool{}, SkippedKinds: map[string]int{},
+			Places: map[member.Ref]string{}}}
 	l.variables = l.layout.flux
 	parsed := map[string]manifest.File{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if file, ok := l.load(name, files[name]); ok {
 			parsed[name] = file
+			for _, e := range file.Entries {
+				l.Places[e.Ref] = cmp.Or(l.Places[e.Ref], fmt.Sprintf("%s:%d", name, e.Line))
+			}
 		} else {
 			l.SkippedFiles = append(l.SkippedFiles, name)
 		}

@@ -21,7 +21,9 @@ func (cluster) Check(_ context.Context, token, method, path string) error {
 	switch {
 	case strings.HasPrefix(token, "operator-"), token == "viewer" && method == http.MethodGet && path == "/v1/view":
 		return nil
-	case token == "viewer":
+	case token == "ci-viewer" && method == http.MethodGet && path == "/v1/explain":
+		return nil
+	case strings.HasSuffix(token, "viewer"):
 		return installation.ErrForbidden
 	case token == "away":
 		return errors.New("connection refused")
@@ -52,6 +54,8 @@ func TestAdminPortAuthenticates(t *testing.T) {
 		{"GET", "/v1/view", "Basic viewer", 401}, {"GET", "/v1/view", "Bearer ", 401},
 		{"GET", "/v1/view", "Bearer stranger", 401},
 		{"GET", "/v1/view", "Bearer viewer", 200}, {"GET", "/v1/view", "bearer viewer", 200},
+		{"POST", "/v1/plan", "Bearer ci-viewer", 200}, {"POST", "/v1/plan", "Bearer viewer", 403},
+		{"POST", "/v1/plan", "", 401}, {"POST", "/v1/rollback", "Bearer ci-viewer", 403},
 		{"POST", "/v1/deletions/release", "Bearer viewer", 403}, {"GET", "/v1/view", "Bearer away", 503},
 	} {
 		req := httptest.NewRequestWithContext(t.Context(), c.method, "http://replica"+c.path, nil)

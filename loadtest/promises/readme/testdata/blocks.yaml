@@ -93,6 +93,9 @@ deploy/docs/backup.md:
 deploy/docs/keys.md:
   "## Rotate a key": TestMeasureKeyRotations
 
+deploy/docs/plan.md:
+  "*": "not run: they read the user's repository and logs; TestPlanInCI runs the same forms"
+
 deploy/docs/release.md:
   "## Install the command line": "not run: it needs a published release; TestArchive and TestMeasureGoInstall install a local one"
   "## Make a release": "not run: it tags the repository and pushes an image; TestMeasureRelease builds a release"

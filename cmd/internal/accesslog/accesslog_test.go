@@ -1,0 +1,89 @@
+package accesslog
+
+import (
+	"bytes"
+	"compress/gzip"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"golang.org/x/text/encoding/unicode"
+)
+
+const (
+	ours = `[2026-01-05T10:00:00.000Z] 10.1.2.3 "GET /a?b=c HTTP/2" 200 - 3ms Shop.example -> 10.0.0.1:8080 ` +
+		`HTTPRoute/shop/web/0/1`
+	nginx = `10.1.2.3 - - [05/Jan/2026:10:00:00 +0000] "POST /a HTTP/1.1" 200 5 "-" "curl [x] host=evil" 80 0.001 ` +
+		`[shop-web-80] [] 10.0.0.1:80, 10.0.0.2:80 0, 5 0.001, 0.002 502, 200 7d3e`
+)
+
+func read(t *testing.T, text string) *Log {
+	t.Helper()
+	l, err := Read(strings.NewReader(text), func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func TestFormats(t *testing.T) {
+	own := Request{Method: "GET", Target: "/a?b=c", Host: "shop.example", Client: "10.1.2.3",
+		Route: "HTTPRoute shop/web"}
+	theirs := Request{Method: "POST", Target: "/a", Client: "10.1.2.3",
+		Nginx: Nginx{Status: 200, Upstream: "shop-web-80", Forwarded: true}}
+	named, escaped := theirs, theirs
+	named.Host, named.Scheme, escaped.Target = "shop.example", "https", "/%C3%A4"
+	for line, want := range map[string]Request{
+		ours:  own,
+		nginx: theirs,
+		"[pod/gw-0/envoy] 2026-01-05T10:00:00.1Z " + ours: own,
+		"2026-01-05T10:00:00.1Z stdout F " + nginx:        theirs,
+		nginx + " host=shop.example scheme=https":         named,
+		strings.Replace(nginx, "/a ", `/\xC3\xA4 `, 1):    escaped,
+		`[pod/gw-0/envoy] {"authority":"shop.example","method":"GET","path":"/a?b=c","response_code":200,` +
+			`"route_name":"HTTPRoute/shop/web/0/1","downstream_remote_address":"10.1.2.3:5000"}`: own,
+		`{ "remote_addr": "10.1.2.3", "request": "POST /a HTTP/1.1", "host": "shop.example", "scheme": "https", ` +
+			`"status": 200, "proxy_upstream_name": "shop-web-80", "upstream_addr": "10.0.0.1:80" }`: named,
+	} {
+		if diff := cmp.Diff([]Entry{{want, 1, 1}}, read(t, line).Entries); diff != "" {
+			t.Errorf("%s\n%s", line, diff)
+		}
+	}
+}
+
+func TestUnreadableLinesAreCountedAndNamed(t *testing.T) {
+	got := read(t, strings.Join([]string{
+		ours, "", `I0105 10:00:00.000 7 controller.go:196] "Backend successfully reloaded"`, ours[:70], nginx[:140],
+		strings.Repeat("x", 3*maxLine), `{"authority":`, `{"level": "info"}`,
+		strings.Replace(nginx, "POST /a HTTP/1.1", `\x16\x03\x01`, 1), strings.Replace(ours, "Shop", "<b>", 1),
+		ours + "\r" + ours, ours,
+	}, "\n"))
+	want := Summary{Lines: 12, Requests: 2, Unreadable: 9, Faults: []Fault{
+		{errFormat.Error(), 3, []int{3, 4, 5}}, {errLong.Error(), 1, []int{6}}, {errJSON.Error(), 1, []int{7}},
+		{errFields.Error(), 1, []int{8}}, {errRequest.Error(), 1, []int{9}}, {errHost.Error(), 1, []int{10}},
+		{errSeveral.Error(), 1, []int{11}}}}
+	if diff := cmp.Diff(want, got.Summary); diff != "" || len(got.Entries) != 1 || got.Entries[0].Count != 2 {
+		t.Errorf("%s%+v", diff, got.Entries)
+	}
+	if f := read(t, strings.Repeat("x\n", 100)).Faults[0]; f.Count != 100 || len(f.Lines) != maxNamed {
+		t.Errorf("100 unreadable lines: %+v", f)
+	}
+}
+
+func TestLogsAsPeopleSaveThem(t *testing.T) {
+	text := ours + "\n" + nginx + "\n"
+	wide, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text)
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, _ = w.Write([]byte(text))
+	_ = w.Close()
+	for name, saved := range map[string]string{"CRLF": strings.ReplaceAll(text, "\n", "\r\n"), "BOM": "\ufeff" + text,
+		"UTF-16": wide, "gzip": packed.String(), "no last newline": strings.TrimSpace(text)} {
+		if diff := cmp.Diff(read(t, text), read(t, saved)); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+	if _, err := Read(bytes.NewReader(packed.Bytes()[:packed.Len()-20]), func(int) {}); err == nil {
+		t.Error("a gzip file that is cut off passes for a whole log")
+	}
+}

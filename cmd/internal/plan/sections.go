@@ -1,0 +1,121 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// section is a list of findings as a table, from which both text and Markdown are written.
+type section struct {
+	title string
+	total int
+	head  []string
+	rows  [][]string
+}
+
+func sectionOf[T any](title string, l List[T], row func(T) []string, head ...string) section {
+	s := section{title: title, total: l.Total, head: head}
+	for _, item := range l.Items {
+		s.rows = append(s.rows, row(item))
+	}
+	return s
+}
+
+func refusals(title string, l List[Refusal]) section {
+	return sectionOf(title, l, func(r Refusal) []string {
+		return []string{join(", ", r.Object, r.Part), r.Place, r.Reason + ": " + r.Message}
+	}, "object", "file", "why")
+}
+
+func (r *Report) invalid() section {
+	return refusals("Invalid manifests", List[Refusal]{len(r.Invalid), r.Invalid})
+}
+
+func (r Result) sections() []section {
+	return []section{
+		sectionOf("Objects that would change", r.Changes, func(c Change) []string {
+			return []string{c.Action + " " + c.Object}
+		}, "change"),
+		refusals("Objects that would be refused", r.Refused),
+		sectionOf("Routes that would lose protection", r.Protection, func(l Loss) []string {
+			return []string{l.Route, l.Lost, l.Request.String()}
+		}, "route", "loses", "example"),
+		sectionOf("Other teams' routes that would win or lose", r.Routes, func(c Contest) []string {
+			return []string{c.Route, c.Effect + " against " + cmp.Or(c.Against, "no route"), c.Request.String()}
+		}, "route", "effect", "example"),
+		sectionOf("Requests that would be answered differently", r.Requests, Difference.row,
+			"request", "gateway", "log", "before", "after", "differs"),
+		sectionOf("Connections that would close", r.Connections, func(c Closing) []string {
+			return []string{c.Gateway + ", port " + c.Port, c.Hosts, c.Why}
+		}, "gateway", "hosts", "why"),
+	}
+}
+
+func (d Difference) row() []string {
+	log := ""
+	if d.Request.Line > 0 {
+		log = fmt.Sprintf("%s, first in line %d", count(d.Count, "request"), d.Request.Line)
+	}
+	return []string{d.Request.String(), d.Request.Gateway, log, join(": ", d.Before.Route, d.Before.Text),
+		join(": ", d.After.Route, d.After.Text), strings.Join(d.Settings, ", ")}
+}
+
+// join joins the parts that are not empty.
+func join(separator string, parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
+}
+
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// summary counts the findings of a cluster. It has no text of users.
+func (r Result) summary(replayed bool) string {
+	requests := "samples"
+	if replayed {
+		requests = "requests of the log"
+	}
+	if r.Counts.Compared == 0 && !replayed {
+		return count(r.Changes.Total, "object") + " would change, and no request would be answered differently."
+	}
+	return fmt.Sprintf("%s would change, and %d of %d %s would be answered differently.",
+		count(r.Changes.Total, "object"), r.Counts.Different, r.Counts.Compared, requests)
+}
+
+// remarks returns the notes of a cluster, after those on the requests whose answers are uncertain.
+func (r Result) remarks() (out []string) {
+	add := func(n int, text string) {
+		if n > 0 {
+			out = append(out, count(n, "request")+" "+text)
+		}
+	}
+	add(r.Counts.Inferred, "had no host in the log, and got the hosts whose routes lead to the logged backend. A host "+
+		"that the manifests lack may go unnoticed: add host=$host to the log format, or use --host")
+	add(r.Counts.Undecided, "could not be compared, because the answer depends on a host, a header or a cookie that "+
+		"the log lacks")
+	add(r.Counts.Unserved, "could not be compared, because no Gateway of this cluster has the host")
+	add(r.Counts.Diverted, "reached another route than the one that the log names: it has no headers, and routes may "+
+		"have changed since")
+	return append(out, r.Notes...)
+}
+
+// remarks returns the notes on the files.
+func (r *Report) remarks() (out []string) {
+	if r.Log == nil || r.Log.Unreadable == 0 {
+		return r.Notes
+	}
+	for _, f := range r.Log.Faults {
+		lines := strings.ReplaceAll(strings.Trim(fmt.Sprint(f.Lines), "[]"), " ", ", ")
+		if f.Count > len(f.Lines) {
+			lines += ", ..."
+		}
+		out = append(out, fmt.Sprintf("%d of %s of the log cannot be read (%s): %s", f.Count,
+			count(r.Log.Lines, "line"), f.Reason, lines))
+	}
+	return append(out, r.Notes...)
+}

@@ -1,0 +1,164 @@
+package planner
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
+)
+
+// change is a proposal as the events that the cluster would deliver if it were applied.
+type change struct {
+	Live
+	events  []event.Event
+	changed map[string]bool            // the objects of events, by name
+	places  map[event.Ref]string       // of the objects in the manifests
+	applied map[event.Ref]event.Object // the same objects
+	result  plan.Result
+}
+
+func newChange(live Live, p plan.Proposal) (*change, error) {
+	if n := len(p.Objects) + len(p.Deleted); n > plan.MaxObjects {
+		return nil, Errorf(http.StatusRequestEntityTooLarge, "the change has %d objects, the limit is %d", n,
+			plan.MaxObjects)
+	}
+	c := &change{Live: live, changed: map[string]bool{}, places: map[event.Ref]string{},
+		applied: map[event.Ref]event.Object{}, result: plan.Result{Cluster: p.Cluster}}
+	created := metav1.NewTime(time.Now().Add(time.Hour)) // later than all objects, whatever the cluster's clock says
+	for _, o := range p.Objects {
+		if err := c.apply(o, created); err != nil {
+			return nil, err
+		}
+	}
+	for _, ref := range c.withContents(p.Deleted) {
+		c.remove(ref)
+	}
+	c.assumePods()
+	return c, nil
+}
+
+// note adds a note, unless there are many already.
+func (c *change) note(format string, args ...any) {
+	const most = 50
+	switch n := len(c.result.Notes); {
+	case n < most:
+		c.result.Notes = append(c.result.Notes, fmt.Sprintf(format, args...))
+	case n == most:
+		c.result.Notes = append(c.result.Notes, "further notes are left out")
+	}
+}
+
+// live returns a live object, or nil.
+func (c *change) live(ref event.Ref) event.Object {
+	if c.Objects[ref] == nil {
+		return nil
+	}
+	o, _ := c.Objects[ref].Object() // the compiler treats one that cannot be decoded as unknown
+	return o
+}
+
+// apply adds the event of a manifest, unless the cluster has the same object.
+func (c *change) apply(m plan.Object, created metav1.Time) error {
+	kind := kinds.Named(m.Kind)
+	if kind.Name == "" {
+		return Errorf(http.StatusBadRequest, "this replica does not know the kind %q: use its release of fleetgate",
+			m.Kind)
+	}
+	o := kind.New()
+	if err := json.Unmarshal(m.JSON, o); err != nil || o.GetName() == "" || event.Of(o).Kind != m.Kind {
+		return Errorf(http.StatusBadRequest, "%s: not the JSON of a %s", m.Place, m.Kind)
+	}
+	e := event.Of(o)
+	c.places[e.Ref()], c.applied[e.Ref()] = m.Place, o
+	old := c.live(e.Ref())
+	switch {
+	case old == nil:
+		o.SetUID("planned")
+		o.SetGeneration(1)
+		o.SetCreationTimestamp(created)
+		c.add(e, "create")
+	case !merge(old, o, m.Unlabel):
+		o.SetUID(old.GetUID())
+		o.SetGeneration(old.GetGeneration() + 1)
+		o.SetCreationTimestamp(old.GetCreationTimestamp())
+		c.add(e, "change")
+	}
+	return nil
+}
+
+// add adds an event. The result does not say whether a Secret or a ConfigMap differs, which would confirm a guess of
+// its content.
+func (c *change) add(e event.Event, action string) {
+	c.events, c.changed[e.Ref().String()] = append(c.events, e), true
+	if action == "delete" || !translate.ByName(e.Kind) {
+		c.result.Changes.Add(plan.Change{Action: action, Object: e.Ref().String()})
+	}
+}
+
+// merge gives an object what `kubectl apply` would keep of its live version, and reports whether both are the same.
+func merge(old, o event.Object, unlabel []string) (same bool) {
+	switch o := o.(type) {
+	case *corev1.Namespace:
+		labels := map[string]string{}
+		maps.Copy(labels, old.GetLabels())
+		maps.DeleteFunc(labels, func(key, _ string) bool { return slices.Contains(unlabel, key) })
+		maps.Copy(labels, o.Labels)
+		o.Labels = labels
+		return maps.Equal(labels, old.GetLabels())
+	case *corev1.Service:
+		was, ok := old.(*corev1.Service)
+		return ok && mergeService(was.Spec, &o.Spec)
+	}
+	if kind := kinds.Named(event.Of(o).Kind); !kind.Is(kinds.Custom) {
+		return !kind.Is(kinds.ByName) && sameSlice(old, o)
+	}
+	return api.SpecHash(old) == api.SpecHash(o)
+}
+
+// mergeService is merge for the fields that the compiler reads.
+func mergeService(old corev1.ServiceSpec, s *corev1.ServiceSpec) (same bool) {
+	s.ClusterIP = cmp.Or(s.ClusterIP, old.ClusterIP)
+	if len(s.IPFamilies) == 0 {
+		s.IPFamilies = old.IPFamilies
+	}
+	return s.Type == old.Type && s.ClusterIP == old.ClusterIP && s.SessionAffinity == old.SessionAffinity &&
+		maps.Equal(s.Selector, old.Selector) && slices.EqualFunc(s.Ports, old.Ports, samePort)
+}
+
+// withContents adds the objects in the namespaces among some objects.
+func (c *change) withContents(refs []event.Ref) []event.Ref {
+	namespaces := map[string]bool{}
+	for _, ref := range refs {
+		if ref.Kind == "Namespace" && ref.Name != "" {
+			namespaces[ref.Name] = true
+		}
+	}
+	var contents []event.Ref
+	for ref := range c.Objects {
+		if namespaces[ref.Namespace] && !translate.ByName(ref.Kind) {
+			contents = append(contents, ref)
+		}
+	}
+	slices.SortFunc(contents, func(a, b event.Ref) int { return cmp.Compare(a.String(), b.String()) })
+	return slices.Concat(refs, contents)
+}
+
+// remove adds the event of a deletion, unless the object is known not to exist.
+func (c *change) remove(ref event.Ref) {
+	mayExist := c.Objects[ref] != nil || translate.ByName(ref.Kind) && c.Read != nil
+	if mayExist && !c.changed[ref.String()] {
+		c.add(event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, "delete")
+	}
+}

@@ -1,0 +1,92 @@
+package planner
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// findClosings applies Envoy's rule for updates of listeners: it drains the connections of each filter chain that
+// changes or disappears, and all of them if anything else in the listener changes. old are the live resources.
+func (c *comparison) findClosings(gateway record.Key, old []resource.Resource) error {
+	for _, r := range old {
+		if r.Type != resource.Listener || resource.IsDirectory(r.Name) {
+			continue
+		}
+		now, kept := c.after.Resource(fleetOf(gateway), r.Type, r.Name)
+		closing := plan.Closing{Gateway: c.name(gateway), Port: strings.TrimPrefix(r.Name, fleetOf(gateway)+"/")}
+		switch {
+		case !kept:
+			closing.Why = "the port is no longer served"
+			c.result.Connections.Add(closing)
+		case now.Version != r.Version:
+			if err := c.compareListeners(closing, r, now); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (c *comparison) compareListeners(closing plan.Closing, old, now resource.Resource) error {
+	var a, b listenerv3.Listener
+	for l, r := range map[*listenerv3.Listener]resource.Resource{&a: old, &b: now} {
+		if err := proto.Unmarshal(slices.Concat(r.Bytes...), l); err != nil {
+			return fmt.Errorf("decoding the listener %s: %w", r.Name, err)
+		}
+	}
+	chains, kept := a.FilterChains, map[string][]*listenerv3.FilterChain{}
+	for _, chain := range b.FilterChains {
+		kept[chain.Name] = append(kept[chain.Name], chain)
+	}
+	if a.FilterChains, b.FilterChains = nil, nil; !proto.Equal(&a, &b) {
+		closing.Why = "the settings of the port change"
+		c.result.Connections.Add(closing)
+		return nil
+	}
+	for _, chain := range chains {
+		same := func(other *listenerv3.FilterChain) bool { return proto.Equal(chain, other) }
+		if slices.ContainsFunc(kept[chain.Name], same) || strings.HasSuffix(chain.Name, "#refused") {
+			continue
+		}
+		closing.Hosts = strings.Join(chain.GetFilterChainMatch().GetServerNames(), ", ")
+		if closing.Why = "the settings of their listener change"; len(kept[chain.Name]) == 0 {
+			closing.Why = "their listener or TLSRoute is no longer served"
+		}
+		if c.isNew(closing) {
+			c.result.Connections.Add(closing)
+		}
+	}
+	return nil
+}
+
+// noteFleet notes that the pods of a Gateway may be replaced.
+func (c *comparison) noteFleet(gateway record.Key) {
+	old, now := c.before.infrastructure(gateway), c.after.infrastructure(gateway)
+	if old != nil && now != nil && !reflect.DeepEqual(old, now) {
+		c.note("the EnvoyFleet or the infrastructure of Gateway %s changes: if that replaces its pods, all their "+
+			"connections close", c.name(gateway))
+	}
+}
+
+// infrastructure returns what the pods of a Gateway are made from, nil = Fleetgate has no such Gateway.
+func (s side) infrastructure(gateway record.Key) *record.Infrastructure {
+	served, _ := s.InEffect(fleetOf(gateway), gateway)
+	g, ok := served.Value.(*record.Gateway)
+	switch {
+	case !ok:
+		return nil
+	case g.Infrastructure == nil:
+		return &record.Infrastructure{}
+	}
+	return &record.Infrastructure{Labels: g.Infrastructure.Labels, Annotations: g.Infrastructure.Annotations,
+		Parameters: g.Infrastructure.Parameters}
+}

@@ -1,0 +1,153 @@
+package planner
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/explain"
+)
+
+// differences reports whether a client or a backend can tell two answers apart, and names the settings that differ.
+// Which route answers makes no difference.
+func differences(a, b explain.Answer) (settings []string, differs bool) {
+	if !slices.Equal(effects(a.Outcomes, true), effects(b.Outcomes, true)) {
+		return nil, true
+	}
+	if a.Route != "" && b.Route != "" {
+		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a, b))
+	}
+	if !slices.EqualFunc(a.Outcomes, b.Outcomes, func(x, y explain.Outcome) bool { return x.Body == y.Body }) {
+		settings = append(settings, "body")
+	}
+	return settings, len(settings) > 0 ||
+		!slices.Equal(slices.Sorted(slices.Values(a.Requires)), slices.Sorted(slices.Values(b.Requires)))
+}
+
+// effects describes outcomes without their reasons, sorted. targets adds what depends on the path of the request.
+func effects(outcomes []explain.Outcome, targets bool) (out []string) {
+	for _, o := range outcomes {
+		text := fmt.Sprintf("%s %.4g %d", o.Action, o.Percent, o.Status)
+		if o.Action == explain.Forward {
+			text += " " + o.Backend.String()
+		}
+		if targets {
+			text += " " + o.Host + " " + o.Path + " " + o.Location
+		}
+		out = append(out, text)
+	}
+	slices.Sort(out)
+	return out
+}
+
+// aspects are the parts of a rule that outcomes do not show. Each function returns an Envoy route with only that part.
+var aspects = []struct {
+	name string
+	of   func(*routev3.Route) proto.Message
+}{
+	{"request headers", func(r *routev3.Route) proto.Message {
+		out := &routev3.Route{RequestHeadersToRemove: slices.Clone(r.RequestHeadersToRemove),
+			RequestHeadersToAdd: slices.Clone(r.RequestHeadersToAdd)}
+		for _, c := range r.GetRoute().GetWeightedClusters().GetClusters() {
+			out.RequestHeadersToAdd = append(out.RequestHeadersToAdd, c.RequestHeadersToAdd...)
+			out.RequestHeadersToRemove = append(out.RequestHeadersToRemove, c.RequestHeadersToRemove...)
+		}
+		return out
+	}},
+	{"response headers", func(r *routev3.Route) proto.Message {
+		out := &routev3.Route{ResponseHeadersToRemove: slices.Clone(r.ResponseHeadersToRemove),
+			ResponseHeadersToAdd: slices.Clone(r.ResponseHeadersToAdd)}
+		for _, c := range r.GetRoute().GetWeightedClusters().GetClusters() {
+			out.ResponseHeadersToAdd = append(out.ResponseHeadersToAdd, c.ResponseHeadersToAdd...)
+			out.ResponseHeadersToRemove = append(out.ResponseHeadersToRemove, c.ResponseHeadersToRemove...)
+		}
+		return out
+	}},
+	{"timeouts", func(r *routev3.Route) proto.Message { return r.GetRoute().GetTimeout() }},
+	{"retries", func(r *routev3.Route) proto.Message { return r.GetRoute().GetRetryPolicy() }},
+	{"mirrors", func(r *routev3.Route) proto.Message {
+		return &routev3.RouteAction{RequestMirrorPolicies: r.GetRoute().GetRequestMirrorPolicies()}
+	}},
+	{"CORS", func(r *routev3.Route) proto.Message { return r.TypedPerFilterConfig[envoy.CORSFilter] }},
+}
+
+func ruleDifferences(a, b *routev3.Route) (out []string) {
+	for _, aspect := range aspects {
+		if a != nil && b != nil && !proto.Equal(aspect.of(a), aspect.of(b)) {
+			out = append(out, aspect.name)
+		}
+	}
+	return out
+}
+
+// policyDifferences names the fields of policies that have other values.
+func policyDifferences(a, b explain.Answer) []string {
+	before, after := valuesOf(a, ""), valuesOf(b, "")
+	both := maps.Clone(before)
+	maps.Copy(both, after)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(field string) bool {
+		return slices.Equal(before[field], after[field])
+	})
+}
+
+// valuesOf returns the values in effect of each field of the policies of a kind, "" = any.
+func valuesOf(a explain.Answer, kind string) map[string][]string {
+	out := map[string][]string{}
+	for _, p := range a.Policies {
+		for _, s := range p.Settings {
+			if p.ReplacedBy == "" && s.OverriddenBy == "" && (kind == "" || kind == p.Kind) {
+				out[s.Field] = append(out[s.Field], s.Value)
+			}
+		}
+	}
+	return out
+}
+
+// answerOf returns what may be shown of an answer. A fixed body may be that of any ConfigMap, and the query of a
+// logged request may hold credentials.
+func answerOf(a explain.Answer, r plan.Request) plan.Answer {
+	a.Outcomes = slices.Clone(a.Outcomes)
+	for i := range a.Outcomes {
+		o := &a.Outcomes[i]
+		if o.Body = ""; r.Line > 0 {
+			o.Path, o.Location = withoutQuery(o.Path), withoutQuery(o.Location)
+		}
+	}
+	text := strings.Replace(a.String(), " (--from sets it)", "", 1) // a flag of explain
+	return plan.Answer{Route: a.Route, Text: text, Outcomes: a.Outcomes, Requires: a.Requires}
+}
+
+func withoutQuery(target string) string {
+	if path, _, has := strings.Cut(target, "?"); has {
+		return path + "?..."
+	}
+	return target
+}
+
+// maxGroups limits the memory for the differences of a log.
+const maxGroups = 100_000
+
+// addDifference counts requests in the group of those with the same routes and answers.
+func (c *comparison) addDifference(r plan.Request, count int, before, after plan.Answer, settings []string) {
+	c.result.Counts.Different += count
+	key := fmt.Sprint(r.Gateway, "\n", before.Route, "\n", after.Route, effects(before.Outcomes, false),
+		effects(after.Outcomes, false), settings)
+	if len(before.Outcomes) == 0 {
+		key += before.Text
+	}
+	list := &c.result.Requests
+	at, known := c.groups[key]
+	switch {
+	case known && at < len(list.Items):
+		list.Items[at].Count += count
+	case !known && len(c.groups) < maxGroups:
+		c.groups[key] = list.Total
+		list.Add(plan.Difference{Request: r, Count: count, Before: before, After: after, Settings: settings})
+	}
+}

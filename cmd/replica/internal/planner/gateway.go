@@ -1,0 +1,96 @@
+package planner
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// gateways returns the Gateways before and after the change.
+func (c *comparison) gateways() []record.Key {
+	all := slices.Concat(c.before.Gateways(), c.after.Gateways())
+	slices.SortFunc(all, record.Key.Compare)
+	return slices.Compact(all)
+}
+
+func fleetOf(gateway record.Key) string {
+	return record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)
+}
+
+// port is where clients connect to a Gateway.
+type port struct {
+	gateway record.Key
+	scheme  string
+	number  int
+}
+
+// place is a domain on a port.
+type place struct {
+	port
+	domain string
+}
+
+// compare orders places by domain, with HTTPS before HTTP.
+func (p place) compare(q place) int {
+	return cmp.Or(cmp.Compare(p.domain, q.domain), cmp.Compare(q.scheme, p.scheme), cmp.Compare(p.number, q.number),
+		p.gateway.Compare(q.gateway))
+}
+
+// sites returns the matches that a Gateway has in each place.
+func (s side) sites(gateway record.Key) (map[place][]explain.Match, error) {
+	all, err := s.tracer.Sites(gateway)
+	out := map[place][]explain.Match{}
+	for _, site := range all {
+		at := place{port{gateway, site.Scheme, site.Port}, site.Domain}
+		out[at] = append(out[at], site.Matches...)
+	}
+	return out, err
+}
+
+// compareGateway finds what the change does to one Gateway. list says whether the samples that differ are listed.
+func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, list bool) error {
+	c.noteFleet(gateway)
+	old, now := c.before.Resources(fleetOf(gateway)), c.after.Resources(fleetOf(gateway))
+	same := func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version }
+	if slices.EqualFunc(old, now, same) {
+		return nil
+	}
+	if err := c.findClosings(gateway, old); err != nil {
+		return err
+	}
+	before, err := c.before.sites(gateway)
+	if err != nil {
+		return err
+	}
+	after, err := c.after.sites(gateway)
+	if err != nil {
+		return err
+	}
+	both := maps.Clone(before)
+	maps.Copy(both, after)
+	for _, at := range slices.SortedFunc(maps.Keys(both), place.compare) {
+		if err := c.comparePlace(ctx, at, matchesAt(before, at), matchesAt(after, at), list); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// matchesAt returns the matches of the most specific domain that covers a place.
+func matchesAt(sites map[place][]explain.Match, at place) []explain.Match {
+	for rest := at.domain; ; {
+		if matches, ok := sites[at]; ok || at.domain == "*" {
+			return matches
+		}
+		rest = rest[1:]
+		for rest != "" && rest[0] != '.' {
+			rest = rest[1:]
+		}
+		at.domain = "*" + rest
+	}
+}

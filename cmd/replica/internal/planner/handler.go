@@ -1,0 +1,119 @@
+package planner
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/accesslog"
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+)
+
+// The limits of a request.
+const (
+	maxDuration = 10 * time.Minute
+	maxSilence  = 30 * time.Second // of a client that has not sent all of its body
+	maxEntry    = 1 << 20          // bytes
+)
+
+// Handler answers POST /v1/plan with a plan.Result. It is a function that returns the present state of a cluster, or an
+// error of Errorf.
+type Handler func(cluster string) (Live, error)
+
+// ServeHTTP implements http.Handler. Each call can take much memory, so the server should make one at a time.
+func (h Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	ctx, cancel := context.WithTimeout(req.Context(), maxDuration)
+	defer cancel()
+	control := http.NewResponseController(w)
+	result, err := h.plan(ctx, &body{from: req.Body, control: control})
+	_ = control.SetWriteDeadline(time.Now().Add(maxSilence))
+	var refusal statusError
+	switch {
+	case err == nil:
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(result)
+	case ctx.Err() != nil:
+		http.Error(w, "the plan took more than 10 minutes: name fewer manifests, or replay a part of the log",
+			http.StatusUnprocessableEntity)
+	case errors.As(err, &refusal):
+		http.Error(w, err.Error(), refusal.status)
+	default:
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+func (h Handler) plan(ctx context.Context, b *body) (*plan.Result, error) {
+	var p plan.Proposal
+	if more, err := b.next(&p, plan.MaxBytes+plan.MaxBytes/4); !more {
+		return nil, cmp.Or(err, Errorf(http.StatusBadRequest, "the request has no body"))
+	}
+	live, err := h(p.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	c, err := newComparison(ctx, live, p)
+	if err != nil {
+		return nil, err
+	}
+	if p.Replay {
+		err = c.replay(ctx, p.Gateway, b)
+	}
+	return &c.result, err
+}
+
+// replay compares the requests in the rest of a body. The largest groups of differences come first.
+func (c *comparison) replay(ctx context.Context, gateway string, b *body) error {
+	r, err := newReplay(c, gateway)
+	for n := 0; err == nil; n++ {
+		var e accesslog.Entry
+		if more, err := b.next(&e, maxEntry); !more {
+			slices.SortStableFunc(c.result.Requests.Items, func(a, b plan.Difference) int { return b.Count - a.Count })
+			return err
+		}
+		if n == accesslog.MaxEntries {
+			return Errorf(http.StatusRequestEntityTooLarge, "the log has more than %d different requests", n)
+		}
+		err = cmp.Or(r.add(e), ctx.Err())
+	}
+	return err
+}
+
+// body reads the JSON values of a request.
+type body struct {
+	from    io.Reader
+	control *http.ResponseController
+	limited io.LimitedReader
+	decoder *json.Decoder
+}
+
+// Read implements io.Reader. The deadline applies only while it waits: a plan may take longer between two calls.
+func (b *body) Read(p []byte) (int, error) {
+	_ = b.control.SetReadDeadline(time.Now().Add(maxSilence))
+	n, err := b.from.Read(p)
+	if err == nil || errors.Is(err, io.EOF) {
+		_ = b.control.SetReadDeadline(time.Time{})
+	}
+	return n, err
+}
+
+// next decodes a value of at most about limit bytes, and reports whether there was one.
+func (b *body) next(into any, limit int64) (bool, error) {
+	if b.limited = (io.LimitedReader{R: b, N: limit}); b.decoder == nil {
+		b.decoder = json.NewDecoder(&b.limited)
+	}
+	switch err := b.decoder.Decode(into); {
+	case err == nil:
+		return true, nil
+	case b.limited.N == 0:
+		return false, Errorf(http.StatusRequestEntityTooLarge, "a value in the body is larger than %d MiB", limit>>20)
+	case errors.Is(err, io.EOF):
+		return false, nil
+	default:
+		return false, Errorf(http.StatusBadRequest, "reading the body: %w", err)
+	}
+}

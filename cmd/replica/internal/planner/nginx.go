@@ -1,0 +1,183 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/accesslog"
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/explain"
+)
+
+// maxHosts is the number of hosts of one backend from which a line without a host says too little.
+const maxHosts = 32
+
+// upstreamsOf returns the names that ingress-nginx has for a backend: with the number of its port, or with its name.
+func (r *replay) upstreamsOf(b explain.Backend) []string {
+	b.Endpoints = 0
+	if names, ok := r.upstreams[b]; ok {
+		return names
+	}
+	prefix, ref := b.Namespace+"-"+b.Name+"-", event.Ref{Kind: "Service", Namespace: b.Namespace, Name: b.Name}
+	names := []string{prefix + strconv.Itoa(b.Port)}
+	if s, ok := cmp.Or(r.applied[ref], r.live(ref)).(*corev1.Service); ok {
+		for _, p := range s.Spec.Ports {
+			if int(p.Port) == b.Port && p.Name != "" {
+				names = append(names, prefix+p.Name)
+			}
+		}
+	}
+	r.upstreams[b] = names
+	return names
+}
+
+// addHosts records the host of a place for the backends that its matches lead to.
+func (r *replay) addHosts(at place, matches []explain.Match) {
+	for _, m := range matches {
+		for _, b := range m.Backends() {
+			for _, name := range r.upstreamsOf(b) {
+				if known := r.hosts[name]; len(known) < maxHosts && !slices.Contains(known, hostOf(at.domain)) {
+					r.hosts[name] = append(known, hostOf(at.domain))
+					slices.Sort(r.hosts[name])
+				}
+			}
+		}
+	}
+}
+
+// verdict says whether Fleetgate would do what ingress-nginx did. On several ports, the highest counts.
+type verdict int
+
+const (
+	disagrees verdict = iota
+	undecided
+	agrees
+)
+
+// judged is a verdict with the request and the answer that show it.
+type judged struct {
+	verdict
+	request plan.Request
+	answer  explain.Answer
+}
+
+// addNginx compares the answer after the change with the one that ingress-nginx gave. A line without a host is tried
+// with each host that leads to its backend, and counts only if they all have the same verdict.
+func (r *replay) addNginx(e accesslog.Entry) error {
+	counts, hosts := &r.result.Counts, []string{e.Host}
+	if e.Host == "" && len(r.hosts[e.Nginx.Upstream]) > 0 {
+		hosts = r.hosts[e.Nginx.Upstream]
+	}
+	noBackend := e.Nginx.Upstream == "" || e.Nginx.Upstream == accesslog.DefaultUpstream
+	if e.Host == "" && noBackend || len(hosts) >= maxHosts {
+		counts.Undecided += e.Count
+		return nil
+	}
+	var first judged
+	for i, host := range hosts {
+		j, err := r.judge(e, host)
+		if err != nil {
+			return err
+		}
+		if i == 0 {
+			first = j
+		}
+		if j.verdict == undecided || j.verdict != first.verdict {
+			counts.Undecided += e.Count
+			return nil
+		}
+	}
+	if counts.Compared += e.Count; e.Host != hosts[0] {
+		counts.Inferred += e.Count
+	}
+	if first.verdict == disagrees {
+		r.addNginxDifference(e, first)
+	}
+	return nil
+}
+
+func (r *replay) addNginxDifference(e accesslog.Entry, j judged) {
+	before, upstream := fmt.Sprint("ingress-nginx answered ", e.Nginx.Status), cmp.Or(e.Nginx.Canary, e.Nginx.Upstream)
+	if e.Nginx.Forwarded {
+		before = "ingress-nginx forwarded to " + upstream
+	} else if upstream != "" {
+		before += " in front of " + upstream
+	}
+	after := answerOf(j.answer, j.request)
+	switch {
+	case len(after.Outcomes) > 0:
+	case e.Host == "":
+		after.Text = "no route leads to that backend"
+	default:
+		after.Text = "no Gateway has the host"
+	}
+	r.addDifference(j.request, e.Count, plan.Answer{Text: before}, after, nil)
+}
+
+// judge returns the best verdict of the ports that have a host, "" = unknown.
+func (r *replay) judge(e accesslog.Entry, host string) (best judged, err error) {
+	best.request = plan.Request{Method: e.Method, URL: host + withoutQuery(e.Target), Line: e.Line}
+	if host == "" {
+		return best, nil
+	}
+	attempts := r.attempts(e, host)
+	if len(attempts) == 0 {
+		best.verdict = r.verdictOn(e.Nginx, explain.Answer{}, explain.Outcome{Status: http.StatusNotFound})
+	}
+	for i, a := range attempts {
+		answer, err := r.after.tracer.Trace(a.gateway, a.probe)
+		if err != nil {
+			return best, err
+		}
+		v := disagrees
+		for _, o := range answer.Outcomes {
+			v = max(v, r.verdictOn(e.Nginx, answer, o))
+		}
+		if v == agrees {
+			return judged{verdict: v}, nil
+		}
+		if i == 0 || v > best.verdict {
+			best = judged{v, r.logged(e, a), answer}
+		}
+	}
+	return best, nil
+}
+
+// verdictOn compares what ingress-nginx did with one outcome of an answer.
+func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcome) verdict {
+	leadsTo := func(upstream string) bool {
+		return o.Backend != nil && slices.Contains(r.upstreamsOf(*o.Backend), upstream)
+	}
+	checks := slices.ContainsFunc(a.Requires, func(q explain.Requirement) bool {
+		return q != explain.ProxyProtocol && q != explain.WithinLimits
+	})
+	same := false
+	switch {
+	case n.Upstream == accesslog.DefaultUpstream && n.Forwarded:
+		same = o.Status == http.StatusNotFound
+	case n.Forwarded && n.Canary != "" && leadsTo(n.Upstream): // a header or a cookie may have chosen the canary
+		return undecided
+	case n.Forwarded:
+		same = o.Action == explain.Forward && leadsTo(cmp.Or(n.Canary, n.Upstream))
+	case n.Status/100 == 3: // to HTTPS, to another place, or to a login
+		same = o.Action == explain.Redirect || checks && n.Status == http.StatusFound
+	case n.Status == http.StatusUnauthorized || n.Status == http.StatusForbidden:
+		same = checks || o.Status == n.Status
+	case n.Upstream == "" || n.Upstream == accesslog.DefaultUpstream:
+		if same = o.Status == n.Status; !same {
+			return undecided
+		}
+	default: // a limit, a backend without pods, or a client that left
+		same = leadsTo(n.Upstream) || o.Status == n.Status
+	}
+	if same {
+		return agrees
+	}
+	return disagrees
+}

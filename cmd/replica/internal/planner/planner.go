@@ -1,0 +1,106 @@
+// Package planner tells what a change of manifests would do to the running fleet. It compiles the change against the
+// objects that the replica has read, assembles a copy of the live records without and with the result, and compares
+// the two. It writes nothing, and holds locks of the replica only while it copies.
+package planner
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Live is the present state of a member cluster. A plan may change it.
+type Live struct {
+	Objects  map[event.Ref]*event.Compact // nil = the object may or may not exist
+	Compiler translate.Config
+	Records  assemble.Records
+	// Read reads an object of a kind that is read by name, nil = Objects has all of them.
+	Read func(context.Context, event.Ref) (event.Object, error)
+}
+
+// maxRecords limits the memory that a plan takes from the replica.
+const maxRecords = 200_000
+
+// statusError is an error for the author of a request.
+type statusError struct {
+	error
+	status int
+}
+
+// HTTPStatus returns the status of the response.
+func (e statusError) HTTPStatus() int { return e.status }
+
+// Errorf returns an error that is answered with a status.
+func Errorf(status int, format string, args ...any) error {
+	return statusError{fmt.Errorf(format, args...), status}
+}
+
+// side is the fleet before or after the change.
+type side struct {
+	*assemble.State
+	tracer *explain.Tracer
+}
+
+func newSide(s *assemble.State) side { return side{s, explain.NewTracer(s)} }
+
+// comparison computes one plan.
+type comparison struct {
+	*change
+	before, after side
+	groups        map[string]int // see addDifference
+	listed        map[any]bool   // see isNew
+}
+
+// newComparison compiles a proposal, and finds all but the differences of a log's requests.
+func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison, error) {
+	if n := live.Records.Len(); n > maxRecords {
+		return nil, Errorf(http.StatusUnprocessableEntity, "cluster %s has %d records, and a plan is limited to %d: "+
+			"check the manifests with fleetgate translate", p.Cluster, n, maxRecords)
+	}
+	ch, err := newChange(live, p)
+	if err != nil {
+		return nil, err
+	}
+	newer, err := ch.compile(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &comparison{change: ch, before: newSide(live.Records.Assemble(nil)), groups: map[string]int{},
+		listed: map[any]bool{}}
+	if c.after = c.before; len(newer) > 0 {
+		c.after = newSide(live.Records.Assemble(newer))
+	}
+	c.findRefusals()
+	for _, gateway := range c.gateways() {
+		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {
+			return nil, fmt.Errorf("%s: %w", gateway, err)
+		}
+	}
+	return c, nil
+}
+
+// isNew reports whether a finding occurs for the first time.
+func (c *comparison) isNew(finding any) bool {
+	known := c.listed[finding]
+	c.listed[finding] = true
+	return !known
+}
+
+// name returns the name of a Gateway, with its cluster if that is another one.
+func (c *comparison) name(gateway record.Key) string {
+	return gateway.Namespace + "/" + gateway.Name + c.where(gateway)
+}
+
+func (c *comparison) where(k record.Key) string {
+	if k.Cluster == c.result.Cluster {
+		return ""
+	}
+	return " of cluster " + k.Cluster
+}

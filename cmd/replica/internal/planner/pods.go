@@ -1,0 +1,70 @@
+package planner
+
+import (
+	"reflect"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/fleetgate/fleetgate/translate/event"
+)
+
+// assumePods gives a ready endpoint to each port that the change adds to a Service with a selector. A controller will
+// write their EndpointSlices, so a plan would otherwise say that every new Service answers 503.
+func (c *change) assumePods() {
+	for _, e := range c.events {
+		s, ok := e.Object.(*corev1.Service)
+		if !ok || len(s.Spec.Selector) == 0 {
+			continue
+		}
+		old, _ := c.live(e.Ref()).(*corev1.Service)
+		if old != nil && !equality.Semantic.DeepEqual(old.Spec.Selector, s.Spec.Selector) {
+			c.note("%s selects other pods: the plan uses the endpoints that it has today", e.Ref())
+		}
+		if slice := standIn(s, old); len(slice.Ports) > 0 {
+			c.events = append(c.events, event.Of(slice))
+			c.note("%s is assumed to get a ready pod for its new ports", e.Ref())
+		}
+	}
+}
+
+// standIn returns an EndpointSlice for the ports that the old version of a Service, which may be nil, lacks.
+func standIn(s, old *corev1.Service) *discoveryv1.EndpointSlice {
+	slice := &discoveryv1.EndpointSlice{TypeMeta: metav1.TypeMeta{Kind: "EndpointSlice"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name + " (planned)",
+			Labels: map[string]string{discoveryv1.LabelServiceName: s.Name}},
+		AddressType: discoveryv1.AddressTypeIPv4,
+		Endpoints:   []discoveryv1.Endpoint{{Addresses: []string{"192.0.2.1"}}}} // reserved for documentation
+	if len(s.Spec.IPFamilies) > 0 && s.Spec.IPFamilies[0] == corev1.IPv6Protocol {
+		slice.AddressType, slice.Endpoints[0].Addresses[0] = discoveryv1.AddressTypeIPv6, "2001:db8::1"
+	}
+	known := map[string]corev1.Protocol{}
+	if old != nil {
+		for _, p := range old.Spec.Ports {
+			known[p.Name] = p.Protocol
+		}
+	}
+	for _, p := range s.Spec.Ports {
+		if known[p.Name] != p.Protocol {
+			slice.Ports = append(slice.Ports, discoveryv1.EndpointPort{Name: &p.Name, Protocol: &p.Protocol,
+				Port: &p.Port})
+		}
+	}
+	return slice
+}
+
+// samePort compares two ports, except for the node port, which the API server assigns.
+func samePort(a, b corev1.ServicePort) bool {
+	a.NodePort = b.NodePort
+	return reflect.DeepEqual(a, b)
+}
+
+// sameSlice reports whether two objects are EndpointSlices with the same content.
+func sameSlice(x, y event.Object) bool {
+	a, isSlice := x.(*discoveryv1.EndpointSlice)
+	b, bothAre := y.(*discoveryv1.EndpointSlice)
+	return isSlice && bothAre && equality.Semantic.DeepEqual(a.Labels, b.Labels) &&
+		equality.Semantic.DeepEqual(a.Ports, b.Ports) && equality.Semantic.DeepEqual(a.Endpoints, b.Endpoints)
+}

@@ -1,0 +1,107 @@
+package planner
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// findLosses lists the checks that a request has to pass before the change, but not after it.
+func (c *comparison) findLosses(before, after explain.Answer, r plan.Request) {
+	route := objectOf(after.Route)
+	// The requests of a deleted route may fall to one that has always been open, and that serves something else.
+	fallsThrough := route != objectOf(before.Route) && !c.changed[route] && !shareBackend(before, after)
+	if fallsThrough || !slices.ContainsFunc(after.Outcomes, serves) {
+		return
+	}
+	for _, lost := range slices.Concat(lostSettings(before, after), lostRequirements(before, after)) {
+		if c.isNew([2]string{route, lost}) {
+			c.result.Protection.Add(plan.Loss{Route: route, Lost: lost, Request: r})
+		}
+	}
+}
+
+// serves reports whether an outcome gives the client something, or will once the backend has a pod.
+func serves(o explain.Outcome) bool { return o.Backend != nil || o.Status/100 == 2 }
+
+func shareBackend(a, b explain.Answer) bool {
+	return slices.ContainsFunc(a.Outcomes, func(x explain.Outcome) bool {
+		return slices.ContainsFunc(b.Outcomes, func(y explain.Outcome) bool {
+			return x.Backend != nil && y.Backend != nil && x.Backend.String() == y.Backend.String()
+		})
+	})
+}
+
+func lostRequirements(before, after explain.Answer) (out []string) {
+	for _, r := range before.Requires {
+		name := map[explain.Requirement]string{explain.ClientCertificate: "the check of client certificates",
+			explain.Authorization: "external authorization"}[r]
+		if name != "" && !slices.Contains(after.Requires, r) {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+// lostSettings describes the settings of AccessPolicies that no setting after the change is as strict as.
+func lostSettings(before, after explain.Answer) (out []string) {
+	values := valuesOf(after, record.AccessPolicy)
+	for _, p := range before.Policies {
+		if p.Kind != record.AccessPolicy || p.ReplacedBy != "" {
+			continue
+		}
+		stays := func(q explain.Policy) bool { return q.String() == p.String() && q.ReplacedBy == "" }
+		if p.Problem != "" && !slices.ContainsFunc(after.Policies, stays) {
+			out = append(out, p.String()+", which admits nobody today")
+		}
+		for _, s := range p.Settings {
+			now := values[s.Field]
+			switch {
+			case s.Field == "public" || slices.ContainsFunc(now, func(v string) bool { return asStrict(s, v) }):
+			case len(now) == 0:
+				out = append(out, fmt.Sprintf("%s: %s (%s)", p, s.Field, s.Value))
+			default:
+				out = append(out, fmt.Sprintf("%s: %s (%s) becomes %s", p, s.Field, s.Value, strings.Join(now, "; ")))
+			}
+		}
+	}
+	return out
+}
+
+// asStrict reports whether a value of a setting admits no client that the old one refuses. A rate limit admits all.
+func asStrict(old explain.Setting, value string) bool {
+	was, now := strings.Split(old.Value, ", "), strings.Split(value, ", ")
+	switch {
+	case old.Field == "addresses.allow", old.Field == "authentication.jwt.audiences",
+		strings.HasPrefix(old.Field, "claims."):
+		return within(now, was)
+	case old.Field == "addresses.deny":
+		return within(was, now)
+	}
+	return old.Field == "rateLimits" || old.Value == value
+}
+
+// within reports whether each inner value is one of the outer ones, or a part of one that is a range of addresses.
+func within(inner, outer []string) bool {
+	return !slices.ContainsFunc(inner, func(value string) bool {
+		part := rangeOf(value)
+		return !slices.ContainsFunc(outer, func(other string) bool {
+			whole := rangeOf(other)
+			return value == other || whole.Contains(part.Addr()) && whole.Bits() <= part.Bits()
+		})
+	})
+}
+
+// rangeOf reads an address or a range. For other text, it returns one that contains nothing.
+func rangeOf(text string) netip.Prefix {
+	if address, err := netip.ParseAddr(text); err == nil {
+		return netip.PrefixFrom(address, address.BitLen())
+	}
+	prefix, _ := netip.ParsePrefix(text)
+	return prefix
+}

@@ -1,0 +1,72 @@
+package planner
+
+import (
+	"slices"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/cmd/translation"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// findRefusals lists all that would be wrong with the objects that change, and what would be newly wrong with others.
+func (c *comparison) findRefusals() {
+	keys := c.after.Objects()
+	slices.SortFunc(keys, record.Key.Compare)
+	for _, k := range keys {
+		var ref event.Ref
+		ref.Kind, ref.Namespace, ref.Name = translate.ObjectOf(k)
+		name := ref.String() + c.where(k)
+		now, known := translation.Refusals(c.after.State, k)
+		var old []translation.Refusal
+		if !known {
+			now = c.abandoned(k, ref)
+		} else if len(now) > 0 && !c.changed[name] {
+			old, _ = translation.Refusals(c.before.State, k)
+		}
+		for _, r := range now {
+			if !slices.Contains(old, r) {
+				c.result.Refused.Add(plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref),
+					Reason: r.Reason, Message: r.Message})
+			}
+		}
+	}
+	c.findMissingClasses()
+}
+
+func (c *comparison) placeOf(k record.Key, ref event.Ref) string {
+	if k.Cluster != c.result.Cluster {
+		return ""
+	}
+	return c.places[ref]
+}
+
+// abandoned returns a refusal for an object without a status if it has one today.
+func (c *comparison) abandoned(k record.Key, ref event.Ref) []translation.Refusal {
+	if _, known := translation.Refusals(c.before.State, k); known {
+		return []translation.Refusal{{Reason: "NotServed",
+			Message: "Fleetgate would no longer serve it: check the class of its Gateway"}}
+	}
+	if c.changed[ref.String()+c.where(k)] && (k.Kind == record.KindRoute || k.Kind == record.KindListenerSet) {
+		c.note("%s belongs to no Gateway of Fleetgate", ref)
+	}
+	return nil
+}
+
+// findMissingClasses lists the Gateways whose class no controller has. They get no status.
+func (c *comparison) findMissingClasses() {
+	for _, e := range c.events {
+		g, ok := e.Object.(*gatewayv1.Gateway)
+		if !ok {
+			continue
+		}
+		class := event.Ref{Kind: "GatewayClass", Name: string(g.Spec.GatewayClassName)}
+		if c.Objects[class] == nil && c.applied[class] == nil {
+			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.places[e.Ref()], Reason: "NoClass",
+				Message: class.String() + " does not exist: correct the name, or create it"})
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package planner
+
+import (
+	"maps"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/accesslog"
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate/explain"
+)
+
+// replay compares the answers to the requests of a log. A log names neither the Gateway nor the port, so a request is
+// tried on the ports that have its host.
+type replay struct {
+	*comparison
+	ports     explain.Domains[port]
+	hosts     map[string][]string // by upstream: the hosts whose routes lead to it after the change
+	upstreams map[explain.Backend][]string
+}
+
+// newReplay returns a replay for the Gateway of a name, "" = all of the cluster.
+func newReplay(c *comparison, only string) (*replay, error) {
+	r := &replay{comparison: c, ports: explain.Domains[port]{}, hosts: map[string][]string{},
+		upstreams: map[explain.Backend][]string{}}
+	places, found := map[place]bool{}, only == ""
+	for _, gateway := range c.gateways() {
+		if gateway.Cluster != c.result.Cluster || only != "" && only != c.name(gateway) {
+			continue
+		}
+		found = true
+		for _, s := range []side{c.before, c.after} {
+			sites, err := s.sites(gateway)
+			if err != nil {
+				return nil, err
+			}
+			for at, matches := range sites {
+				if at.isHTTP() && (at.domain != "*" || len(matches) > 0) {
+					places[at] = true
+				}
+				if s == c.after {
+					r.addHosts(at, matches)
+				}
+			}
+		}
+	}
+	if !found {
+		return nil, Errorf(http.StatusBadRequest, "cluster %s has no Gateway %s", c.result.Cluster, only)
+	}
+	for _, at := range slices.SortedFunc(maps.Keys(places), place.compare) {
+		r.ports[at.domain] = append(r.ports[at.domain], at.port)
+	}
+	return r, nil
+}
+
+// attempt is a logged request on one port.
+type attempt struct {
+	port
+	probe explain.Probe
+}
+
+// attempts returns a request for a host on each port that may have received it.
+func (r *replay) attempts(e accesslog.Entry, host string) (out []attempt) {
+	authority := url.URL{Host: host}
+	name := strings.TrimSuffix(authority.Hostname(), ".")
+	target, err := url.ParseRequestURI(e.Target)
+	if err != nil {
+		return nil
+	}
+	ports := r.ports.Covering(name)
+	named := func(p port) bool { return strconv.Itoa(p.number) == authority.Port() }
+	hasPort := slices.ContainsFunc(ports, named) // otherwise it is that of a load balancer
+	from, _ := netip.ParseAddr(e.Client)
+	for i, p := range ports {
+		if slices.Contains(ports[:i], p) || hasPort && !named(p) || e.Scheme != "" && e.Scheme != p.scheme {
+			continue
+		}
+		u := p.url(strings.TrimSuffix(host, ":"+authority.Port()))
+		u.Path, u.RawPath, u.RawQuery = target.Path, target.RawPath, target.RawQuery
+		out = append(out, attempt{p, explain.Probe{URL: u, Method: e.Method, From: from}})
+	}
+	return out
+}
+
+// logged returns a request of the log as it may be shown.
+func (r *replay) logged(e accesslog.Entry, a attempt) plan.Request {
+	request := r.requestOf(a.port, a.probe)
+	request.URL, request.Line = withoutQuery(request.URL), e.Line
+	return request
+}
+
+// add compares the answers to an entry.
+func (r *replay) add(e accesslog.Entry) error {
+	e.Line = max(e.Line, 1)
+	if e.Nginx.Status != 0 {
+		return r.addNginx(e)
+	}
+	type traced struct {
+		attempt
+		before, after explain.Answer
+	}
+	var all, same []traced // same has those that take the logged route today
+	for _, a := range r.attempts(e, e.Host) {
+		before, after, err := r.trace(a.port, a.probe)
+		if err != nil {
+			return err
+		}
+		if all = append(all, traced{a, before, after}); objectOf(before.Route) == e.Route {
+			same = append(same, traced{a, before, after})
+		}
+	}
+	switch {
+	case len(all) == 0:
+		r.result.Counts.Unserved += e.Count
+		return nil
+	case len(same) == 0:
+		r.result.Counts.Diverted, same = r.result.Counts.Diverted+e.Count, all
+	}
+	r.result.Counts.Compared += e.Count
+	for _, t := range same {
+		if settings, differs := differences(t.before, t.after); differs {
+			request := r.logged(e, t.attempt)
+			r.addDifference(request, e.Count, answerOf(t.before, request), answerOf(t.after, request), settings)
+			break
+		}
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package assemble
+
+import (
+	"iter"
+	"maps"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Records is a copy of records of a State, which no later change affects. It shares their decoded contents.
+type Records struct {
+	config  Config
+	changes map[record.Key]Change
+}
+
+// Copy returns the records that a change in a cluster can affect, and those that they depend on: its own, and
+// those of the clusters that export or import a Service.
+func (s *State) Copy(cluster string) Records {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	related := map[string]bool{cluster: true}
+	for exporter := range s.exports {
+		related[exporter] = true
+	}
+	for _, backends := range s.imports {
+		for k := range backends.All() {
+			related[k.Cluster] = true
+		}
+	}
+	out := Records{s.config, make(map[record.Key]Change, s.clusters[cluster])}
+	for k, e := range s.entries {
+		if related[k.Cluster] {
+			out.changes[k] = e.change()
+		}
+	}
+	return out
+}
+
+// Keys iterates over the keys of the records.
+func (r Records) Keys() iter.Seq[record.Key] { return maps.Keys(r.changes) }
+
+// Len returns the number of records.
+func (r Records) Len() int { return len(r.changes) }
+
+// Hash returns the hash of the newest content of a record, "" = there is no such record.
+func (r Records) Hash(k record.Key) string {
+	if c, ok := r.changes[k]; ok {
+		return c.Cur.Hash
+	}
+	return ""
+}
+
+// Assemble returns a State of the records, in which some have a newer content, or are deleted if that is nil.
+func (r Records) Assemble(newer map[record.Key]*record.Content) *State {
+	changes := make([]Change, 0, len(r.changes)+len(newer))
+	for k, c := range r.changes {
+		if _, replaced := newer[k]; !replaced {
+			changes = append(changes, c)
+		}
+	}
+	for k, content := range newer {
+		if old := r.changes[k]; content != nil {
+			changes = append(changes, Change{Key: k, Cur: &Content{Content: *content}, Prev: old.Cur, Pins: old.Pins,
+				Rollback: old.Rollback})
+		}
+	}
+	s := New(r.config)
+	s.Apply(changes)
+	return s
+}

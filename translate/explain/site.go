@@ -1,0 +1,138 @@
+package explain
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// Site is what a Gateway serves for one domain on one port.
+type Site struct {
+	Scheme  string // as in Probe
+	Port    int
+	Domain  string  // may be a wildcard
+	Matches []Match // of an HTTP or HTTPS site
+}
+
+// Match is an Envoy route that was compiled from a match of a route.
+type Match struct {
+	Name  string // as in Answer.Route
+	Route *routev3.Route
+}
+
+// Backends returns those that the match forwards to, without their endpoints.
+func (m Match) Backends() (out []Backend) {
+	names := []string{m.Route.GetRoute().GetCluster()}
+	for _, c := range m.Route.GetRoute().GetWeightedClusters().GetClusters() {
+		names = append(names, c.Name)
+	}
+	for _, name := range names {
+		if k, ok := backendKey(name); ok {
+			out = append(out, *backendOf(k))
+		}
+	}
+	return out
+}
+
+// Sites returns all that a Gateway serves. A domain may be listed more than once.
+func (r *Tracer) Sites(gateway record.Key) (out []Site, err error) {
+	t := r.begin(gateway, Probe{})
+	seen := map[string]bool{}
+	for _, l := range t.listeners() {
+		name := fmt.Sprint(t.fleet, "/", l.Port)
+		if l.Protocol == "UDP" {
+			out = append(out, Site{Scheme: "udp", Port: int(l.Port), Domain: "*"})
+		}
+		if seen[name] || !slices.Contains([]string{"HTTP", "HTTPS", "TLS", "TCP"}, l.Protocol) {
+			continue
+		}
+		seen[name] = true
+		socket, _, _ := load[listenerv3.Listener](t, resource.Listener, name)
+		for _, chain := range socket.FilterChains {
+			out = append(out, t.sitesOf(chain, l, seen)...)
+		}
+	}
+	return out, t.err
+}
+
+// sitesOf returns the sites of a filter chain. l is some listener of its port, and seen has the RouteConfigurations
+// that are listed already.
+func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[string]bool) (out []Site) {
+	if len(chain.Filters) == 0 {
+		return nil
+	}
+	manager, names := t.managerOf(chain), chain.GetFilterChainMatch().GetServerNames()
+	site := Site{Scheme: strings.ToLower(l.Protocol), Port: int(l.Port)}
+	switch {
+	case manager == nil && l.Protocol == "HTTPS":
+		site.Scheme = "tls"
+	case manager != nil && l.Protocol == "TLS":
+		site.Scheme = "https"
+	}
+	if len(names) == 0 {
+		names = []string{"*"}
+	}
+	for _, site.Domain = range names {
+		out = append(out, site)
+	}
+	for _, host := range t.hostsOf(manager, seen) {
+		if site.Matches = t.matchesOf(host); len(host.Routes) > 0 && isForeign(host.Routes[0]) {
+			continue
+		}
+		for _, site.Domain = range host.Domains {
+			if site.Domain != "*" || len(site.Matches) > 0 {
+				out = append(out, site)
+			}
+		}
+	}
+	return out
+}
+
+// hostsOf returns the virtual hosts of a connection manager, which may be nil.
+func (t *trace) hostsOf(m *hcmv3.HttpConnectionManager, seen map[string]bool) []*routev3.VirtualHost {
+	if m == nil || m.GetRouteConfig() != nil {
+		return m.GetRouteConfig().GetVirtualHosts()
+	}
+	names := []string{m.GetRds().GetRouteConfigName()}
+	if name, scoped := scopedName(m); scoped {
+		names = nil
+		for scope := range envoy.Scopes {
+			names = append(names, resource.ScopeName(name, scope))
+		}
+	}
+	var out []*routev3.VirtualHost
+	for _, name := range names {
+		if key := "routes " + name; !seen[key] {
+			seen[key] = true
+			config, _, _ := load[routev3.RouteConfiguration](t, resource.Route, name)
+			out = append(out, config.VirtualHosts...)
+		}
+	}
+	return out
+}
+
+// matchesOf returns the matches of a virtual host, in its list or in its tree.
+func (t *trace) matchesOf(v *routev3.VirtualHost) (out []Match) {
+	routes := slices.Concat(v.Routes, routesIn(v.Matcher.GetOnNoMatch()))
+	leaves := v.Matcher.GetMatcherTree().GetPrefixMatchMap().GetMap()
+	for _, key := range slices.Sorted(maps.Keys(leaves)) {
+		routes = append(routes, routesIn(leaves[key])...)
+	}
+	seen := map[string]bool{}
+	for _, r := range routes {
+		if o, ok := t.originOf(r); ok && !seen[r.Name] {
+			seen[r.Name] = true
+			out = append(out, Match{o.String(), r})
+		}
+	}
+	return out
+}
