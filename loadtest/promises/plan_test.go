@@ -127,8 +127,9 @@ func (f *future) judgeAndApply(step int) {
 	f.apply(step)
 	f.settle(func() string {
 		return cmp.Or(f.wrongExamples(samples, true), f.wrongExamples(replayed, true),
-			f.wrongRefusals(samples, refused), f.wrongCounts(replayed))
+			f.wrongRefusals(samples, refused))
 	})
+	f.settle(func() string { return f.wrongCounts(replayed) })
 	f.checkConnections(samples, open)
 	f.count(samples)
 }
