@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"strconv"
 	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
@@ -153,6 +154,7 @@ func backendOf(k record.Key) *Backend {
 	b := &Backend{Namespace: k.Namespace}
 	b.Kind, b.Name = k.BackendObject()
 	_, rest, _ := strings.Cut(k.Name, "/")
-	_, _ = fmt.Sscanf(rest, "%d/", &b.Port) // stays 0 if there is none
+	port, _, _ := strings.Cut(rest, "/")
+	b.Port, _ = strconv.Atoi(port) // stays 0 if there is none
 	return b
 }

@@ -45,8 +45,8 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 	if r.GetRoute().ClusterNotFoundResponseCode == routev3.RouteAction_SERVICE_UNAVAILABLE {
 		missing.Status = 503
 	}
-	k, ok := backendKey(cluster)
-	if !ok {
+	k := once(t, cluster, func() record.Key { k, _ := backendKey(cluster); return k })
+	if k.Name == "" {
 		from, _ := t.originOf(r)
 		missing.Reason = t.ruleProblem(from.key, from.rule)
 		return missing

@@ -23,7 +23,7 @@ type Destination struct {
 }
 
 func traceOf(state *assemble.State, gateway record.Key, cluster string) *trace {
-	t := &trace{state: state, gateway: record.Key{Cluster: cluster}}
+	t := &trace{Tracer: NewTracer(state), gateway: record.Key{Cluster: cluster}}
 	if gateway != (record.Key{}) {
 		t.gateway, t.fleet = gateway, record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)
 	}

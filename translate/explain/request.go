@@ -36,12 +36,12 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 		dot := len(q.Host) - 1
 		q.Host, q.Header["host"] = q.Host[:dot], authority.Host[:dot]+authority.Host[dot+1:]
 	}
-	removeHeaders(m, q.Header)
+	t.removeHeaders(m, q.Header)
 	t.client = t.clientOf(m, q.Header["x-forwarded-for"])
 	t.addHeaders(m, q.Header)
 	config := m.GetRouteConfig()
 	if config == nil {
-		config, _, _ = load[routev3.RouteConfiguration](t, resource.Route, configName(m, q.Host))
+		config, _, _ = load[routev3.RouteConfiguration](t, resource.Route, t.configName(m, q.Host))
 	}
 	t.route(config, q)
 }
@@ -100,7 +100,7 @@ func (t *trace) normalize(m *hcmv3.HttpConnectionManager, q *Request) *Outcome {
 }
 
 // removeHeaders removes the headers that concern only the connection, and those that clients must not set.
-func removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
+func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
 	if !strings.EqualFold(header["upgrade"], "websocket") {
 		for name := range strings.SplitSeq(header["connection"], ",") {
 			if name = strings.ToLower(strings.TrimSpace(name)); name != "te" && name != "host" {
@@ -114,12 +114,16 @@ func removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
 		delete(header, name)
 	}
 	for _, e := range m.EarlyHeaderMutationExtensions {
-		for _, mutation := range unpack[earlyv3.HeaderMutation](e.TypedConfig).GetMutations() {
+		for _, mutation := range t.mutationOf(e).GetMutations() {
 			if names := mutation.GetRemoveOnMatch().GetKeyMatcher(); names != nil {
 				maps.DeleteFunc(header, func(name, _ string) bool { return matchesString(names, name) })
 			}
 		}
 	}
+}
+
+func (t *trace) mutationOf(e *corev3.TypedExtensionConfig) *earlyv3.HeaderMutation {
+	return once(t, e, func() *earlyv3.HeaderMutation { return unpack[earlyv3.HeaderMutation](e.TypedConfig) })
 }
 
 // addHeaders adds the headers by which Envoy describes a request. What is left of them came from a trusted proxy.
@@ -177,8 +181,8 @@ func (t *trace) noteHeaders(s Selection, q Request) {
 }
 
 // configName returns the name of the RouteConfiguration for a host.
-func configName(m *hcmv3.HttpConnectionManager, host string) string {
-	if name, scoped := scopedName(m); scoped {
+func (t *trace) configName(m *hcmv3.HttpConnectionManager, host string) string {
+	if name, scoped := t.scopedName(m); scoped {
 		return resource.ScopeName(name, envoy.ScopeOf(host))
 	}
 	return m.GetRds().GetRouteConfigName()
@@ -186,9 +190,9 @@ func configName(m *hcmv3.HttpConnectionManager, host string) string {
 
 // scopedName returns the name of the RouteConfiguration that scopes replace. It begins the value of the header that
 // selects the scope: see envoy.ScopeRoutes.
-func scopedName(m *hcmv3.HttpConnectionManager) (string, bool) {
+func (t *trace) scopedName(m *hcmv3.HttpConnectionManager) (string, bool) {
 	for _, e := range m.EarlyHeaderMutationExtensions {
-		for _, mutation := range unpack[earlyv3.HeaderMutation](e.TypedConfig).GetMutations() {
+		for _, mutation := range t.mutationOf(e).GetMutations() {
 			if name, _, ok := strings.Cut(mutation.GetAppend().GetHeader().GetValue(), "#%CEL("); ok {
 				return strings.ReplaceAll(name, "%%", "%"), true
 			}

@@ -103,7 +103,7 @@ func (t *trace) hostsOf(m *hcmv3.HttpConnectionManager, seen map[string]bool) []
 		return m.GetRouteConfig().GetVirtualHosts()
 	}
 	names := []string{m.GetRds().GetRouteConfigName()}
-	if name, scoped := scopedName(m); scoped {
+	if name, scoped := t.scopedName(m); scoped {
 		names = nil
 		for scope := range envoy.Scopes {
 			names = append(names, resource.ScopeName(name, scope))

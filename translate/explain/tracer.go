@@ -54,18 +54,22 @@ func load[T any, P interface {
 	*T
 	proto.Message
 }](t *trace, kind resource.Type, name string) (P, resource.Resource, bool) {
-	r, ok := t.state.Resource(t.fleet, kind, name)
-	if !ok {
-		return new(T), r, false
-	}
-	t.answer.Index = max(t.answer.Index, r.Index)
-	return once(t, [2]string{t.fleet, name}, func() P {
-		m := P(new(T))
-		if err := proto.Unmarshal(slices.Concat(r.Bytes...), m); err != nil {
+	l := once(t, [2]string{t.fleet, name}, func() (l loaded[P]) {
+		l.message = new(T)
+		l.Resource, l.exists = t.state.Resource(t.fleet, kind, name)
+		if err := proto.Unmarshal(slices.Concat(l.Bytes...), l.message); err != nil {
 			t.err = cmp.Or(t.err, fmt.Errorf("decoding the resource %s: %w", name, err))
 		}
-		return m
-	}), r, true
+		return l
+	})
+	t.answer.Index = max(t.answer.Index, l.Index)
+	return l.message, l.Resource, l.exists
+}
+
+type loaded[P any] struct {
+	resource.Resource
+	message P
+	exists  bool
 }
 
 // Domains maps domains, which may be wildcards, to values.

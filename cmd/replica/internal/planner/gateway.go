@@ -5,7 +5,11 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -74,11 +78,37 @@ func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, lis
 	both := maps.Clone(before)
 	maps.Copy(both, after)
 	for _, at := range slices.SortedFunc(maps.Keys(both), place.compare) {
-		if err := c.comparePlace(ctx, at, matchesAt(before, at), matchesAt(after, at), list); err != nil {
+		was, is := matchesAt(before, at), matchesAt(after, at)
+		if at.isHTTP() && c.untouched(was, is) {
+			continue
+		}
+		if err := c.comparePlace(ctx, at, was, is, list); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// routesAmong returns the routes among the records that a change writes. It returns nil if there are also records that
+// can change the answers of other routes.
+func routesAmong(newer map[record.Key]*record.Content, live assemble.Records) map[string]bool {
+	out := map[string]bool{}
+	for k := range newer {
+		added := live.Hash(k) == "" && (k.Kind == record.KindBackend || k.Kind == record.KindEndpoints)
+		if k.Kind == record.KindRoute {
+			out[strings.Replace(k.Name, "/", " "+k.Namespace+"/", 1)] = true
+		} else if k.Kind != record.KindPolicy && !added {
+			return nil
+		}
+	}
+	return out
+}
+
+// untouched reports whether a place is certain to answer as before, so that it needs no samples.
+func (c *comparison) untouched(before, after []explain.Match) bool {
+	return c.rewritten != nil && slices.EqualFunc(before, after, func(a, b explain.Match) bool {
+		return !c.rewritten[objectOf(a.Name)] && proto.Equal(a.Route, b.Route)
+	})
 }
 
 // matchesAt returns the matches of the most specific domain that covers a place.

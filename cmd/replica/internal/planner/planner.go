@@ -54,8 +54,9 @@ func newSide(s *assemble.State) side { return side{s, explain.NewTracer(s)} }
 type comparison struct {
 	*change
 	before, after side
-	groups        map[string]int // see addDifference
-	listed        map[any]bool   // see isNew
+	rewritten     map[string]bool // see routesAmong
+	groups        map[string]int  // see addDifference
+	listed        map[any]bool    // see isNew
 }
 
 // newComparison compiles a proposal, and finds all but the differences of a log's requests.
@@ -77,6 +78,7 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	if c.after = c.before; len(newer) > 0 {
 		c.after = newSide(live.Records.Assemble(newer))
 	}
+	c.rewritten = routesAmong(newer, live.Records)
 	c.findRefusals()
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {
