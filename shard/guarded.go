@@ -25,12 +25,14 @@ func (c *cache) guarded() bool {
 	return c.guards > 0
 }
 
-// vacateOutdated moves all shards away from older compilers if there are AccessPolicies.
-func (l *Leader) vacateOutdated(v *View) {
+// vacateOutdated moves all shards away from older compilers if there are AccessPolicies. It waits for a session's own
+// heartbeat: otherwise every election would empty the replicas that are heard last, and may depose the new leader.
+func (l *Leader) vacateOutdated(v *View, live map[string]Heartbeat) {
 	if len(v.Outdated) == 0 || l.Guarded == nil || !l.Guarded() {
 		return
 	}
 	all := maps.Clone(v.Outdated)
+	maps.DeleteFunc(all, func(session string, _ bool) bool { return live[session].assumed })
 	maps.Copy(all, v.Vacated)
 	v.Vacated = all
 }

@@ -45,6 +45,8 @@ type Heartbeat struct {
 	Table   uint64            // version of the shard table that the session follows
 	Running map[uint64]uint64 // shards that it compiles, with their epochs
 	Reads   []string          // member clusters that it has read completely and whose changes reach it
+
+	assumed bool // a new leader has made it up for an owner in the table, and knows nothing else about the session
 }
 
 // IsLive reports whether a heartbeat is recent enough for its session to count as live.
@@ -235,7 +237,7 @@ func (l *Leader) Begin() {
 		if ReplicaOf(r.Owner) == former {
 			heard = heard.Add(-Silence / 2)
 		}
-		l.seen[r.Owner] = Heartbeat{Session: r.Owner, Heard: heard}
+		l.seen[r.Owner] = Heartbeat{Session: r.Owner, Heard: heard, assumed: true}
 	}
 }
 
@@ -267,7 +269,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	v.Troubled, v.Unread = l.recentlyTroubled(shards, v.Stopped), l.unread.update(live, l.Now())
 	l.avoidUnresponsive(&v, live)
 	avoidOlderCompilers(&v, live)
-	l.vacateOutdated(&v)
+	l.vacateOutdated(&v, live)
 	if version != l.version {
 		l.version, l.changed = version, l.Now()
 	}

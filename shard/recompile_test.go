@@ -89,7 +89,7 @@ func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
 		}
 		slices.Sort(v.Sessions)
 		avoidOlderCompilers(&v, live)
-		(&Leader{Guarded: func() bool { return guarded }}).vacateOutdated(&v)
+		(&Leader{Guarded: func() bool { return guarded }}).vacateOutdated(&v, live)
 		out := map[string]int{}
 		for _, r := range settleTable(t, v).Shards {
 			out[r.Owner]++
@@ -117,5 +117,9 @@ func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
 		if got := owners(mixed, whole("old@2", "")); (got["old@2"] == 0) != guarded {
 			t.Errorf("with AccessPolicies %t, the owners are %v", guarded, got)
 		}
+	}
+	elected := map[string]Heartbeat{"new@1": {Compiler: 2}, "unheard@2": {assumed: true}}
+	if got := owners(elected, whole("unheard@2", "")); got["unheard@2"] == 0 {
+		t.Errorf("a session loses its shards before a new leader has heard it: the owners are %v", got)
 	}
 }
