@@ -2,6 +2,7 @@ package replica
 
 import (
 	"maps"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -49,10 +50,14 @@ func TestDocsOfMetrics(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	ofProxies, err := os.ReadFile("../../deploy/docs/monitoring.md") // policytest compares its table with a scrape
+	if err != nil {
+		t.Fatal(err)
+	}
 	metric := regexp.MustCompile(`\bfleetgate_[a-z]+_[a-z_]+\b`)
 	for _, page := range pages {
 		for _, name := range metric.FindAllString(strings.Join(page.Spans, " "), -1) {
-			if rows[name] == nil {
+			if rows[name] == nil && !strings.Contains(string(ofProxies), "\n| `"+name+"` |") {
 				t.Errorf("%s names the metric %s, which does not exist", page.File, name)
 			}
 		}
