@@ -4,6 +4,7 @@ package peers
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"crypto/rand"
 	"encoding/json"
@@ -27,7 +28,13 @@ import (
 )
 
 // everywhere lists the aspects that differ in many cases, with what the report says about the defaults.
-var everywhere = map[string]string{"Server": "server: envoy", "X-Envoy-Upstream-Service-Time": "upstream-service-time"}
+var everywhere = map[string]string{
+	"Server":                              "server: envoy",
+	"X-Envoy-Upstream-Service-Time":       "x-envoy-upstream-service-time",
+	"sent X-Envoy-External-Address":       "x-envoy-external-address",
+	"sent X-Envoy-Original-Path":          "x-envoy-original-path",
+	"sent X-Envoy-Expected-Rq-Timeout-Ms": "x-envoy-expected-rq-timeout-ms",
+}
 
 // TestMeasureConversion follows the manual's move from Envoy Gateway in one cluster, and sends both gateways the same
 // requests. The status, each header, the body and what the backend gets must be equal, unless the report says
@@ -60,7 +67,8 @@ func TestMeasureConversion(t *testing.T) {
 				requests++
 				for _, aspect := range differences(theirs, ours) {
 					seen[aspect] = true
-					if !announced(c.name, c.differs[aspect]) && !announced("", everywhere[aspect]) {
+					if says := cmp.Or(c.differs[aspect], everywhere[aspect]); !announced(c.name, says) &&
+						!announced(c.gateway, says) {
 						t.Errorf("%.60s: %s was %.200q and is %.200q", request, aspect, theirs[aspect], ours[aspect])
 					}
 				}
@@ -191,9 +199,7 @@ func aspectsOf(t *testing.T, response *http.Response) map[string]string {
 	for _, name := range []string{"Date", "Content-Length", "sent X-Request-Id"} { // these differ between any two
 		delete(aspects, name)
 	}
-	if strings.Contains(aspects["sent path"], "uuid=") {
-		aspects["sent path"], _, _ = strings.Cut(aspects["sent path"], "uuid=")
-	}
+	aspects["sent path"], _, _ = strings.Cut(aspects["sent path"], "uuid=")
 	return aspects
 }
 

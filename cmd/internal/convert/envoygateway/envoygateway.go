@@ -171,7 +171,9 @@ func reportDefaults(n *convert.Notes) {
 		{"request timeout", "a response may take longer than 15 s, unless the rule has timeouts.request"},
 		{"X-Forwarded-For", "a client's own Forwarded, X-Real-IP and X-Forwarded-* headers are removed, unless " +
 			"clientIPDetection trusts it"},
-		{"Server", "responses say server: envoy, and have x-envoy-upstream-service-time"},
+		{"Server", "responses say server: envoy, and have x-envoy-upstream-service-time. Backends may get " +
+			"x-envoy-external-address, x-envoy-original-path and x-envoy-expected-rq-timeout-ms"},
+		{"replicas", "a Gateway has two Envoys instead of one. Each has its own local rate limits"},
 		{"underscores", "a header whose name has an underscore is removed; Envoy Gateway answers 400"},
 		{"backends", "connections time out after 5 s instead of 10 s, idle ones close after 1.5 s instead of an " +
 			"hour, and there is no limit of 1,024 requests or connections"},

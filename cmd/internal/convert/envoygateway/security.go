@@ -53,7 +53,7 @@ func cors(f field) Map {
 		"allowHeaders": f.at("allowHeaders").texts(), "exposeHeaders": f.at("exposeHeaders").texts(),
 		"allowCredentials": f.at("allowCredentials").take(), "maxAge": f.at("maxAge").seconds()})
 	f.different("each rule gets the filter CORS, and a rule that is added later needs it too. Without maxAge, " +
-		"preflights say 5 s")
+		"preflights say 5 s. Responses get Vary: Origin, and lists in headers have no spaces")
 	return out
 }
 
@@ -96,7 +96,8 @@ func (s *security) apiKey(f field) Map {
 	if f.at("sanitize").take() != true {
 		out["forwardCredentials"] = true
 	}
-	f.different("Bearer may precede the key only in Authorization, where it must. A 401 has another body")
+	f.different("Bearer may precede the key only in Authorization, where it must. A 401 has another body, and " +
+		"WWW-Authenticate")
 	return out
 }
 
@@ -137,6 +138,9 @@ func (c *converter) extAuth(s *security, f field) Map {
 		delete(s.externalAuth, "grpc")
 		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", compact(Map{"path": service.at("path").text(),
 			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").texts()})
+		if !service.at("headersToBackend").isSet() {
+			service.different("without headersToBackend, the backend gets all headers of the server's answer")
+		}
 	}
 	f.different("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil

@@ -50,7 +50,7 @@ func (c *converter) convertTraffic(o convert.Object) (*traffic, field) {
 			"maxRequests":        breaker.at("maxParallelRequests").take(),
 			"maxRetries":         breaker.at("maxParallelRetries").take()})})
 	spec.at("requestBuffer.limit").different("the body is limited but not buffered, so a backend may see its first " +
-		"part")
+		"part. A 413 has another body")
 	for _, name := range slices.Sorted(maps.Keys(t.spec)) { // one field that is out of range must not cost the others
 		alone := Map{name: t.spec[name], "targetRefs": []Map{convert.Target("Gateway", "any", "")}}
 		if !spec.at(sourceOf(name)).check("TrafficPolicy", alone) {
@@ -131,7 +131,8 @@ func compression(f field) (out []string) {
 		out = append(out, item.at("type").text())
 		item.at(strings.ToLower(item.at("type").peek())).take()
 	}
-	f.different("responses below 256 bytes are not compressed, and an ETag becomes weak instead of being removed")
+	f.different("responses below 256 bytes are not compressed, an ETag becomes weak instead of being " +
+		"removed, and backends get Accept-Encoding")
 	return out
 }
 
