@@ -4,6 +4,10 @@ import (
 	"context"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
@@ -25,5 +29,17 @@ func (s *Source) Read(ctx context.Context, ref member.Ref) (member.Object, error
 	if version == "" {
 		return nil, nil
 	}
-	return s.api.read(ctx, k, version, ref.Namespace, ref.Name)
+	list := k.list() // RBAC allows list and watch, but not get
+	err := s.api.typed[schema.GroupVersion{Group: k.group, Version: version}].Get().
+		NamespaceIfScoped(ref.Namespace, k.namespaced).Resource(k.resource).
+		Param("fieldSelector", "metadata.name="+fields.EscapeValue(ref.Name)).Do(ctx).Into(list)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", ref, err)
+	}
+	items, err := meta.ExtractList(list)
+	if len(items) == 0 {
+		return nil, err
+	}
+	o, _ := k.shape(items[0])
+	return o, nil
 }

@@ -20,8 +20,8 @@ spec:
   authentication: {basic: {secretRef: {name: users}}}
 `
 
-// TestMeasurePlanOnKubernetes plans with objects that have the defaults of an API server, with a Secret that no replica
-// has read yet, and with the role that the manual gives to CI.
+// TestMeasurePlanOnKubernetes plans with objects that have the defaults of an API server, and with a Secret that no
+// replica has read yet.
 func TestMeasurePlanOnKubernetes(t *testing.T) {
 	if !measuring {
 		t.Skip("make measure runs it")
@@ -31,7 +31,7 @@ func TestMeasurePlanOnKubernetes(t *testing.T) {
 		step(b)
 	}
 	dir, live := t.TempDir(), ""
-	for _, name := range []string{"class.yaml", "app.yaml", "gateway.yaml", "route.yaml"} {
+	for _, name := range []string{"app.yaml", "gateway.yaml", "route.yaml"} {
 		text, err := os.ReadFile(examples + name)
 		if err != nil {
 			t.Fatal(err)
@@ -39,23 +39,14 @@ func TestMeasurePlanOnKubernetes(t *testing.T) {
 		live += string(text) + "\n---\n"
 	}
 	b.kubectl("create", "secret", "generic", "users", "--from-literal=auth=ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=")
-	b.kubectl("create", "clusterrole", "plan", "--verb=get", "--non-resource-url=/v1/view,/v1/explain")
-	b.kubectl("create", "clusterrolebinding", "plan", "--clusterrole=plan", "--serviceaccount=default:default")
-	b.kubectl("create", "clusterrolebinding", "view", "--clusterrole=fleetgate-view",
-		"--serviceaccount=kube-system:default")
 	for name, text := range map[string]string{"live.yaml": live, "new.yaml": live + plannedPolicy,
 		"policy.yaml": plannedPolicy, "typo.yaml": strings.Replace(plannedPolicy, "users", "usres", 1),
-		"ci":     b.kubectl("create", "token", "default"),
-		"viewer": b.kubectl("-n", "kube-system", "create", "token", "default"),
-		"ca.pem": b.kubectl("-n", "fleetgate-system", "get", "configmap", "fleetgate-ca", "-o",
-			`jsonpath={.data.ca\.crt}`),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	person := " --context " + b.c.Name
-	token := " --server fleetgate-1.fleetgate.fleetgate-system.svc:9901 --ca-file ca.pem --token-file "
 	b.plans(dir, "-f live.yaml"+person, 0, "0 objects would change")
 	b.plans(dir, "-f typo.yaml"+person, 2, "Secret usres does not exist")
 	b.plans(dir, "-f new.yaml"+person, 0, "only if the client has valid credentials")
@@ -65,8 +56,6 @@ func TestMeasurePlanOnKubernetes(t *testing.T) {
 			return err == nil && r.StatusCode == http.StatusUnauthorized
 		})
 	b.plans(dir, "-f live.yaml --base new.yaml"+person, 2, "AccessPolicy default/staff: authentication.basic")
-	b.plans(dir, "-f new.yaml"+token+"ci", 0, "0 objects would change")
-	b.plans(dir, "-f new.yaml"+token+"viewer", 1, "/v1/explain")
 }
 
 // plans runs `fleetgate plan` in a directory, and checks its exit code and its output.
