@@ -110,6 +110,9 @@ func tellTheFuture(t *testing.T, steps int) {
 func (f *future) judgeAndApply(step int) {
 	log := ""
 	for _, request := range slices.Sorted(maps.Keys(f.answers)) {
+		if f.answers[request] == "closed" && !strings.Contains(f.repo.objects["Gateway"], "second") {
+			continue // a port that is never served would pass for that of a load balancer
+		}
 		method, address, _ := strings.Cut(request, " ")
 		u, _ := url.Parse(address)
 		log += fmt.Sprintf("[2026-01-01T00:00:00.000Z] 127.0.0.1 \"%s %s HTTP/1.1\" 200 - 1ms %s -> - -\n", method,
