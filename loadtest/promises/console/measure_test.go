@@ -42,7 +42,7 @@ type sized struct {
 // on changes with and without an open console.
 func TestMeasureConsole(t *testing.T) {
 	if os.Getenv("FLEETGATE_MEASURE") != "1" {
-		t.Skip("it takes a quarter of an hour: make measure runs it")
+		t.Skip("it takes half an hour or more: make measure runs it")
 	}
 	program := build(t)
 	small, large := startSized(t, program, 1_000), startSized(t, program, 100_000)
