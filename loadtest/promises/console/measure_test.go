@@ -83,6 +83,10 @@ func startSized(t *testing.T, program string, routes int) *sized {
 		for from := 0; from < routes/clusters; from += 500 {
 			var text strings.Builder
 			for i := from; i < min(from+500, routes/clusters); i++ {
+				if c == 0 && i == 1 { // the one that changes; one more would exceed the limit of a namespace
+					save(t, dirs[c], "changing.yaml", route("changing", to("web")))
+					continue
+				}
 				service := map[bool]string{true: "missing", false: "web"}[i%brokenEach == 0]
 				text.WriteString(route(fmt.Sprintf("app-%d", i), to(service)))
 			}
