@@ -140,10 +140,11 @@ func ClusterName(k Key) string { return Join(k.Cluster, k.Namespace) + "/" + k.N
 
 // SplitName reverses Join for three parts.
 func SplitName(joined string) (cluster, namespace, name string) {
-	r := strings.NewReplacer("%2F", "/", "%25", "%")
 	parts := strings.Split(joined, "/")
 	if len(parts) != 3 {
 		return "", "", joined
 	}
-	return r.Replace(parts[0]), r.Replace(parts[1]), r.Replace(parts[2])
+	return unescapeName.Replace(parts[0]), unescapeName.Replace(parts[1]), unescapeName.Replace(parts[2])
 }
+
+var unescapeName = strings.NewReplacer("%2F", "/", "%25", "%")
