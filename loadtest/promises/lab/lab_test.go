@@ -183,6 +183,7 @@ func firstLab(t *testing.T, b bench) {
 		{"a GatewayClass is accepted and described as such", acceptsClass},
 		{"a Gateway gets an address and is programmed", programs},
 		{"curl of the address returns the welcome page", serves},
+		{"the console has the permissions of its user", opensConsole},
 		{"policies say whether they are enforced", showsPolicies},
 		{"kubectl edit moves the port", movesPort},
 		{"a split is 90 to 10", splits},
