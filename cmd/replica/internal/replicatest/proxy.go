@@ -48,8 +48,8 @@ func Asks(t *testing.T, s *xds.Server, ty resource.Type,
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan error, 1)
-	go func() { done <- s.Serve(ctx, lis, nil) }()
+	done := make(chan struct{})
+	go func() { _ = s.Serve(ctx, lis, nil); close(done) }()
 	conn, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)

@@ -42,7 +42,7 @@ func TestProxiesGetNothingOfAHalfReadCluster(t *testing.T) {
 // After a restart, nothing is served for a Gateway whose record cannot be read. Its proxies keep their configuration
 // until the record is readable.
 func TestProxiesKeepAGatewayThatCannotBeRead(t *testing.T) {
-	c, p := bootstrapped(t)
+	c, _ := bootstrapped(t)
 	c.Put(replicatest.GatewayWith("8080"))
 	c.Swept()
 	gateway := gatewayKey(replicatest.Cluster, "default", "gw")
@@ -50,7 +50,7 @@ func TestProxiesKeepAGatewayThatCannotBeRead(t *testing.T) {
 		c.Propose(store.Op{Key: gateway, Content: &store.Content{Hash: fmt.Sprint(c.Seq),
 			Payload: []byte{0xff, byte(c.Seq)}}})
 	}
-	p = newPipeline(t, c)
+	p := newPipeline(t, c)
 	if err := p.rebuild(); err != nil {
 		t.Fatal(err)
 	}
