@@ -101,9 +101,9 @@ func TestMeasurePlan(t *testing.T) {
 	}
 	row(t, "no plan", "the replica's peak memory: %s", f.peakMemory())
 	saveIn(t, f.scratch, "new.yaml", routes(1, "two"))
-	timed("plan, 1 of 10,000 routes", "1 object would change, and 1 of")
+	timed("plan, 1 of 10,000 routes", "1 object would change, and 2 of") // a sample for each port
 	saveIn(t, f.scratch, "new.yaml", routes(10_000, "two"))
-	timed("plan, all 10,000 routes", "10000 objects would change, and 10000 of")
+	timed("plan, all 10,000 routes", "10000 objects would change, and 20000 of")
 	saveIn(t, f.scratch, "new.yaml", routes(100, "two"))
 	small := timed("replay, 100,000 lines", "1000 of 100000 requests", "--replay", f.writeLog(100_000))
 	log := f.writeLog(1_000_000)

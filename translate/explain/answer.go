@@ -30,9 +30,11 @@ type Answer struct {
 	Others   []string
 	Outcomes []Outcome
 	Requires []Requirement
-	Policies []Policy // from the Gateway to the rule, and then those of the backends
-	Notes    []string
-	Index    uint64 // highest log index of the resources that the answer is based on
+	// Authorizers identifies the settings of the rule's ExternalAuth filters, "" = it has none.
+	Authorizers string
+	Policies    []Policy // from the Gateway to the rule, and then those of the backends
+	Notes       []string
+	Index       uint64 // highest log index of the resources that the answer is based on
 }
 
 // Action is what Envoy does.

@@ -13,6 +13,7 @@ import (
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -142,8 +143,10 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 		return &Outcome{Action: Respond, Status: 403, Reason: why}
 	}
 	before, after := t.served(from.key).StepsOf(from.rule)
-	if unpack[compositev3.CompositePerRoute](r.TypedPerFilterConfig[envoy.RouteSlot(before+after)]) != nil {
+	slot := func(i int) *anypb.Any { return r.TypedPerFilterConfig[envoy.RouteSlot(i)] }
+	for i := before; unpack[compositev3.CompositePerRoute](slot(i+after)) != nil; i++ {
 		t.require(Authorization) // the rule has more slots than its policies take
+		t.answer.Authorizers += string(slot(i).GetValue())
 	}
 	return nil
 }

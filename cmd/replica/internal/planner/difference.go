@@ -23,6 +23,9 @@ func differences(a, b explain.Answer) (settings []string, differs bool) {
 	if a.Route != "" && b.Route != "" {
 		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a, b))
 	}
+	if asksOtherwise(a, b) {
+		settings = append(settings, "ExternalAuth")
+	}
 	if !slices.EqualFunc(a.Outcomes, b.Outcomes, func(x, y explain.Outcome) bool { return x.Body == y.Body }) {
 		settings = append(settings, "body")
 	}

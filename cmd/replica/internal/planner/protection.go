@@ -3,6 +3,7 @@ package planner
 import (
 	"fmt"
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -12,14 +13,19 @@ import (
 )
 
 // findLosses lists the checks that a request has to pass before the change, but not after it.
-func (c *comparison) findLosses(before, after explain.Answer, r plan.Request) {
+func (c *comparison) findLosses(gateway record.Key, before, after explain.Answer, r plan.Request) {
 	route := objectOf(after.Route)
 	// The requests of a deleted route may fall to one that has always been open, and that serves something else.
 	fallsThrough := route != objectOf(before.Route) && !c.changed[route] && !shareBackend(before, after)
 	if fallsThrough || !slices.ContainsFunc(after.Outcomes, serves) {
 		return
 	}
-	for _, lost := range slices.Concat(lostSettings(before, after), lostRequirements(before, after)) {
+	losses := slices.Concat(lostSettings(before, after), lostRequirements(before, after))
+	if slices.Contains(before.Requires, explain.AllowedAddress) &&
+		!reflect.DeepEqual(c.before.edge(gateway), c.after.edge(gateway)) {
+		losses = append(losses, "the way in which the client's address is determined")
+	}
+	for _, lost := range losses {
 		if c.isNew([2]string{route, lost}) {
 			c.result.Protection.Add(plan.Loss{Route: route, Lost: lost, Request: r})
 		}
@@ -45,7 +51,28 @@ func lostRequirements(before, after explain.Answer) (out []string) {
 			out = append(out, name)
 		}
 	}
+	if asksOtherwise(before, after) {
+		out = append(out, "the settings of external authorization")
+	}
+	if o := before.Outcomes; len(o) == 1 && (o[0].Status == 401 || o[0].Status == 403) &&
+		!slices.ContainsFunc(before.Policies, func(p explain.Policy) bool { return p.Kind == record.AccessPolicy }) {
+		out = append(out, fmt.Sprint("the fixed response ", o[0].Status))
+	}
 	return out
+}
+
+// asksOtherwise reports whether two answers have ExternalAuth filters with different settings.
+func asksOtherwise(a, b explain.Answer) bool {
+	return a.Authorizers != "" && b.Authorizers != "" && a.Authorizers != b.Authorizers
+}
+
+// edge returns what a Gateway trusts to name its clients, nil = nothing.
+func (s side) edge(gateway record.Key) *record.Edge {
+	served, _ := s.InEffect(fleetOf(gateway), gateway)
+	if g, ok := served.Value.(*record.Gateway); ok && g.Infrastructure != nil {
+		return g.Infrastructure.Edge
+	}
+	return nil
 }
 
 // lostSettings describes the settings of AccessPolicies that no setting after the change is as strict as.

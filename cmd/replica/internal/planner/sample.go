@@ -49,7 +49,7 @@ func (c *comparison) compareSample(at port, p explain.Probe, request plan.Reques
 		return err
 	}
 	c.findContests(at, before, after, request)
-	c.findLosses(before, after, request)
+	c.findLosses(at.gateway, before, after, request)
 	if list {
 		c.result.Counts.Compared++
 		if settings, differs := differences(before, after); differs {
