@@ -54,14 +54,20 @@ func (s *server) matchOf(l *location, textual bool) Map {
 		return nil
 	case l.exact:
 		return pathMatch("Exact", l.path)
+	}
+	bare := strings.TrimSuffix(l.path, "/")
+	_, taken := s.byKey[locationKey{path: bare}]
+	redirects := strings.HasSuffix(l.written, "/") && !taken // so the bare path must not fall to a route that is open
+	if redirects {
+		l.ingress.notes.Different("path "+s.host+l.written, "it also serves "+bare+", which nginx redirects to it")
+	}
+	switch {
+	case textual && redirects:
+		return pathMatch("RegularExpression", regexp.QuoteMeta(escaped(bare))+"(/.*)?")
 	case textual:
 		return pathMatch("RegularExpression", regexp.QuoteMeta(escaped(l.path))+".*")
 	}
-	if strings.HasSuffix(l.written, "/") {
-		l.ingress.notes.Different("path "+s.host+l.written, "it also serves "+strings.TrimSuffix(l.path, "/")+
-			", which nginx redirects to it")
-	}
-	return pathMatch("PathPrefix", strings.TrimSuffix(l.path, "/"))
+	return pathMatch("PathPrefix", bare)
 }
 
 // expressionOf returns the match for nginx's `location ~* "^PATH"`.
