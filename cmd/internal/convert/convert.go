@@ -64,6 +64,10 @@ func Run(in *Input, o Options, origins ...Origin) (*Result, error) {
 	for _, file := range in.encrypted {
 		out.AboutText(file).NotConverted("", "git-crypt has locked it. Unlock it, unless it has only Secrets")
 	}
+	if releases := in.All("helm.toolkit.fluxcd.io", "HelmRelease"); len(releases) > 0 {
+		out.AboutText("HelmReleases").NotConverted("", fmt.Sprintf("the input has %d, and what their charts create is "+
+			"unknown. Convert the cluster with --context", len(releases)))
+	}
 	for _, origin := range origins {
 		if err := origin.Convert(in, o, out); err != nil {
 			return nil, fmt.Errorf("converting from %s: %w", origin.Name, err)

@@ -76,7 +76,7 @@ func (in *Input) Get(group, kind, namespace, name string) (Object, bool) {
 // FromFiles reads the objects of some kinds. namespace is that of objects that get no other. It fails if a manifest
 // cannot be parsed, because that one may restrict access to the others.
 func FromFiles(files gitops.Files, namespace string, kinds []Kind) (*Input, error) {
-	var names []string
+	names := []string{"HelmRelease"} // see Run
 	for _, k := range kinds {
 		names = append(names, k.Name)
 	}

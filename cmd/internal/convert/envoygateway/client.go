@@ -38,6 +38,7 @@ func (c *converter) convertClient(o convert.Object) (*client, field) {
 			"idle":             timeout.at("idleTimeout").text(),
 			"streamIdle":       timeout.at("streamIdleTimeout").text(),
 			"maxConnectionAge": spec.at("connection.connectionLimit.maxConnectionDuration").text()})})
+	keepalive.different(keepaliveDefaults)
 	spec.at("connection.connectionLimit.value").different("it limits all listeners of an Envoy together")
 	spec.at("connection.maxAcceptPerSocketEvent").ignore("1")
 	spec.at("headers.disableRateLimitHeaders").needless("there are no such headers")

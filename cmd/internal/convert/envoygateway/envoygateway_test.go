@@ -139,6 +139,13 @@ func TestRouteOfAnUnknownGatewayDenies(t *testing.T) {
 	}
 }
 
+func TestChartsMakeAConversionIncomplete(t *testing.T) {
+	const release = "---\napiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: shop}\n"
+	if !converted(t, served).Complete() || converted(t, served+release).Complete() {
+		t.Error("want a complete conversion without the HelmRelease, and none with it")
+	}
+}
+
 // TestRulesOfAddresses compares the lists of an AccessPolicy with the first rule that matches.
 func TestRulesOfAddresses(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))

@@ -20,6 +20,8 @@ type traffic struct {
 	limits []Map // the rateLimits of an AccessPolicy
 }
 
+const keepaliveDefaults = "what it leaves out has Fleetgate's default: 4 probes, 30 s apart, after 2 minutes"
+
 // switchedOff has, for each field of a TrafficPolicy, the value that undoes a less specific policy.
 var switchedOff = Map{"maxRequestBody": 0, "compression": []any{}, "errorPages": []any{}, "upgrades": []any{},
 	"streamIdleTimeout": "5m", "connectTimeout": "5s", "connectionIdleTimeout": "1500ms", "proxyProtocol": "None",
@@ -49,6 +51,7 @@ func (c *converter) convertTraffic(o convert.Object) (*traffic, field) {
 			"maxPendingRequests": breaker.at("maxPendingRequests").take(),
 			"maxRequests":        breaker.at("maxParallelRequests").take(),
 			"maxRetries":         breaker.at("maxParallelRetries").take()})})
+	keepalive.different(keepaliveDefaults)
 	spec.at("requestBuffer.limit").different("the body is limited but not buffered, so a backend may see its first " +
 		"part. A 413 has another body")
 	for _, name := range slices.Sorted(maps.Keys(t.spec)) { // one field that is out of range must not cost the others
@@ -209,6 +212,7 @@ func retry(f field) Map {
 	if codes != nil {
 		out["codes"] = slices.Compact(codes)
 	}
+	f.at("retryOn.triggers").different("they become codes. A reset is retried only with perRetry.timeout")
 	f.at("perRetry.backOff.maxInterval").different("the longest pause is ten times the first")
 	f.different("each rule gets the field retry, which retries its codes and failed connections, but no gRPC status")
 	return out
