@@ -78,6 +78,9 @@ func Gateway(s assemble.GatewayStatus, r FleetAddresses, c Convergence, now meta
 		reason, message = string(gatewayv1.GatewayReasonInvalid), "the Gateway is not accepted, or has no listener "+
 			"that can be served; see its condition Accepted and the listeners' conditions"
 	}
+	if s.Rejected {
+		reason, message = "Rejected", s.Pending
+	}
 	if reason != "" { // takes precedence over the proxies
 		programmed.Status, programmed.Reason, programmed.Message = metav1.ConditionFalse, reason, message
 	}

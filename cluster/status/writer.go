@@ -408,8 +408,8 @@ func (w *Writer) gateway(k record.Key) (composed, bool) {
 	s, ok := w.State.Gateway(k)
 	fleet := record.FleetName(k.Cluster, k.Namespace, k.Name)
 	c := w.State.Converged(fleet, s.Index, k)
-	out := composed{object: s.Object, rejected: c.Rejected != "", build: func(present []byte, now metav1.Time) (any,
-		error) {
+	rejected := s.Rejected || c.Rejected != ""
+	out := composed{object: s.Object, rejected: rejected, build: func(present []byte, now metav1.Time) (any, error) {
 		var p gatewayv1.GatewayStatus
 		err := json.Unmarshal(present, &p)
 		return Gateway(s, w.State.Addresses(k), c, now, p), err

@@ -85,6 +85,7 @@ type GatewayStatus struct {
 	// accepted.
 	Valid      bool
 	Pending    string // why the newest content is not live, "" = it is; all other fields describe the live content
+	Rejected   bool   // proxies rejected the newest content; Object is then that content's, which gets the status
 	Conditions []metav1.Condition
 	Listeners  []gatewayv1.ListenerStatus
 	// AttachedListenerSets counts the accepted ListenerSets.

@@ -603,6 +603,9 @@ func TestRejectedGatewayHasAProblem(t *testing.T) {
 	if got := answer(routeConfig(t, s, "c/infra/gw/80"), "x", "/", nil); got != "HTTPRoute/a/r/0/0" {
 		t.Errorf("the previous listeners do not serve: %s", got)
 	}
+	if g, _ := s.GatewayStatus(theGateway); !g.Rejected || !strings.Contains(g.Pending, "previous version") {
+		t.Errorf("the status hides the rejection: %+v", g)
+	}
 }
 
 // TestRouteWithoutRulesCanGo: the host of such a route has nothing to serve and is not kept, but the route can still be

@@ -329,3 +329,12 @@ func liveAs[T any](e *entry) *T {
 	v, _ := e.live.value.(*T)
 	return v
 }
+
+// rejectedAs returns the newest content of an entry if proxies have rejected it, and otherwise nil.
+func rejectedAs[T any](e *entry) *T {
+	if e == nil || !e.live.rejected {
+		return nil
+	}
+	v, _ := e.cur.value.(*T)
+	return v
+}

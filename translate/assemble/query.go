@@ -21,7 +21,15 @@ func (s *State) GatewayStatus(k record.Key) (GatewayStatus, bool) {
 	if f == nil {
 		return s.unusableGateway(k)
 	}
-	return gatewayStatus(f.gateway), true
+	out := gatewayStatus(f.gateway)
+	if newest := rejectedAs[record.Gateway](s.entries[k]); newest != nil {
+		out.Object, out.Rejected = newest.Object, true
+		observe(newest.Object, out.Conditions)
+		for _, l := range out.Listeners {
+			observe(newest.Object, l.Conditions)
+		}
+	}
+	return out, true
 }
 
 // RouteStatus returns the status of a route, whether or not a managed Gateway accepts it.
@@ -156,7 +164,7 @@ func (s *State) ListenerSetStatus(k record.Key) (ListenerSetStatus, bool) {
 			continue
 		}
 		if set := f.gateway.setsByKey[k]; set != nil {
-			return listenerSetStatus(f.gateway, set), true
+			return withRejection(listenerSetStatus(f.gateway, set), rejectedAs[record.ListenerSet](e)), true
 		}
 	}
 	return ListenerSetStatus{}, false

@@ -202,6 +202,29 @@ func listenerSetStatus(g *gateway, set *listenerSet) ListenerSetStatus {
 	return out
 }
 
+// withRejection makes the status of a ListenerSet say that its newest version is rejected, unless that is nil.
+func withRejection(s ListenerSetStatus, newest *record.ListenerSet) ListenerSetStatus {
+	if newest == nil {
+		return s
+	}
+	if s.Object = newest.Object; s.Valid {
+		s.Conditions = append(s.Conditions,
+			condition(string(gatewayv1.ListenerSetConditionProgrammed), false, "Rejected", s.Pending, 0))
+	}
+	observe(s.Object, s.Conditions)
+	for _, l := range s.Listeners {
+		observe(s.Object, l.Conditions)
+	}
+	return s
+}
+
+// observe makes conditions about the served version of an object part of the status of a newer one.
+func observe(newest record.Object, conditions []metav1.Condition) {
+	for i := range conditions {
+		conditions[i].ObservedGeneration = newest.Generation
+	}
+}
+
 func (l *listener) facts() ListenerFacts {
 	return ListenerFacts{Port: l.Port, Protocol: l.Protocol, Hostname: l.hostname}
 }
