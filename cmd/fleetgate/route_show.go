@@ -107,7 +107,7 @@ func describeRoute(a *replicaClient, g api.Graph) {
 		a.line(1, "file %s", r.Where)
 	}
 	if r.RolledBack != "" {
-		a.line(1, "rolled back: %s", r.RolledBack)
+		a.line(1, "rolled back: %s", strings.TrimPrefix(r.RolledBack, "rolled back: "))
 	}
 	for _, p := range r.Parents {
 		a.line(1, "parent %s", p.Parent)
