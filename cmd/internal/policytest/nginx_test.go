@@ -60,7 +60,7 @@ var pathCases = []ingressCase{
 	{name: "textual", paths: []string{anyPath + "/a one", "Prefix /a/b two", "Prefix / web"}, asks: []string{
 		"200|backend: one <- GET /ax", "200|backend: two <- GET /a/b", "200|backend: two <- GET /a/b/c",
 		"200|backend: one <- GET /a/bc", "200|!backend: <- GET /b"}},
-	{name: "bare", paths: []string{anyPath + "/a one", "Prefix /staff/ two", "Prefix / web"}, asks: []string{
+	{name: "ends", paths: []string{anyPath + "/a one", "Prefix /staff/ two", "Prefix / web"}, asks: []string{
 		"200|backend: two <- GET /staff", "200|backend: two <- GET /staff/a", "200|!backend: <- GET /staffs"}},
 	{name: "regex", with: annotated{"use-regex": "true"}, paths: []string{anyPath + "/foo/bar/[A-Z0-9]{3} one"},
 		also: []ingressCase{{paths: []string{"Exact /foo/bar/bar two", "Exact /exact two"}}},
