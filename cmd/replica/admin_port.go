@@ -60,7 +60,7 @@ func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
 	return users, r.peers.PublicServerConfig("h2", "http/1.1"), nil
 }
 
-// openAdmin gives the admin port its endpoints, once this replica has its state.
+// openAdmin registers the endpoints of the admin port, once the replica's state is loaded.
 func (r *replica) openAdmin(port *admin.Server) {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: r.liveness}

@@ -102,7 +102,7 @@ func (n *Notes) NoEffect(field, why string) { n.Record(field, NoEffect, why) }
 // NotConverted records that a field is lost, and what the user can do.
 func (n *Notes) NotConverted(field, remedy string) { n.Record(field, NotConverted, remedy) }
 
-// Deny adds an AccessPolicy that admits nobody. Without targets, it applies to the rules that name it.
+// Deny adds an AccessPolicy that refuses all requests. Without targets, it applies to the rules that name it.
 func (n *Notes) Deny(namespace, name, why string, targets ...Map) {
 	spec := Map{"addresses": Map{"deny": []string{"0.0.0.0/0", "::/0"}}}
 	if len(targets) > 0 {

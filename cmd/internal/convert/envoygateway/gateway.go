@@ -135,7 +135,7 @@ func (c *converter) repoint(n *convert.Notes, reference any, namespace string) (
 	return "the policies of " + target.String() + " are unknown"
 }
 
-// completeGateway gives the spec of a Gateway's copy what the ClientTrafficPolicies say.
+// completeGateway applies the ClientTrafficPolicies to the spec of a Gateway's copy.
 func (c *converter) completeGateway(g *parent, spec Map) {
 	n := c.out.About(g.Object)
 	infrastructure, _ := spec["infrastructure"].(Map)

@@ -81,7 +81,7 @@ func isForSolver(annotation string) bool {
 		strings.HasPrefix(annotation, "acme.cert-manager.io/http01-ingress-")
 }
 
-// reportTools gives the verdicts on the annotations of cert-manager and external-dns.
+// reportTools records verdicts for the annotations of cert-manager and external-dns.
 func (ing *ingress) reportTools() {
 	mixed := slices.ContainsFunc(ing.servers, func(s *server) bool { return s.gateway.mixedTargets })
 	for _, key := range slices.Sorted(maps.Keys(ing.annotationsFor(certManager, externalDNS))) {

@@ -18,7 +18,7 @@ import (
 type Inspector struct {
 	Store   *store.Store
 	Serving Serving
-	// Liveness tells when changes were live; nil = nobody does.
+	// Liveness reports when changes went live; nil = that is unknown.
 	Liveness func(context.Context, []propagation.Change) []api.Liveness
 }
 

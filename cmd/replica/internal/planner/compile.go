@@ -79,7 +79,7 @@ func (c *change) liveEvents(namespaces map[string]bool, everywhere bool) (out []
 	return out
 }
 
-// readMissing gives the compiler the objects that visited records need, and that the replica has not read.
+// readMissing fetches and compiles the objects that visited records need but the replica has not cached.
 func (c *change) readMissing(ctx context.Context, compiler *translate.Compiler, visited map[record.Key]bool) error {
 	var unread []event.Ref
 	for total := 0; c.Read != nil && ctx.Err() == nil; {
