@@ -14,7 +14,7 @@ import (
 )
 
 // envoyVersion is the version of Envoy that resources are generated for and tested with.
-const envoyVersion = "1.40.0"
+const envoyVersion = "1.40.2"
 
 // versionPatience is how long `fleetgate version` waits for the replicas, unless --timeout is set.
 const versionPatience = 2 * time.Second

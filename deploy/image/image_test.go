@@ -70,7 +70,7 @@ func TestTheSameBytesTwice(t *testing.T) {
 		version = string(commit[:12])
 	}
 	for want, args := range map[string][]string{version: {config.Entrypoint[0], "version", "--client"},
-		"1.40.0": {"/usr/local/bin/envoy", "--version"}} {
+		"1.40.2": {"/usr/local/bin/envoy", "--version"}} {
 		// A user namespace, so that an ordinary user can change the root.
 		args = append([]string{"--map-root-user", "chroot", root}, args...)
 		out, err := exec.Command("unshare", args...).CombinedOutput()
