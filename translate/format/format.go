@@ -60,8 +60,16 @@ const (
 	RouteMetrics = 5
 	// Timing lets the log say when a change was received and when it was proposed.
 	Timing = 5
+	// NamedAuthHeaders makes ExternalAuth copy only the headers that allowedResponseHeaders names.
+	NamedAuthHeaders = 6
+	// Servers gives the servers that Envoy calls by itself backends of their own.
+	Servers = 6
+	// RedirectFirst lets a redirect to HTTPS answer before a login.
+	RedirectFirst = 6
+	// SharedPorts keeps one tenant from taking a port from the others, and from making it expensive.
+	SharedPorts = 6
 	// Newest is the highest level that this build supports.
-	Newest = 5
+	Newest = 6
 )
 
 // Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.
