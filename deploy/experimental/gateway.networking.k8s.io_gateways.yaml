@@ -3,7 +3,7 @@ kind: CustomResourceDefinition
 metadata:
   annotations:
     api-approved.kubernetes.io: https://github.com/kubernetes-sigs/gateway-api/pull/5371
-    gateway.networking.k8s.io/bundle-version: v1.7.0
+    gateway.networking.k8s.io/bundle-version: v1.7.1
     gateway.networking.k8s.io/channel: experimental
   name: gateways.gateway.networking.k8s.io
 spec:
@@ -888,9 +888,8 @@ spec:
                                       to be.
 
                                       It is expected that implementations will buffer the request body up to
-                                      `forwardBody.maxSize` bytes. Bodies over that size must be rejected with a
-                                      4xx series error (413 or 403 are common examples), and fail processing
-                                      of the filter.
+                                      `forwardBody.maxSize` bytes. Bodies over that size must be rejected with
+                                      a 413 status code, and fail processing of the filter.
 
                                       If unset, or `forwardBody.maxSize` is set to `0`, then the body will not
                                       be forwarded.
@@ -901,15 +900,10 @@ spec:
                                         description: |-
                                           MaxSize specifies how large in bytes the largest body that will be buffered
                                           and sent to the authorization server. If the body size is larger than
-                                          `maxSize`, then the body sent to the authorization server must be
-                                          truncated to `maxSize` bytes.
+                                          `maxSize`, then the request must be rejected with a 413 status code,
+                                          and fail processing of the filter.
 
-                                          Experimental note: This behavior needs to be checked against
-                                          various dataplanes; it may need to be changed.
-                                          See https://github.com/kubernetes-sigs/gateway-api/pull/4001#discussion_r2291405746
-                                          for more.
-
-                                          If 0, the body will not be sent to the authorization server.
+                                          If unset, or set to 0, the body will not be sent to the authorization server.
                                         format: int32
                                         minimum: 0
                                         type: integer
@@ -976,11 +970,32 @@ spec:
                                         x-kubernetes-list-type: set
                                       allowedResponseHeaders:
                                         description: |-
-                                          AllowedResponseHeaders specifies what headers from the authorization response
-                                          will be copied into the request to the backend.
+                                          AllowedResponseHeaders specifies which headers from the authorization
+                                          response will be copied into the request to the backend.
 
-                                          If this list is empty, then all headers from the authorization server
-                                          except Authority or Host must be copied.
+                                          If this list is empty, then no headers are to be copied from the
+                                          authorization response.
+
+                                          In order to prevent request smuggling, configuration MUST be rejected if
+                                          any of the following control headers are listed:
+                                          * `Content-Length`
+                                          * `Transfer-Encoding`
+                                          * `TE`
+                                          * `Connection`
+                                          * `Keep-Alive`
+                                          * `Upgrade`
+                                          * `Proxy-Connection`
+                                          * `Trailer`
+                                          * `HTTP2-Settings`
+                                          * `Expect`
+                                          * `Host`
+                                          * `Authority`
+                                          * `:authority`
+                                          * `Proxy-Authenticate`
+                                          * `Proxy-Authorization`
+
+                                          Headers named by the authorization response's `Connection` header
+                                          MUST also be rejected.
                                         items:
                                           type: string
                                         maxItems: 64
@@ -2982,9 +2997,8 @@ spec:
                                       to be.
 
                                       It is expected that implementations will buffer the request body up to
-                                      `forwardBody.maxSize` bytes. Bodies over that size must be rejected with a
-                                      4xx series error (413 or 403 are common examples), and fail processing
-                                      of the filter.
+                                      `forwardBody.maxSize` bytes. Bodies over that size must be rejected with
+                                      a 413 status code, and fail processing of the filter.
 
                                       If unset, or `forwardBody.maxSize` is set to `0`, then the body will not
                                       be forwarded.
@@ -2995,15 +3009,10 @@ spec:
                                         description: |-
                                           MaxSize specifies how large in bytes the largest body that will be buffered
                                           and sent to the authorization server. If the body size is larger than
-                                          `maxSize`, then the body sent to the authorization server must be
-                                          truncated to `maxSize` bytes.
+                                          `maxSize`, then the request must be rejected with a 413 status code,
+                                          and fail processing of the filter.
 
-                                          Experimental note: This behavior needs to be checked against
-                                          various dataplanes; it may need to be changed.
-                                          See https://github.com/kubernetes-sigs/gateway-api/pull/4001#discussion_r2291405746
-                                          for more.
-
-                                          If 0, the body will not be sent to the authorization server.
+                                          If unset, or set to 0, the body will not be sent to the authorization server.
                                         format: int32
                                         minimum: 0
                                         type: integer
@@ -3070,11 +3079,32 @@ spec:
                                         x-kubernetes-list-type: set
                                       allowedResponseHeaders:
                                         description: |-
-                                          AllowedResponseHeaders specifies what headers from the authorization response
-                                          will be copied into the request to the backend.
+                                          AllowedResponseHeaders specifies which headers from the authorization
+                                          response will be copied into the request to the backend.
 
-                                          If this list is empty, then all headers from the authorization server
-                                          except Authority or Host must be copied.
+                                          If this list is empty, then no headers are to be copied from the
+                                          authorization response.
+
+                                          In order to prevent request smuggling, configuration MUST be rejected if
+                                          any of the following control headers are listed:
+                                          * `Content-Length`
+                                          * `Transfer-Encoding`
+                                          * `TE`
+                                          * `Connection`
+                                          * `Keep-Alive`
+                                          * `Upgrade`
+                                          * `Proxy-Connection`
+                                          * `Trailer`
+                                          * `HTTP2-Settings`
+                                          * `Expect`
+                                          * `Host`
+                                          * `Authority`
+                                          * `:authority`
+                                          * `Proxy-Authenticate`
+                                          * `Proxy-Authorization`
+
+                                          Headers named by the authorization response's `Connection` header
+                                          MUST also be rejected.
                                         items:
                                           type: string
                                         maxItems: 64
