@@ -40,3 +40,25 @@ type FinishRequest struct {
 	// Force raises the level although edge replicas or proxies are behind. Replicas always hold it back.
 	Force bool `json:"force,omitempty"`
 }
+
+// ComingChange is a change of behaviour that comes when an upgrade is finished. GET /v1/upgrade/changes returns those
+// that affect any object.
+type ComingChange struct {
+	Level   int              `json:"level"`   // the format level from which it applies
+	What    string           `json:"what"`    // what changes, and what to do before
+	Total   int              `json:"total"`   // the number of affected objects, at least 1
+	Objects []AffectedObject `json:"objects"` // the first 1,000 of them
+}
+
+// AffectedObject is an object of a member cluster that a ComingChange affects.
+type AffectedObject struct {
+	Cluster   string `json:"cluster"`
+	Kind      string `json:"kind"`
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+}
+
+// String names the object in one line.
+func (o AffectedObject) String() string {
+	return oneLine(fmt.Sprintf("%s %s/%s of cluster %s", o.Kind, o.Namespace, o.Name, o.Cluster))
+}

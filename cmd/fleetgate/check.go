@@ -21,6 +21,8 @@ type checkList struct {
 	Kind       string           `json:"kind"`   // CheckList
 	Before     string           `json:"before"` // installation or upgrade
 	Items      []api.CheckPoint `json:"items"`
+	// Changes come with `fleetgate upgrade finish`.
+	Changes []api.ComingChange `json:"changes,omitempty"`
 }
 
 // newCheckCommand returns `fleetgate check`.
@@ -30,7 +32,8 @@ func newCheckCommand(a *replicaClient) *cobra.Command {
 		Long: "Check a cluster before an installation: the versions of Kubernetes and of the Gateway API, its\n" +
 			"storage, and your permissions. If Fleetgate is installed there, check that an upgrade to the release\n" +
 			"of this program can begin. Nothing is changed. The default is the cluster of the current context.\n" +
-			"With --server, or beside fleetgate dev, only the replicas are checked.\n\n" +
+			"With --server, or beside fleetgate dev, only the replicas are checked. Once they run this release,\n" +
+			"it also names the objects that are answered differently after fleetgate upgrade finish.\n\n" +
 			"Exit code 2 means that a check failed.",
 		Example: "  fleetgate --context home check\n  fleetgate --context home check --storage-class fast -o json",
 		Args:    cobra.NoArgs}
@@ -44,6 +47,9 @@ func newCheckCommand(a *replicaClient) *cobra.Command {
 		}
 		if err := printList(a.out, output, found, checkTable(found.Items), ""); err != nil {
 			return err
+		}
+		if output == "" {
+			printChanges(a.out, found.Changes)
 		}
 		if slices.ContainsFunc(found.Items, func(p api.CheckPoint) bool { return !p.OK }) {
 			return fmt.Errorf("%w: fix them before the %s", errFindings, found.Before)
@@ -79,8 +85,9 @@ func (a *replicaClient) check(ctx context.Context, storageClass string) (checkLi
 		found.Items = append(found.Items, checkPoint("replicas", false, err.Error(), "get them to answer"))
 		return found, nil
 	}
+	found.Changes, err = a.comingChanges(ctx, v.Format, searchTimeout)
 	found.Items = append(found.Items, checkReplicas(v), checkLevel(v), checkMembers(v), checkProxies(v),
-		a.checkKeys(ctx))
+		a.checkKeys(ctx), checkChanges(found.Changes, err))
 	return found, nil
 }
 

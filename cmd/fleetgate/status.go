@@ -38,7 +38,7 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 		if err != nil && !errors.Is(err, errNotYet) {
 			return err
 		}
-		if err := printStatus(a, f.format, report); err != nil {
+		if err := printStatus(cmd.Context(), a, f.format, report); err != nil {
 			return err
 		}
 		return verdict(report)
@@ -61,7 +61,7 @@ func verdict(r api.Status) error {
 	}
 }
 
-func printStatus(a *replicaClient, format string, r api.Status) error {
+func printStatus(ctx context.Context, a *replicaClient, format string, r api.Status) error {
 	if format != "" {
 		return printList(a.out, format, r, &table.Table{}, "")
 	}
@@ -87,6 +87,6 @@ func printStatus(a *replicaClient, format string, r api.Status) error {
 	for _, n := range r.Notices {
 		_, _ = fmt.Fprintln(a.out, "notice: "+n)
 	}
-	printUnfinishedUpgrade(a.out, r.Format)
+	a.printUnfinishedUpgrade(ctx, r.Format)
 	return nil
 }

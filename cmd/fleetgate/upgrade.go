@@ -31,7 +31,8 @@ func newUpgradeStatus(a *replicaClient) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{Use: "status", Short: "Show the format level, and who holds it back", Args: cobra.NoArgs,
 		Long: "Show the group's format level, and the replicas, edge replicas and proxies that do not support the\n" +
-			"newest one. The exit code is 2 if there are any.",
+			"newest one. The exit code is 2 if there are any. It also names the objects that are answered\n" +
+			"differently once the upgrade is finished.",
 		Example: "  fleetgate upgrade status --timeout 30m"}
 	addFormat(cmd, &format, "json, yaml")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait until all support the newest level")
@@ -40,14 +41,20 @@ func newUpgradeStatus(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		changes, err := a.changesOfFinish(cmd.Context(), f)
+		if err != nil {
+			return err
+		}
 		if format != "" {
 			err = printList(a.out, format, struct {
 				APIVersion string `json:"apiVersion"`
 				Kind       string `json:"kind"`
 				api.Format
-			}{api.Version, "Upgrade", f}, &table.Table{}, "")
+				Changes []api.ComingChange `json:"changes,omitempty"`
+			}{api.Version, "Upgrade", f, changes}, &table.Table{}, "")
 		} else {
 			printFormat(a.out, f)
+			printChanges(a.out, changes)
 		}
 		if err == nil && len(f.Behind) > 0 {
 			return errFindings
@@ -96,6 +103,11 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 
 func (a *replicaClient) finishUpgrade(ctx context.Context, f api.Format, q api.FinishRequest,
 	yes bool) (raised api.Format, err error) {
+	changes, err := a.changesOfFinish(ctx, f)
+	if err != nil {
+		return f, err
+	}
+	printChanges(a.out, changes)
 	if err := a.confirm(yes, fmt.Sprintf("Raise the format level from %d to %d? You cannot go back to the previous "+
 		"release afterwards.", f.Level, f.Target)); err != nil {
 		return f, err
@@ -145,13 +157,5 @@ func printFormat(w io.Writer, f api.Format) {
 	}
 	for _, l := range f.Behind {
 		_, _ = fmt.Fprintln(w, "- "+l.String())
-	}
-}
-
-// printUnfinishedUpgrade adds an unfinished upgrade to the output of `fleetgate status`. That is no problem: the
-// operator decides how long the way back stays open.
-func printUnfinishedUpgrade(w io.Writer, f *api.Format) {
-	if f != nil && f.Level < f.Target {
-		printFormat(w, *f)
 	}
 }

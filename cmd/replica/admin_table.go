@@ -117,6 +117,8 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			About:   "Moves all shards away from a replica, or ends that."},
 		{Route: "POST /v1/replicas/transfer", Needs: admin.Operate, About: "Makes another replica the leader.",
 			Handler: admin.Change(r.requestTransfer, admin.Transferred)},
+		{Route: "GET /v1/upgrade/changes", Needs: admin.View, Serial: true, Handler: admin.Get(r.comingChanges),
+			About: "The objects that are answered differently once the upgrade is [finished](upgrade.md#finish)."},
 		{Route: "POST /v1/upgrade/finish", Needs: admin.Operate, About: "Raises the [format level](formats.md).",
 			Handler: admin.Change(admin.OnLeader[api.FinishRequest, api.Format](r.membership, finishCall),
 				admin.Finished)},

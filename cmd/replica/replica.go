@@ -34,6 +34,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
@@ -51,6 +52,8 @@ import (
 
 // replica is one running `fleetgate serve`.
 type replica struct {
+	coming coming.Finder
+
 	cfg         Config
 	log         *slog.Logger
 	db          *store.Store

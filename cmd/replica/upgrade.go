@@ -76,6 +76,11 @@ func laggingProxies(proxies []xds.Report, target int) (out []api.Laggard) {
 	return out
 }
 
+// comingChanges returns what finishing the upgrade changes for the objects that this replica stores.
+func (r *replica) comingChanges(context.Context) ([]api.ComingChange, error) {
+	return r.coming.Find(r.db, r.pipe.Assembled())
+}
+
 const finishCall = "finish-upgrade"
 
 // handleFinish raises the format level, on the leader.

@@ -1,0 +1,26 @@
+// Package coming names the objects that are answered differently once an upgrade is finished. A fix that changes what a
+// running installation answers waits for a format level, and has a row in the table of this package, so that operators
+// can prepare these objects first.
+package coming
+
+import (
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A change is a row of the table.
+type change struct {
+	level int    // from which it applies
+	what  string // what changes, and what to do before, in whole sentences
+	// affects reports whether the change concerns the object of a record. value is a *record.Route, *record.Gateway,
+	// *record.ListenerSet or *record.Policy. It is called for each such record, so it should be cheap for most.
+	affects func(all stored, k record.Key, value any) bool
+}
+
+// table lists the changes in the order of their levels.
+var table = []change{
+	{format.NamedAuthHeaders, "An ExternalAuth filter of the protocol HTTP whose allowedResponseHeaders is empty " +
+		"copies no header of the server's answer any more. If a client sends a header of such a name, such as " +
+		"X-User, its own value then reaches the backend. List the headers that the backend relies on in " +
+		"http.allowedResponseHeaders first.", copiesAllAuthHeaders},
+}
