@@ -88,7 +88,8 @@ func (m *module) fromSource(path string) (*types.Package, *types.Info, error) {
 		}
 		files = append(files, f)
 	}
-	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
+	info := &types.Info{Uses: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{},
+		Instances: map[*ast.Ident]types.Instance{}}
 	checked, err := (&types.Config{Importer: m}).Check(modulePath+path, m.files, files, info)
 	return checked, info, err
 }

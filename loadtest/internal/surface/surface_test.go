@@ -1,6 +1,8 @@
 package surface
 
 import (
+	"errors"
+	"go/types"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +18,57 @@ func TestNothingReleasedIsGone(t *testing.T) {
 	for _, problem := range problems(t, root) {
 		t.Error(problem)
 	}
+}
+
+// TestLostFieldsOfAnyPackageAreFound hides the fields of the JSON of `fleetgate plan`, whose types are in an internal
+// package.
+func TestLostFieldsOfAnyPackageAreFound(t *testing.T) {
+	m, err := loadModule(t.Context(), root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const path = "cmd/internal/plan"
+	p, edited := m.packages[modulePath+path], t.TempDir()
+	if err := os.CopyFS(edited, os.DirFS(p.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	replace(t, filepath.Join(edited, "plan.go"), `json:"apiVersion"`, `json:"-"`)
+	p.Dir = edited
+	m.packages[modulePath+path] = p
+	changed, _, err := m.fromSource(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Importer = replacing{m.Importer, changed}
+	tree := &Tree{items: map[string]bool{}, module: m}
+	releases, err := Releases("released")
+	if err = errors.Join(err, tree.addTypes()); err != nil {
+		t.Fatal(err)
+	}
+	var lost []string
+	for _, r := range releases {
+		for _, item := range r.Items {
+			if _, there := tree.items[item]; !there && strings.HasPrefix(item, "json plan/") {
+				lost = append(lost, item)
+			}
+		}
+	}
+	if want := []string{"json plan/report.apiVersion string"}; !slices.Equal(slices.Compact(lost), want) {
+		t.Errorf("lost %q, want %q", lost, want)
+	}
+}
+
+// replacing imports another version of one package.
+type replacing struct {
+	types.Importer
+	with *types.Package
+}
+
+func (r replacing) Import(path string) (*types.Package, error) {
+	if path == r.with.Path() {
+		return r.with, nil
+	}
+	return r.Importer.Import(path)
 }
 
 // problems returns what the tree in dir has lost since any release without an exception, and the exceptions that
@@ -105,6 +158,7 @@ func TestMeasureRemovalsAreFound(t *testing.T) {
 		{"cmd/fleetgate/*.go", `"fresh"`, `"anew"`, "flag fleetgate dev --fresh"},
 		{"cmd/fleetgate/*.go", "return exitNoLeader", "return exitFailed", "exit NoLeader 4"},
 		{"cmd/api/*.go", `json:"stateHash"`, `json:"hash"`, "json view.stateHash string"},
+		{"cmd/internal/plan/plan.go", `json:"apiVersion"`, `json:"-"`, "json plan/report.apiVersion string"},
 		{"cmd/replica/*.go", `/v1/hash"`, `/v1/digest"`, "route GET /v1/hash"},
 		{"cmd/replica/*.go", "fleetgate_xds_streams", "fleetgate_streams", "metric fleetgate_xds_streams gauge"},
 		{"deploy/chart/*.json", `"className"`, `"class"`, "value .storage.className"},

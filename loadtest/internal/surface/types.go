@@ -10,8 +10,8 @@ import (
 
 // addTypes adds the exit codes, and the fields of the JSON documents of the admin API and the command line.
 func (t *Tree) addTypes() error {
-	var documents []*types.TypeName
-	for _, path := range []string{"cmd/fleetgate", "cmd/api", "cmd/dev", "cmd/translation"} {
+	var documents []document
+	for _, path := range append(slices.Clip(declaring), "cmd/replica") {
 		if _, ok := t.module.packages[modulePath+path]; !ok {
 			continue // the first release has the whole command line in one package
 		}
@@ -24,9 +24,12 @@ func (t *Tree) addTypes() error {
 				t.add("exit %s %s", strings.TrimPrefix(c.Name(), "exit"), c.Val())
 			}
 		}
+		if path == "cmd/fleetgate" || path == "cmd/replica" {
+			documents = append(documents, t.module.usedDocuments(info)...)
+		}
 		for _, name := range p.Scope().Names() {
-			if o, ok := p.Scope().Lookup(name).(*types.TypeName); ok && isDocument(o) {
-				documents = append(documents, o)
+			if o, ok := p.Scope().Lookup(name).(*types.TypeName); ok && path != "cmd/replica" && isDocument(o) {
+				documents = append(documents, document{documentName(name), o.Type()})
 			}
 		}
 	}
@@ -36,23 +39,24 @@ func (t *Tree) addTypes() error {
 
 // isDocument reports whether users see a type as JSON: it has JSON fields, and is exported, versioned or a request.
 func isDocument(o *types.TypeName) bool {
-	s, ok := o.Type().Underlying().(*types.Struct)
-	return ok && strings.Contains(s.String(), `json:\"`) &&
-		(o.Exported() || strings.HasSuffix(o.Name(), "Request") || strings.Contains(s.String(), "apiVersion"))
+	return hasJSONFields(o.Type()) && (o.Exported() || strings.HasSuffix(o.Name(), "Request") ||
+		strings.Contains(o.Type().Underlying().String(), "apiVersion"))
 }
 
 // addDocuments adds every field by its path, such as view.replicas[].id. The fields of a type that is part of another
 // document follow from that one's.
-func (t *Tree) addDocuments(documents []*types.TypeName) {
+func (t *Tree) addDocuments(documents []document) {
 	parts := map[string]bool{}
 	for _, d := range documents {
-		walkJSON("", d.Type().Underlying(), nil, func(_ string, part types.Type) { parts[part.String()] = true })
+		walkJSON("", d.of.Underlying(), nil, func(path string, part types.Type) {
+			parts[part.String()] = parts[part.String()] || path != ""
+		})
 	}
 	for _, d := range documents {
-		walkJSON(documentName(d.Name()), d.Type().Underlying(), nil, func(path string, field types.Type) {
+		walkJSON(d.name, d.of.Underlying(), nil, func(path string, field types.Type) {
 			if kind := jsonKind(field); kind != "" {
 				item := "json " + path + " " + kind
-				t.items[item] = t.items[item] || !parts[d.Type().String()]
+				t.items[item] = t.items[item] || !parts[d.of.String()]
 			}
 		})
 	}

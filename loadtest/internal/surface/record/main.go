@@ -54,7 +54,7 @@ func record(ctx context.Context, commit string) (err error) {
 }
 
 var (
-	pathLiteral = regexp.MustCompile(`"(?:[A-Z]+ )?(/[a-z0-9/]+)"(\s*\+)?`)
+	pathLiteral = regexp.MustCompile(`"(?:[A-Z]+ )?(/[a-z0-9/.-]+)"(\s*\+)?`)
 	wordLiteral = regexp.MustCompile(`"([a-z-]+)"`)
 )
 
