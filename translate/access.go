@@ -27,7 +27,9 @@ func (v *view) guard(p *attach.Policy) *feature.Guard {
 	}
 	g := &feature.Guard{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
 		Objects: objectsOf{v, p.Object}, MAC: v.c.cfg.Version, Loopback: !v.c.cfg.SlicesFollow}
-	g.Compile()
+	if g.Compile(); p.Unreadable != "" {
+		g.Problems = []record.Problem{unreadableProblem(p)}
+	}
 	if v.guards == nil {
 		v.guards = map[*attach.Policy]*feature.Guard{}
 	}

@@ -33,6 +33,10 @@ func (c *Compiler) borrow(object input) {
 	if packed == nil {
 		return
 	}
+	if (event.Event{Packed: packed}).Unreadable() != "" {
+		c.unreadable[object] = true
+		return
+	}
 	o, err := packed.Object()
 	if err != nil {
 		c.unknown[object] = true
@@ -48,5 +52,6 @@ func (c *Compiler) giveBack(in input) {
 	if c.borrowed[in] {
 		delete(c.borrowed, in)
 		delete(c.facts, in)
+		delete(c.unreadable, in)
 	}
 }

@@ -47,6 +47,8 @@ type Compiler struct {
 	unknown    map[input]bool // objects that may or may not exist; input{} = all objects
 	revisiting bool           // compiling because unknown changed, which alone must not change a record
 	answers    map[input]reply
+	unreadable map[input]bool // objects that have a stand-in, other than policies with targets
+	mustSweep  bool           // an unreadable object without a fact has gone during this call
 
 	backlog backlog
 	earlier map[record.Key][]record.Key // by route: the units of its earlier versions
@@ -98,6 +100,7 @@ func New(cfg Config) *Compiler {
 		inSets:       map[input][]input{},
 		borrowed:     map[input]bool{},
 		unknown:      map[input]bool{},
+		unreadable:   map[input]bool{},
 		answers:      map[input]reply{},
 		results:      map[record.Key]*result{},
 		readers:      smallset.Index[input, record.Key]{},
@@ -138,11 +141,11 @@ func (c *Compiler) Apply(events []event.Event) Output {
 		for _, k := range c.recordReply(e) {
 			dirty[k] = struct{}{}
 		}
-		if e.Unknown {
-			continue
-		}
 		if e.Kind == "GatewayClass" || e.Kind == "Namespace" || e.Kind == "CustomResourceDefinition" {
 			e.Namespace = ""
+		}
+		if e.Unknown || c.setUnreadable(e, dirty) {
+			continue
 		}
 		for _, in := range c.setFacts(e) {
 			for k := range c.readers[in].All() {
@@ -159,7 +162,7 @@ func (c *Compiler) Apply(events []event.Event) Output {
 		}
 	}
 	out := c.compileAll(dirty)
-	out.UnknownChanged, c.revisiting = c.revisiting, false
+	out.UnknownChanged, c.revisiting, c.mustSweep = c.revisiting || c.mustSweep, false, false
 	return out
 }
 
@@ -246,6 +249,7 @@ func (c *Compiler) setFacts(e event.Event) []input {
 	}
 	in := input{e.Kind, e.Namespace, e.Name}
 	old := c.facts[in]
+	keepReadable(fact, old)
 	var changed []input
 	if e.Kind == "Gateway" {
 		changed = c.updateSet(input{inputEntrances, "", ""}, record.Join(e.Namespace, e.Name), entranceOf(e))

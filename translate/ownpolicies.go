@@ -36,7 +36,7 @@ func (v *view) ownPolicies(kind string, of record.Object) (out attach.Candidates
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		out = append(out, members[name].(*attach.Policy))
 	}
-	return out
+	return v.readPolicies(out)
 }
 
 // ownerOfSet returns the object whose policies a set holds, if ownPolicies reads that set.

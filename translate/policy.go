@@ -35,7 +35,8 @@ func policyFact(id identity, o event.Object) *attach.Policy {
 	spec := reflect.ValueOf(o).Elem().FieldByName("Spec")
 	copied := reflect.New(spec.Type())
 	copied.Elem().Set(spec)
-	p := &attach.Policy{Object: id.object, Created: id.created, Spec: copied.Interface()}
+	p := &attach.Policy{Object: id.object, Created: id.created, Spec: copied.Interface(),
+		Unreadable: o.GetAnnotations()[event.AnnotationUnreadable]}
 	if refs := spec.FieldByName("TargetRefs"); refs.IsValid() {
 		p.Targets = targetsOf(refs.Interface())
 	}
@@ -79,7 +80,7 @@ func candidatesOf(kind, namespace string, t attach.Target) input {
 
 // candidates returns the policies of a kind that target an object.
 func (v *view) candidates(kind, namespace string, t attach.Target) attach.Candidates {
-	return set[attach.Policy](v, candidatesOf(kind, namespace, t))
+	return v.readPolicies(set[attach.Policy](v, candidatesOf(kind, namespace, t)))
 }
 
 // compilePolicy compiles the record of a policy.
@@ -90,7 +91,9 @@ func compilePolicy(v *view, k record.Key) compiled {
 	}
 	p, rules := fact[attach.Policy](v, kind, k.Namespace, name), policyKinds[kind]
 	outcomes := attach.Judge(p, func(t attach.Target) *record.Problem { return rules.refuse(v, p, t) },
-		func(t attach.Target) attach.Candidates { return v.candidates(kind, k.Namespace, t) })
+		func(t attach.Target) attach.Candidates {
+			return set[attach.Policy](v, candidatesOf(kind, k.Namespace, t))
+		})
 	out := record.Policy{Object: p.Object, Problems: attach.Problems(outcomes), Overruled: map[string]record.Problem{}}
 	for _, o := range outcomes {
 		if backend := backendOfTarget(o.Target); backend != "" && !slices.Contains(out.Services, backend) {
@@ -106,7 +109,11 @@ func compilePolicy(v *view, k record.Key) compiled {
 			out.Overruled[o.Name] = *o.Problem
 		}
 	}
-	rules.describe(v, p, &out)
+	if p.Unreadable != "" {
+		out.Problems, v.incomplete = slices.Insert(out.Problems, 0, unreadableProblem(p)), false
+	} else {
+		rules.describe(v, p, &out)
+	}
 	if kind == kindAccess || kind == kindTrafficPolicy {
 		describeOwn(v, outcomes, &out)
 		out.Spec = v.keptPolicySpec(p)

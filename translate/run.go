@@ -58,7 +58,7 @@ func (c *Compiler) run(k record.Key, old *result, out *Output) (next *result) {
 		return &result{put: *put, good: *put, wants: c.wants(put.Refs), reads: v.reads, kept: true}
 	}
 	if v.incomplete {
-		if kept := c.keepCommitted(k, old, next.put); kept != nil && v.sameAccess(kept.put) {
+		if kept := c.keepCommitted(k, old, next.put); kept != nil && v.sameAccess(kept.put) && v.keepsGrants(kept.put) {
 			kept.reads, kept.access = v.reads, v.access
 			return kept
 		}

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
@@ -92,7 +93,9 @@ func (c *Compiler) Unserved(k record.Key) bool {
 	return !ok && !c.isUnknown(in) && c.unknown[input{kind: in.kind}]
 }
 
-func (c *Compiler) isUnknown(in input) bool { return c.unknown[input{}] || c.unknown[in] }
+func (c *Compiler) isUnknown(in input) bool {
+	return c.unknown[input{}] || c.unknown[in] || c.unreadable[in]
+}
 
 // ObjectOf returns the object that a record is compiled from.
 func ObjectOf(k record.Key) (kind, namespace, name string) {
@@ -109,17 +112,24 @@ func (v *view) missing(kind, namespace, name string) {
 }
 
 // missingInSet records that a unit did not find what it needs in a set of objects.
-func (v *view) missingInSet(set input) {
-	if len(v.c.unknown) == 0 || v.incomplete {
-		return
-	}
+func (v *view) missingInSet(set input) { v.incomplete = v.incomplete || v.c.mayBeIn(set) }
+
+// mayBeIn reports whether an unknown object may belong to a set.
+func (c *Compiler) mayBeIn(set input) bool {
 	kind, _, _ := strings.Cut(set.kind, "/")
-	for in := range v.c.unknown {
+	for in := range c.unknown {
 		if in == (input{}) || in.kind == kind && (set.namespace == "" || in.namespace == set.namespace) {
-			v.incomplete = true
-			return
+			return true
 		}
 	}
+	return false
+}
+
+// keepsGrants reports whether an earlier record does without the references that the unit knows to be forbidden.
+func (v *view) keepsGrants(earlier Put) bool {
+	return !slices.ContainsFunc(earlier.Refs, func(k record.Key) bool {
+		return slices.Contains(v.forbidden, k.Namespace) && !slices.Contains(v.compiled.Refs, k)
+	})
 }
 
 // keepCommitted returns the committed record of a unit that reads something unknown, or nil if the newly compiled

@@ -18,7 +18,8 @@ import (
 type view struct {
 	c          *Compiler
 	reads      smallset.Set[input]
-	incomplete bool // something that the unit did not find may exist
+	incomplete bool     // something that the unit did not find may exist
+	forbidden  []string // namespaces that do not grant one of its references
 
 	guards   map[*attach.Policy]*feature.Guard
 	access   string // identifies the AccessPolicies of the unit's object, "" = it has none
@@ -107,7 +108,11 @@ func (v *view) granted(fromKind, fromNamespace, toKind, toNamespace, toName stri
 			}
 		}
 	}
-	v.missingInSet(input{inputGrants, toNamespace, ""})
+	if v.c.mayBeIn(input{inputGrants, toNamespace, ""}) {
+		v.incomplete = true
+	} else {
+		v.forbidden = append(v.forbidden, toNamespace)
+	}
 	return false
 }
 

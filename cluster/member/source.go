@@ -118,6 +118,8 @@ type Problem struct {
 	Object   string `json:"object,omitempty"`   // Kind namespace/name
 	Field    string `json:"field,omitempty"`
 	Message  string `json:"message"` // ends with the remedy
+	// Contained means that the source has read everything but this object, so the cluster is healthy.
+	Contained bool `json:"-"`
 }
 
 // String formats the problem like a compiler error, with file:line first, so that editors and terminals can jump there.

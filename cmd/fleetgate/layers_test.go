@@ -134,7 +134,8 @@ var internal = map[string][]string{
 	"translate/format":   {},
 	"translate/smallset": {},
 	"translate/parallel": {},
-	"cluster/member/manifest": {"cluster/fleet/v1alpha1", "cluster/member", "translate/kinds",
+	"cluster/member/manifest": {"translate/event",
+		"cluster/fleet/v1alpha1", "cluster/member", "translate/kinds",
 		"cluster/policy/v1alpha1", "cluster/suggest", "deploy"},
 	"cluster/suggest":         {},
 	"cluster/member":          {"translate/event"},
@@ -152,7 +153,7 @@ var internal = map[string][]string{
 	"cluster/xbackend":       {"cluster/fleet/v1alpha1", "cluster/workqueue"},
 	"cluster/workqueue":      {"cluster/retry"},
 	"cluster/retry":          {},
-	"cluster/fleet/v1alpha1": {},
+	"cluster/fleet/v1alpha1": {"translate/event"},
 	"cluster/atomicfile":     {},
 	"xds":                    {"cluster/handshake", "translate/format", "xds/resource"},
 	"cluster/handshake":      {},
@@ -170,7 +171,8 @@ var internal = map[string][]string{
 	"cmd/internal/convert/envoygateway": {"cluster/member/manifest", "cmd/internal/convert", "translate/explain"},
 	"cmd/internal/convert/nginx":        {"cluster/suggest", "cmd/internal/convert", "translate/envoy"},
 
-	"cmd/internal/convert":  {"cluster/member/manifest", "cmd/internal/escape", "cmd/internal/gitops"},
+	"cmd/internal/convert": {"translate/event",
+		"cluster/member/manifest", "cmd/internal/escape", "cmd/internal/gitops"},
 	"cmd/internal/jsonpath": {},
 }
 

@@ -2,9 +2,11 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 )
@@ -22,7 +24,8 @@ func (r *replica) measureReplica() metrics.Replica {
 		}
 	}
 	for _, c := range r.registry.List() {
-		m.Members = append(m.Members, metrics.Member{Name: c.Name, Problems: len(c.Problems()), Held: held[c.Name]})
+		faults := slices.DeleteFunc(c.Problems(), func(p member.Problem) bool { return p.Contained })
+		m.Members = append(m.Members, metrics.Member{Name: c.Name, Problems: len(faults), Held: held[c.Name]})
 	}
 	for name, source := range map[string]*pki.Source{"peers": r.peers, "proxies": r.proxies} {
 		key := metrics.Key{Name: name}

@@ -44,7 +44,7 @@ func (r *replica) report() *shard.Report {
 		}
 		for _, p := range c.Problems() {
 			out.Problems = append(out.Problems, reportProblem(c.Name, p))
-			if state.Reason == "" {
+			if state.Reason == "" && !p.Contained {
 				state.Reason = p.Message
 			}
 		}

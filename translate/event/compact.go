@@ -23,6 +23,7 @@ type Compact struct {
 	data       []byte
 	dictionary *dictionary
 	object     Object // if it is not compressed
+	unreadable string // see AnnotationUnreadable
 }
 
 // dictionary compresses the objects of one type. It is the first of them in encoded form.
@@ -34,14 +35,16 @@ type dictionary struct {
 var dictionaries sync.Map // of *dictionary, by reflect.Type
 
 // Pack returns an object in its compact form, and nil for nil. It does not compress Secrets, because the first one
-// would stay in memory forever, as the dictionary of the others.
+// would stay in memory forever, as the dictionary of the others. Nor does it compress an object whose method
+// LosesInJSON returns true.
 func Pack(o Object) *Compact {
 	if o == nil {
 		return nil
 	}
 	c := &Compact{UID: o.GetUID(), ResourceVersion: o.GetResourceVersion(), Generation: o.GetGeneration(),
-		Created: o.GetCreationTimestamp()}
-	if _, secret := o.(*corev1.Secret); secret {
+		Created: o.GetCreationTimestamp(), unreadable: o.GetAnnotations()[AnnotationUnreadable]}
+	lossy, _ := o.(interface{ LosesInJSON() bool })
+	if _, secret := o.(*corev1.Secret); secret || lossy != nil && lossy.LosesInJSON() {
 		c.object = o
 		return c
 	}

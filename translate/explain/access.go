@@ -104,8 +104,11 @@ func tooLarge(policies []assemble.Applied, q Request) (why string) {
 	}
 	for _, a := range policies {
 		for _, s := range a.Settings {
+			if s.Field != "maxRequestBody" { // other values are users' text, which could take hours to parse
+				continue
+			}
 			limit, err := quantity.ParseQuantity(s.Value)
-			if s.Field != "maxRequestBody" || err != nil {
+			if err != nil {
 				continue
 			}
 			if why = ""; !limit.IsZero() && length > limit.Value() {

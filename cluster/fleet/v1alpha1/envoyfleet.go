@@ -9,7 +9,6 @@
 package v1alpha1
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -18,6 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/fleetgate/fleetgate/translate/event"
 )
 
 // Group, Version, Kind and Resource of EnvoyFleet.
@@ -86,6 +87,7 @@ type EnvoyFleetSpec struct {
 	Kind *string `json:"kind,omitempty"`
 	// replicas is the number of pods of a Deployment. The default is 2. It cannot be combined with autoscaling.
 	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=2147483647
 	Replicas *int32 `json:"replicas,omitempty"`
 	// autoscaling leaves the number of replicas to a HorizontalPodAutoscaler. It cannot be combined with replicas.
 	Autoscaling *Autoscaling `json:"autoscaling,omitempty"`
@@ -160,6 +162,7 @@ type EnvoyFleetSpec struct {
 	// connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above
 	// the limit are closed.
 	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
 	ConnectionLimit *int32 `json:"connectionLimit,omitempty"`
 	// minReadySeconds is how long a new pod must be ready before a rollout goes on, so that load balancers can add it.
 	// The default is 10 with a Service of type LoadBalancer, and otherwise 0.
@@ -180,17 +183,21 @@ type EnvoyFleetSpec struct {
 }
 
 // UnmarshalJSON reads a spec. If the schema accepted a value that these types cannot hold, such as an invalid affinity,
-// Validate reports it later: an error here would make a list of all EnvoyFleets of the cluster fail.
+// Validate reports it later: that way, the status of its Gateways names the field.
 func (s *EnvoyFleetSpec) UnmarshalJSON(b []byte) error {
 	type plain EnvoyFleetSpec
 	var p plain
-	if err := json.Unmarshal(b, &p); err != nil {
+	if err := event.Decode(b, &p); err != nil {
 		*s = EnvoyFleetSpec{Unreadable: new(err.Error())}
 		return nil
 	}
 	*s = EnvoyFleetSpec(p)
 	return nil
 }
+
+// LosesInJSON reports whether the spec is unreadable, which its JSON does not show: it would come back as an empty
+// spec, and so with the defaults.
+func (f *EnvoyFleet) LosesInJSON() bool { return f.Spec.Unreadable != nil }
 
 // Allowed lists what the authors of Gateways may request beyond the defaults. It is empty by default: Fleetgate creates
 // the requested objects with its own permissions, so everyone who may write a Gateway would otherwise have these
@@ -218,12 +225,15 @@ type Allowed struct {
 type Autoscaling struct {
 	// minReplicas is the minimum number of replicas. The default is 2.
 	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
 	MinReplicas *int32 `json:"minReplicas,omitempty"`
 	// maxReplicas is the maximum number of replicas.
 	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
 	MaxReplicas int32 `json:"maxReplicas"`
 	// targetCPUUtilization is the target for the average CPU usage, in percent of the requested CPU. The default is 70.
 	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
 	TargetCPUUtilization *int32 `json:"targetCPUUtilization,omitempty"`
 }
 

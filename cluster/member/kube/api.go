@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/discovery"
@@ -67,7 +66,7 @@ func newAPI(c *rest.Config) (*api, error) {
 func configFor(c *rest.Config, gv schema.GroupVersion) *rest.Config {
 	out := rest.CopyConfig(c)
 	out.GroupVersion, out.APIPath = &gv, "/apis"
-	out.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+	out.NegotiatedSerializer = newCodecs()
 	switch gv.Group {
 	case "":
 		out.APIPath = "/api"

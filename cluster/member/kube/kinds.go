@@ -12,6 +12,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/translate/event"
 	table "github.com/fleetgate/fleetgate/translate/kinds"
 )
 
@@ -137,6 +138,9 @@ func (k *kind) shape(in any) (member.Object, bool) {
 	o.GetObjectKind().SetGroupVersionKind(k.gvk(k.versions[0]))
 	o.SetManagedFields(nil)
 	annotations := o.GetAnnotations()
+	if !k.custom { // these have no stand-ins, so a user has set it
+		delete(annotations, event.AnnotationUnreadable)
+	}
 	if _, has := annotations[corev1.LastAppliedConfigAnnotation]; has {
 		delete(annotations, corev1.LastAppliedConfigAnnotation)
 		o.SetAnnotations(annotations)

@@ -329,6 +329,7 @@ func (r *runner) deliver() {
 		r.events[i].Packed = r.packed(e)
 	}
 	r.mu.Unlock()
+	r.noteUnreadable(r.events)
 	r.sink(r.events, synced)
 	r.announced = synced
 }

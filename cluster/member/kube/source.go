@@ -56,6 +56,7 @@ type Source struct {
 	expected    map[*kind]map[key]bool   // see Expect; removed by the first list of their kind
 	problems    map[string]string        // what failed -> explanation
 	ownStatuses map[member.Ref]ownStatus // not written, because the cluster is read-only
+	unreadable  map[member.Ref]string    // why objects have stand-ins; only the loop writes it
 	recorder    events.EventRecorder     // nil = not running
 }
 
@@ -88,7 +89,7 @@ func New(c kubeclient.Cluster, hold func(context.Context) (bool, error)) (*Sourc
 		kept:   map[*kind]*kept{}, versions: map[*kind]string{}, missing: map[*kind]bool{},
 		unknown: map[*kind]bool{}, hidden: map[string]bool{},
 		requests: newRequests(), problems: map[string]string{},
-		ownStatuses: map[member.Ref]ownStatus{},
+		ownStatuses: map[member.Ref]ownStatus{}, unreadable: map[member.Ref]string{},
 	}
 	s.scope.Store(&c.Scope)
 	for _, k := range kinds {
@@ -120,7 +121,7 @@ func (s *Source) Problems() []member.Problem {
 		out = append(out, member.Problem{File: "cluster " + s.name,
 			Object: strings.Join(slices.Sorted(slices.Values(subjects[message])), ", "), Message: message})
 	}
-	return append(out, s.kindProblems()...)
+	return slices.Concat(out, s.kindProblems(), s.unreadableProblems())
 }
 
 // Connected reports whether the API server answers and belongs to the known cluster.

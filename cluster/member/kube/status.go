@@ -122,8 +122,8 @@ func sentinel(err error) error {
 // keepWritten replaces the kept object with the result of a status write, because the watch delivers that result only
 // later. Otherwise the next decision would be based on a status that we have already overwritten.
 func (s *Source) keepWritten(k *kind, base string, written object) {
-	o := k.object()
-	if json.Unmarshal(written.raw, o) != nil {
+	o, err := k.decode(written.raw)
+	if err != nil {
 		return // the watch will deliver it
 	}
 	shaped, _ := k.shape(o)
@@ -141,7 +141,7 @@ func overlay(k *kind, present, want []byte) ([]byte, error) {
 		return want, nil
 	}
 	o := k.object()
-	if err := json.Unmarshal(slices.Concat([]byte(`{"status":`), present, []byte("}")), o); err != nil {
+	if err := event.Decode(slices.Concat([]byte(`{"status":`), present, []byte("}")), o); err != nil {
 		return nil, fmt.Errorf("reading the present status: %w", err)
 	}
 	known, err := statusOf(o)

@@ -11,6 +11,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -27,6 +28,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/suggest"
+	"github.com/fleetgate/fleetgate/translate/event"
 )
 
 // Compare orders objects by the order of Kinds, then by namespace and name.
@@ -260,8 +262,8 @@ func (o Options) takeMetadata(k *Kind, root *yaml.Node, object map[string]any) (
 		return named, faults
 	}
 	meta := &metav1.ObjectMeta{}
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(raw, meta); err != nil {
-		return named, []fault{{field: "metadata", message: err.Error() + ". Correct the value"}}
+	if faults := decode(root, "metadata", raw, meta); len(faults) > 0 {
+		return named, faults
 	}
 	if k.Name == "Namespace" {
 		if meta.Labels == nil {
@@ -283,8 +285,8 @@ func buildEntry(k *Kind, root *yaml.Node, object map[string]any, meta *metav1.Ob
 	object["apiVersion"] = k.APIVersion()
 	typed := k.make()
 	delete(object, "metadata")
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object, typed); err != nil {
-		return Entry{}, []fault{{line: root.Line, message: err.Error() + ". Correct the value"}}
+	if faults := decode(root, "", object, typed); len(faults) > 0 {
+		return Entry{}, faults
 	}
 	setMetadata(typed, meta)
 	if k.complete != nil {
@@ -300,6 +302,22 @@ func buildEntry(k *Kind, root *yaml.Node, object map[string]any, meta *metav1.Ob
 		return Entry{}, []fault{{line: root.Line, message: err.Error() + ". Correct the value"}}
 	}
 	return Entry{Object: typed, Hash: hash, SpecHash: specHash, Experimental: experimental}, nil
+}
+
+// decode fills a typed value from the fields at a path below root.
+func decode(root *yaml.Node, path string, fields map[string]any, into any) []fault {
+	text, err := json.Marshal(fields)
+	if err == nil {
+		err = event.Decode(text, into)
+	}
+	if wrong, ok := errors.AsType[*event.FieldError](err); ok {
+		path = joinPath(path, wrong.Field)
+		return []fault{{lineOf(root, path), path, "the value is not " + wrong.Want + ". Correct it"}}
+	}
+	if err != nil {
+		return []fault{{root.Line, path, err.Error() + ". Correct the value"}}
+	}
+	return nil
 }
 
 // checkObject validates an object against the schema of its kind, and returns it with the defaults of its CRD. The
@@ -334,6 +352,7 @@ func setMetadata(o member.Object, meta *metav1.ObjectMeta) {
 	o.SetName(meta.Name)
 	o.SetNamespace(meta.Namespace)
 	o.SetLabels(meta.Labels)
+	delete(meta.Annotations, event.AnnotationUnreadable) // only a source may set it
 	o.SetAnnotations(meta.Annotations)
 	o.SetFinalizers(meta.Finalizers)
 	o.SetOwnerReferences(meta.OwnerReferences)

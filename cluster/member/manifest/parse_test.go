@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"golang.org/x/tools/txtar"
@@ -99,5 +100,22 @@ func TestOnlyChangesAreValidated(t *testing.T) {
 	}
 	if got.Entries[0].Object == before.Entries[0].Object || got.Entries[1].Object != before.Entries[1].Object {
 		t.Error("b alone is what it was")
+	}
+}
+
+// TestValuesThatNoFieldCanHoldAreRefused: they must neither wrap around nor take hours.
+func TestValuesThatNoFieldCanHoldAreRefused(t *testing.T) {
+	const good = "\n---\n{apiVersion: v1, kind: Namespace, metadata: {name: good}}"
+	for field, object := range map[string]string{
+		"spec.rules[0].filters[0].cors.maxAge": `{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute,
+  metadata: {name: a}, spec: {rules: [{filters: [{type: CORS, cors: {maxAge: 4294967297}}]}]}}`,
+		"spec.containers[0].resources.limits[cpu]": `{apiVersion: v1, kind: Pod, metadata: {name: a},
+  spec: {containers: [{name: c, image: i, resources: {limits: {cpu: "1e-999999999"}}}]}}`,
+	} {
+		f := Parse("in.yaml", []byte(object+good))
+		if len(f.Entries) != 1 || len(f.Refused) != 1 || len(f.Problems) != 1 ||
+			!strings.Contains(f.Problems[0].String(), field) {
+			t.Errorf("%s: %d objects are read, with the problems %v", field, len(f.Entries), f.Problems)
+		}
 	}
 }

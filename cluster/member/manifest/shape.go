@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/fleetgate/fleetgate/translate/event"
 )
 
 // shape validates a value against a Go type: it finds unknown fields and wrong types, each with its exact path. Strict
@@ -57,7 +59,7 @@ func (s *shape) wrong(path string, value any, want string) {
 func (s *shape) checkUnmarshal(path string, value any, as reflect.Type) {
 	raw, err := json.Marshal(value)
 	if err == nil {
-		err = json.Unmarshal(raw, reflect.New(as).Interface())
+		err = event.Decode(raw, reflect.New(as).Interface())
 	}
 	if err != nil {
 		s.faults = append(s.faults, fault{lineOf(s.root, path), path,

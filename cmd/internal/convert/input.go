@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/translate/event"
 )
 
 // Object is an object of the input. It is not validated.
@@ -38,11 +39,7 @@ func (o Object) Decode(into any) error {
 	if err != nil {
 		return err
 	}
-	err = json.Unmarshal(text, into)
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return fmt.Errorf("%s has a value of the wrong type, %s", wrong.Field, wrong.Value)
-	}
-	return err
+	return event.Decode(text, into)
 }
 
 // Input holds the objects to convert, and those that they refer to. Its Secrets have keys, but no values.

@@ -42,6 +42,10 @@ type Policy struct {
 	Created time.Time
 	Targets []Target
 	Spec    any
+	// Unreadable says why the newest version cannot be decoded, "" = it can. Spec is then an earlier one, or empty if
+	// Unknown is set or the policy restricts access.
+	Unreadable string
+	Unknown    bool
 }
 
 // Candidates are the policies of one kind that target an object or its sections.

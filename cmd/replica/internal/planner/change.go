@@ -2,7 +2,6 @@ package planner
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -77,7 +76,7 @@ func (c *change) apply(m plan.Object, created metav1.Time) error {
 			m.Kind)
 	}
 	o := kind.New()
-	if err := json.Unmarshal(m.JSON, o); err != nil || o.GetName() == "" || event.Of(o).Kind != m.Kind {
+	if err := event.Decode(m.JSON, o); err != nil || o.GetName() == "" || event.Of(o).Kind != m.Kind {
 		return Errorf(http.StatusBadRequest, "%s: not the JSON of a %s", m.Place, m.Kind)
 	}
 	e := event.Of(o)

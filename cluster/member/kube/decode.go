@@ -1,0 +1,130 @@
+package kube
+
+import (
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	jsonserializer "k8s.io/apimachinery/pkg/runtime/serializer/json"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/translate/event"
+)
+
+// codecs decode all answers of the typed clients: lists, watches and single objects. An object that cannot be decoded
+// becomes a stand-in, so it fails neither its list nor its watch. Only built-in kinds arrive as protobuf, and the API
+// server has had those in the same Go types.
+type codecs struct{ runtime.NegotiatedSerializer }
+
+func newCodecs() codecs { return codecs{serializer.NewCodecFactory(scheme).WithoutConversion()} }
+
+// SupportedMediaTypes implements runtime.NegotiatedSerializer.
+func (c codecs) SupportedMediaTypes() []runtime.SerializerInfo {
+	all := slices.Clone(c.NegotiatedSerializer.SupportedMediaTypes())
+	all = slices.DeleteFunc(all, func(s runtime.SerializerInfo) bool { return s.MediaType == runtime.ContentTypeYAML })
+	for i, s := range all {
+		if s.MediaType == runtime.ContentTypeJSON {
+			all[i].Serializer = oneByOne{s.Serializer}
+		}
+	}
+	return all
+}
+
+// oneByOne decodes the JSON of our kinds, and leaves the rest, such as a Status, to the usual serializer.
+type oneByOne struct{ runtime.Serializer }
+
+// Decode implements runtime.Decoder.
+func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object,
+	*schema.GroupVersionKind, error) {
+	gvk, err := jsonserializer.DefaultMetaFactory.Interpret(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	name, isList := strings.CutSuffix(gvk.Kind, "List")
+	k := kindOf(name)
+	if k == nil {
+		if into != nil && gvk.Kind != "Status" {
+			return nil, gvk, fmt.Errorf("the API server's answer has the unexpected kind %.60q", gvk.Kind)
+		}
+		return s.Serializer.Decode(text, defaults, nil)
+	}
+	var out runtime.Object
+	if isList {
+		out, err = k.decodeList(text)
+	} else {
+		out, err = k.decode(text)
+	}
+	if err != nil || into == nil {
+		return out, gvk, err
+	}
+	if reflect.TypeOf(into) != reflect.TypeOf(out) {
+		return nil, gvk, fmt.Errorf("the API server's answer has the unexpected kind %s", gvk.Kind)
+	}
+	reflect.ValueOf(into).Elem().Set(reflect.ValueOf(out).Elem())
+	return into, gvk, nil
+}
+
+// decodeList takes a list apart only if it cannot be decoded as a whole, which is cheaper.
+func (k *kind) decodeList(text []byte) (runtime.Object, error) {
+	if list := k.list(); event.Decode(text, list) == nil {
+		return list, nil
+	}
+	var parts struct {
+		Metadata metav1.ListMeta   `json:"metadata"`
+		Items    []json.RawMessage `json:"items"`
+	}
+	if err := event.Decode(text, &parts); err != nil {
+		return nil, err
+	}
+	items := make([]runtime.Object, len(parts.Items))
+	for i, item := range parts.Items {
+		var err error
+		if items[i], err = k.decode(item); err != nil {
+			return nil, err
+		}
+	}
+	list := k.list()
+	list.(metav1.ListInterface).SetResourceVersion(parts.Metadata.ResourceVersion)
+	list.(metav1.ListInterface).SetContinue(parts.Metadata.Continue)
+	return list, meta.SetList(list, items)
+}
+
+// decode returns an object, or its stand-in. It fails only for invalid metadata or an invalid object of a
+// built-in kind, which no user can cause.
+func (k *kind) decode(text []byte) (member.Object, error) {
+	o := k.object()
+	cause := event.Decode(text, o)
+	if cause == nil {
+		delete(o.GetAnnotations(), event.AnnotationUnreadable)
+		return o, nil
+	}
+	if !k.custom {
+		return nil, fmt.Errorf("the API server's answer has an invalid %s: %w", k.name, cause)
+	}
+	var parts struct {
+		Metadata, Status json.RawMessage
+		Spec             struct{ TargetRefs json.RawMessage }
+	}
+	_ = event.Decode(text, &parts) // a part that is missing is left out below
+	known := `{"metadata":` + string(parts.Metadata)
+	for _, part := range []string{`,"spec":{"targetRefs":` + string(parts.Spec.TargetRefs) + "}",
+		`,"status":` + string(parts.Status)} {
+		if event.Decode([]byte(known+part+"}"), k.object()) == nil {
+			known += part
+		}
+	}
+	o = k.object()
+	if err := event.Decode([]byte(known+"}"), o); err != nil {
+		return nil, fmt.Errorf("the API server's answer has a %s without valid metadata: %w", k.name, cause)
+	}
+	o.SetAnnotations(map[string]string{event.AnnotationUnreadable: kubeclient.Shorten(cause.Error(), noteSize/4)})
+	return o, nil
+}

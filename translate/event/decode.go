@@ -1,0 +1,104 @@
+package event
+
+import (
+	"encoding/json"
+	jsonv2 "encoding/json/v2"
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+// An API server accepts values that the Go types cannot hold, such as an integer beyond int32, and quantities whose
+// arithmetic takes hours, such as 1e-999999999. So the objects of users become typed values only through Decode.
+
+// maxQuantity is the length of the longest quantity, as JSON.
+const maxQuantity = 128
+
+// hugeExponent matches an exponent of four digits or more. The cost of a quantity grows with the value of its exponent.
+var hugeExponent = regexp.MustCompile(`[eE][+-]?0*[1-9][0-9]{3}`)
+
+var decoding = jsonv2.JoinOptions(json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false),
+	jsonv2.WithUnmarshalers(jsonv2.UnmarshalFunc(func(text []byte, q *resource.Quantity) error {
+		if len(text) > maxQuantity || hugeExponent.Match(text) {
+			return resource.ErrNumeric
+		}
+		return q.UnmarshalJSON(text)
+	})))
+
+// A FieldError is the error of Decode for a value that its field cannot hold. It does not quote the value, which may be
+// secret.
+type FieldError struct {
+	Field string // such as spec.rules[0].filters[1].cors.maxAge
+	Want  string // what the field can hold, such as "a string"
+}
+
+// Error implements error.
+func (e *FieldError) Error() string {
+	return fmt.Sprintf("the value of %s is not %s", e.Field, e.Want)
+}
+
+// Decode decodes the JSON of an object, or of a part or a list of objects, in a time that is proportional to its size.
+// It ignores unknown fields. After an error, into is partly filled.
+func Decode(text []byte, into any) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("decoding panicked, which is a bug: %v", p)
+		}
+	}()
+	err = jsonv2.Unmarshal(text, into, decoding)
+	wrong, ok := errors.AsType[*jsonv2.SemanticError](err)
+	if !ok || wrong.GoType == nil || wrong.JSONPointer == "" {
+		return err
+	}
+	var field strings.Builder
+	for part := range wrong.JSONPointer.Tokens() {
+		if _, err := strconv.Atoi(part); err == nil {
+			field.WriteString("[" + part + "]")
+		} else {
+			field.WriteString("." + part)
+		}
+	}
+	return &FieldError{strings.TrimPrefix(field.String(), "."), describe(wrong.GoType)}
+}
+
+// describe returns the values of a type in words.
+func describe(t reflect.Type) string {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	switch zero := reflect.Zero(t); {
+	case t == reflect.TypeFor[resource.Quantity]():
+		return "a quantity of a usual size, such as 10Mi"
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+		return "a valid " + t.Name()
+	case zero.CanInt():
+		return fmt.Sprintf("an integer of at most %d", uint64(1)<<(t.Bits()-1)-1)
+	case zero.CanUint():
+		return fmt.Sprintf("an integer from 0 to %d", ^uint64(0)>>(64-t.Bits()))
+	case t.Kind() == reflect.Struct || t.Kind() == reflect.Map:
+		return "an object"
+	case t.Kind() == reflect.Slice:
+		return "a list"
+	}
+	return "a " + t.Kind().String()
+}
+
+// AnnotationUnreadable marks a stand-in: what a source delivers in place of an object that exists, but that Decode
+// fails for. A stand-in has only the metadata, the status and a policy's targets. The value says what is wrong.
+const AnnotationUnreadable = "fleetgate.io/unreadable"
+
+// Unreadable returns why the object of an event is only a stand-in, or "" if it is none.
+func (e Event) Unreadable() string {
+	switch {
+	case e.Object != nil:
+		return e.Object.GetAnnotations()[AnnotationUnreadable]
+	case e.Packed != nil:
+		return e.Packed.unreadable
+	}
+	return ""
+}

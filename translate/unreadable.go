@@ -1,0 +1,83 @@
+package translate
+
+import (
+	"slices"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/kinds"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A source delivers a stand-in for an object that it cannot decode. Any tenant can cause that, so it concerns only the
+// units that read this object. Its last readable version stays in use. If the compiler has none, the object is unknown,
+// and those units keep their records. An AccessPolicy closes its targets instead, because it may have gained some.
+
+// setUnreadable records whether the object of an event is a stand-in, and marks the units that this concerns. It
+// reports whether the event is used up. A policy's is not, because its targets and its status are known.
+func (c *Compiler) setUnreadable(e event.Event, dirty map[record.Key]struct{}) (used bool) {
+	in, kind := input{e.Kind, e.Namespace, e.Name}, kinds.Named(e.Kind)
+	now := e.Unreadable() != "" && (!kind.Is(kinds.Policy) || kind.Record == "")
+	if now == c.unreadable[in] {
+		return now
+	}
+	if now {
+		c.unreadable[in] = true
+		c.restoreRoute(e, dirty)
+		return true
+	}
+	delete(c.unreadable, in)
+	if _, known := c.facts[in]; !known {
+		c.mustSweep = true // it may have a committed record, which this compiler has not made
+		for _, read := range []string{in.kind, in.kind + inputPorts, in.kind + "/class", in.kind + "/controller"} {
+			for k := range c.readers[input{read, in.namespace, in.name}].All() {
+				dirty[k] = struct{}{}
+			}
+		}
+	}
+	return false
+}
+
+// restoreRoute takes the last readable version of a route from its committed record, as after a restart, so that it
+// goes on obeying grants and policies.
+func (c *Compiler) restoreRoute(e event.Event, dirty map[record.Key]struct{}) {
+	k, own := c.unitOf(e)
+	if !own || k.Kind != record.KindRoute || c.cfg.Committed == nil || c.facts[objectOf(k)] != nil {
+		return
+	}
+	var route record.Route
+	if record.Unmarshal(c.cfg.Committed(k), &route) != nil {
+		return
+	}
+	if f := factOfSpec(route); f != nil {
+		c.facts[objectOf(k)], dirty[k] = f, struct{}{}
+		c.updateQuota(objectOf(k), f)
+	}
+}
+
+// keepReadable gives the fact of a policy's stand-in the last readable spec and targets, if there are any.
+func keepReadable(fact, old any) {
+	p, _ := fact.(*attach.Policy)
+	last, _ := old.(*attach.Policy)
+	if p == nil || p.Unreadable == "" || p.Object.Kind == kindAccess {
+		return
+	}
+	if p.Unknown = last == nil || last.Unknown; !p.Unknown {
+		p.Spec, p.Targets = last.Spec, last.Targets
+	}
+}
+
+// readPolicies returns the policies whose spec is known. If there are others, the unit is incomplete.
+func (v *view) readPolicies(policies attach.Candidates) attach.Candidates {
+	known := slices.DeleteFunc(policies, func(p *attach.Policy) bool { return p.Unknown })
+	v.incomplete = v.incomplete || len(known) < len(policies)
+	return known
+}
+
+// unreadableProblem returns the problem of a policy that has a stand-in.
+func unreadableProblem(p *attach.Policy) record.Problem {
+	return accepted(string(gatewayv1.PolicyReasonInvalid), "the policy cannot be read: "+p.Unreadable+
+		". Correct that field")
+}
