@@ -1748,18 +1748,21 @@ spec:
                   maxReplicas:
                     description: maxReplicas is the maximum number of replicas.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   minReplicas:
                     description: minReplicas is the minimum number of replicas. The
                       default is 2.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   targetCPUUtilization:
                     description: targetCPUUtilization is the target for the average
                       CPU usage, in percent of the requested CPU. The default is 70.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                 required:
@@ -1853,6 +1856,7 @@ spec:
                   connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above
                   the limit are closed.
                 format: int32
+                maximum: 2147483647
                 minimum: 1
                 type: integer
               drain:
@@ -2054,6 +2058,7 @@ spec:
                 description: replicas is the number of pods of a Deployment. The default
                   is 2. It cannot be combined with autoscaling.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               resources:
@@ -2063,21 +2068,23 @@ spec:
                 properties:
                   limits:
                     additionalProperties:
-                      anyOf:
-                      - type: integer
-                      - type: string
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                       x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: must not be negative
+                        rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: limits are the most that the container may use.
+                    maxProperties: 64
                     type: object
                   requests:
                     additionalProperties:
-                      anyOf:
-                      - type: integer
-                      - type: string
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                       x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: must not be negative
+                        rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: requests are what the node reserves for the container.
+                    maxProperties: 64
                     type: object
                 type: object
               routeMetrics:
@@ -2645,6 +2652,9 @@ spec:
                     minimum: 1
                     type: integer
                 type: object
+                x-kubernetes-validations:
+                - message: maxAge must be at most 2147483647
+                  rule: '!has(self.maxAge) || self.maxAge <= 2147483647'
               directResponse:
                 description: directResponse answers requests in place of the rule's
                   backends.
@@ -2781,17 +2791,20 @@ spec:
                     description: maxConnections is the number of connections. Further
                       requests wait, and further TCP connections are closed.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxPendingRequests:
                     description: maxPendingRequests is the number of requests that
                       wait for a connection.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRequests:
                     description: maxRequests is the number of requests in progress.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRetries:
@@ -3050,14 +3063,15 @@ spec:
                 - message: slowStart needs type LeastRequest or RoundRobin
                   rule: self.type in ['LeastRequest', 'RoundRobin'] || !has(self.slowStart)
               maxRequestBody:
-                anyOf:
-                - type: integer
-                - type: string
                 description: |-
                   maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
                   lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
-                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                  It is at most 1Pi.
+                pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                 x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: must be from 0 to 1Pi
+                  rule: type(self) == string || self >= 0 && self <= 1125899906842624
               outlierDetection:
                 description: outlierDetection makes each proxy avoid, for a while,
                   endpoints whose requests fail.

@@ -144,18 +144,21 @@ spec:
                   maxReplicas:
                     description: maxReplicas is the maximum number of replicas.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   minReplicas:
                     description: minReplicas is the minimum number of replicas. The
                       default is 2.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   targetCPUUtilization:
                     description: targetCPUUtilization is the target for the average
                       CPU usage, in percent of the requested CPU. The default is 70.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                 required:
@@ -249,6 +252,7 @@ spec:
                   connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above
                   the limit are closed.
                 format: int32
+                maximum: 2147483647
                 minimum: 1
                 type: integer
               drain:
@@ -450,6 +454,7 @@ spec:
                 description: replicas is the number of pods of a Deployment. The default
                   is 2. It cannot be combined with autoscaling.
                 format: int32
+                maximum: 2147483647
                 minimum: 0
                 type: integer
               resources:
@@ -459,21 +464,23 @@ spec:
                 properties:
                   limits:
                     additionalProperties:
-                      anyOf:
-                      - type: integer
-                      - type: string
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                       x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: must not be negative
+                        rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: limits are the most that the container may use.
+                    maxProperties: 64
                     type: object
                   requests:
                     additionalProperties:
-                      anyOf:
-                      - type: integer
-                      - type: string
-                      pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                      pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                       x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: must not be negative
+                        rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: requests are what the node reserves for the container.
+                    maxProperties: 64
                     type: object
                 type: object
               routeMetrics:

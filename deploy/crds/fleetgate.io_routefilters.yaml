@@ -344,6 +344,9 @@ spec:
                     minimum: 1
                     type: integer
                 type: object
+                x-kubernetes-validations:
+                - message: maxAge must be at most 2147483647
+                  rule: '!has(self.maxAge) || self.maxAge <= 2147483647'
               directResponse:
                 description: directResponse answers requests in place of the rule's
                   backends.

@@ -63,17 +63,20 @@ spec:
                     description: maxConnections is the number of connections. Further
                       requests wait, and further TCP connections are closed.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxPendingRequests:
                     description: maxPendingRequests is the number of requests that
                       wait for a connection.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRequests:
                     description: maxRequests is the number of requests in progress.
                     format: int32
+                    maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRetries:
@@ -332,14 +335,15 @@ spec:
                 - message: slowStart needs type LeastRequest or RoundRobin
                   rule: self.type in ['LeastRequest', 'RoundRobin'] || !has(self.slowStart)
               maxRequestBody:
-                anyOf:
-                - type: integer
-                - type: string
                 description: |-
                   maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
                   lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
-                pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                  It is at most 1Pi.
+                pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                 x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: must be from 0 to 1Pi
+                  rule: type(self) == string || self >= 0 && self <= 1125899906842624
               outlierDetection:
                 description: outlierDetection makes each proxy avoid, for a while,
                   endpoints whose requests fail.

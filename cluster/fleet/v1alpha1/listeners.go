@@ -195,9 +195,9 @@ func (t *ClientTimeouts) validate() error {
 		return nil
 	}
 	for i, d := range []*metav1.Duration{t.Idle, t.RequestHeaders, t.Request, t.StreamIdle, t.MaxConnectionAge} {
-		if d != nil && d.Duration < 0 {
+		if d != nil && (d.Duration < 0 || d.Hours() > 400000) { // the pattern of the schema allows no more
 			name := []string{"idle", "requestHeaders", "request", "streamIdle", "maxConnectionAge"}[i]
-			return fmt.Errorf("spec.clientTimeouts.%s %s: write 0s or more", name, d.Duration)
+			return fmt.Errorf("spec.clientTimeouts.%s %s: write 0s to 400000h", name, d.Duration)
 		}
 	}
 	return nil

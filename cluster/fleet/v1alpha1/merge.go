@@ -3,9 +3,13 @@ package v1alpha1
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"net"
+	"slices"
 	"strconv"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -91,8 +95,20 @@ func (s EnvoyFleetSpec) Validate() error {
 	}
 	errs = append(errs, s.Autoscaling.validate(), s.AccessLog.validate(), s.Drain.validate(), s.Service.validate(),
 		s.Allowed.validate(), s.ClientIPDetection.validate(), s.Path.validate(),
-		s.Headers.validate(), s.validatePlatform(), s.validateListeners(), s.RouteMetrics.validate())
+		s.Headers.validate(), s.validatePlatform(), s.validateListeners(), s.RouteMetrics.validate(),
+		validateResources(value(s.Resources, corev1.ResourceRequirements{})))
 	return errors.Join(errs...)
+}
+
+func validateResources(r corev1.ResourceRequirements) error {
+	for _, list := range []corev1.ResourceList{r.Limits, r.Requests} {
+		for _, name := range slices.Sorted(maps.Keys(list)) {
+			if q := list[name]; q.Sign() < 0 || q.AsApproximateFloat64() > math.MaxInt64 {
+				return fmt.Errorf("spec.resources: the quantity of %s is negative or too large: write 0 to 8Ei", name)
+			}
+		}
+	}
+	return nil
 }
 
 func (a *Autoscaling) validate() error {

@@ -111,12 +111,15 @@ type OutlierDetection struct {
 type CircuitBreaker struct {
 	// maxConnections is the number of connections. Further requests wait, and further TCP connections are closed.
 	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
 	MaxConnections *int32 `json:"maxConnections,omitempty"`
 	// maxPendingRequests is the number of requests that wait for a connection.
 	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
 	MaxPendingRequests *int32 `json:"maxPendingRequests,omitempty"`
 	// maxRequests is the number of requests in progress.
 	// +kubebuilder:validation:Minimum=1
+	// +kubebuilder:validation:Maximum=2147483647
 	MaxRequests *int32 `json:"maxRequests,omitempty"`
 	// maxRetries is the number of retries in progress. The default is 1024. The retry budget of an
 	// XBackendTrafficPolicy replaces it.

@@ -36,6 +36,7 @@ type RouteFilterSpec struct {
 	// +optional
 	DirectResponse *DirectResponse `json:"directResponse,omitempty"`
 	// cors is the filter CORS of an HTTPRoute, for the gRPC-Web requests of a GRPCRoute, which has no such filter.
+	// +kubebuilder:validation:XValidation:rule="!has(self.maxAge) || self.maxAge <= 2147483647",message="maxAge must be at most 2147483647"
 	// +optional
 	CORS *gatewayv1.HTTPCORSFilter `json:"cors,omitempty"`
 }

@@ -43,6 +43,11 @@ type TrafficPolicySpec struct {
 	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs"`
 	// maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
 	// lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
+	// It is at most 1Pi.
+	// +kubebuilder:validation:Schemaless
+	// +kubebuilder:validation:XIntOrString
+	// +kubebuilder:validation:Pattern=`^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
+	// +kubebuilder:validation:XValidation:rule="type(self) == string || self >= 0 && self <= 1125899906842624",message="must be from 0 to 1Pi"
 	// +optional
 	MaxRequestBody *resource.Quantity `json:"maxRequestBody,omitempty"`
 	// compression lists the algorithms that compress responses, in order of preference. An empty list switches off

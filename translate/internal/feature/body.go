@@ -22,7 +22,7 @@ func limitBody(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) {
 		return switchedOff(envoy.BodySlot)
 	case limit.Sign() < 0:
 		return nil, errors.New("it is negative: write a size such as 10Mi")
-	case limit.CmpInt64(1<<50) > 0:
+	case limit.AsApproximateFloat64() > 1<<50: // an exact comparison takes as long as the exponent is large
 		return nil, errors.New("it is above 1Pi: write 0 for no limit")
 	case limit.CmpInt64(limit.Value()) != 0:
 		return nil, errors.New("it is not a whole number of bytes: write a size such as 10Mi; m means thousandths")

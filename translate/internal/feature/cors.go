@@ -1,6 +1,8 @@
 package feature
 
 import (
+	"fmt"
+
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -10,6 +12,9 @@ import (
 // CORS answers preflights, and tells browsers which origins may read responses. Scripts may also read the headers in
 // exposed.
 func CORS(in *gatewayv1.HTTPCORSFilter, exposed ...string) (Filter, error) {
+	if in.MaxAge < 0 {
+		return Filter{}, fmt.Errorf("maxAge %d is not valid: write a number of seconds above 0", in.MaxAge)
+	}
 	config, err := envoy.CORS(envoy.CrossOrigin{
 		Origins:     plainStrings(in.AllowOrigins),
 		Methods:     plainStrings(in.AllowMethods),

@@ -61,6 +61,9 @@ func readPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, obj
 		}
 		first := len(codes)
 		for _, code := range page.Codes {
+			if code < 400 || code > 599 {
+				return nil, nil, fmt.Errorf("page %d: code %d is no error: use one from 400 to 599", i, code)
+			}
 			text := strconv.Itoa(int(code))
 			if slices.Contains(codes, text) {
 				return nil, nil, fmt.Errorf("page %d: code %d is listed twice: remove one", i, code)

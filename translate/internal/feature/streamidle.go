@@ -17,7 +17,7 @@ func limitSilence(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error) 
 	}
 	text := string(*spec.StreamIdleTimeout)
 	idle, err := time.ParseDuration(text)
-	if err != nil || idle < 0 {
+	if err != nil || idle < 0 || idle.Hours() > 400000 { // the pattern of the schema allows no more
 		return nil, fmt.Errorf("%q is not a valid duration: write it like 1h or 30s, or 0s for none", text)
 	}
 	return &Effect{Value: text, Action: &routev3.RouteAction{IdleTimeout: durationpb.New(idle)}}, nil

@@ -8,7 +8,6 @@
 package crd
 
 import (
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
@@ -50,10 +49,18 @@ type (
 
 	Resources struct {
 		// limits are the most that the container may use.
-		Limits corev1.ResourceList `json:"limits,omitempty"`
+		// +kubebuilder:validation:MaxProperties=64
+		Limits map[string]Quantity `json:"limits,omitempty"`
 		// requests are what the node reserves for the container.
-		Requests corev1.ResourceList `json:"requests,omitempty"`
+		// +kubebuilder:validation:MaxProperties=64
+		Requests map[string]Quantity `json:"requests,omitempty"`
 	}
+
+	// +kubebuilder:validation:Type=""
+	// +kubebuilder:validation:XIntOrString
+	// +kubebuilder:validation:Pattern=`^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
+	// +kubebuilder:validation:XValidation:rule="type(self) == string || self >= 0 && self <= 9223372036854775807",message="must not be negative"
+	Quantity string
 
 	Placement struct {
 		// tolerations are the taints of nodes that the pods tolerate.
