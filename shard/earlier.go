@@ -40,6 +40,18 @@ func (m *Manager) Protection(route store.Key, earlier store.Content) string {
 	return translate.Protection(cfg, events, earlier)
 }
 
+// Foresee returns translate.Foresee of an earlier content of a route. While this session has not read the cluster, it
+// returns the content as it was compiled.
+func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content {
+	events, synced := m.cacheOf(route.Cluster).referable(route.Namespace)
+	if !synced {
+		return earlier
+	}
+	cfg := m.cfg.Translate
+	cfg.Cluster, cfg.Level = route.Cluster, m.cfg.Store.Level()
+	return translate.Foresee(cfg, events, route, earlier, known)
+}
+
 // referable returns the objects that a route of a namespace can depend on, and whether the cluster is synced.
 func (c *cache) referable(namespace string) (events []event.Event, synced bool) {
 	c.mu.Lock()

@@ -30,6 +30,7 @@ func (v *view) guard(p *attach.Policy) *feature.Guard {
 	if g.Compile(); p.Unreadable != "" {
 		g.Problems = []record.Problem{unreadableProblem(p)}
 	}
+	g = v.assume(g)
 	if v.guards == nil {
 		v.guards = map[*attach.Policy]*feature.Guard{}
 	}

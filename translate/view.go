@@ -24,6 +24,8 @@ type view struct {
 	guards   map[*attach.Policy]*feature.Guard
 	access   string // identifies the AccessPolicies of the unit's object, "" = it has none
 	compiled Put    // the output of the unit
+	// assumed has, by name, the settings of AccessPolicies that count as enforced despite their problems; see Foresee.
+	assumed map[string][]record.Setting
 }
 
 func (v *view) read(in input) any {

@@ -12,7 +12,7 @@ type RollbackRequest struct {
 	Seconds int64  `json:"seconds,omitempty"` // after which it ends, 0 = when the route changes
 	Reason  string `json:"reason,omitempty"`  // for other operators, in the status
 	Undo    bool   `json:"undo,omitempty"`    // serve the newest version again; the fields above must be empty
-	// Force serves the earlier version even if requests would then fail that do not fail now.
+	// Force serves the version even if requests would then fail that do not fail now, or would lose protection.
 	Force bool `json:"force,omitempty"`
 	// By is who asks, for the history. It counts only where the token does not name a person.
 	By string `json:"by,omitempty"`
@@ -29,6 +29,8 @@ type RollbackAnswer struct {
 	RolledBack bool   `json:"rolledBack,omitempty"` // false = the route is served as its cluster has it
 	// Problems say why requests fail with the version that is now served.
 	Problems []string `json:"problems,omitempty"`
+	// Losses are the checks that requests no longer have to pass, which only Force allows.
+	Losses []string `json:"losses,omitempty"`
 	// Differences are those from the version that is served now: only of POST /v1/rollback/preview.
 	Differences []string `json:"differences,omitempty"`
 }

@@ -68,7 +68,7 @@ var internal = map[string][]string{
 		"translate/event", "translate/format", "translate/record", "xds", "xds/resource"},
 	"cmd/replica/internal/converge": {"cluster/enroll", "cluster/group", "cluster/status", "cluster/store", "cmd/api",
 		"cmd/replica/internal/loop", "cmd/replica/internal/serving", "shard", "translate", "translate/assemble",
-		"translate/changes", "translate/format", "translate/record", "xds"},
+		"cmd/replica/internal/planner", "translate/changes", "translate/format", "translate/record", "xds"},
 	"cmd/replica/internal/registry": {"cluster/fleet", "cluster/group", "cluster/installation", "cluster/kubeclient",
 		"cluster/member", "cluster/member/directory", "cluster/member/kube", "cluster/member/provision",
 		"cluster/pki", "cluster/registration", "cluster/scope", "cluster/seal", "cluster/status", "cluster/store",

@@ -29,9 +29,10 @@ func newRollbackCommand(a *replicaClient) *cobra.Command {
 			"index of fleetgate history, and wait until the proxies run it. If several member clusters have the route,\n" +
 			"name one with --cluster, or an index with --to, which counts for all of them.\n\n" +
 			"The earlier version uses the Services and ReferenceGrants of today. It is refused if requests would fail\n" +
-			"with it that do not fail now. The route itself is not touched, so GitOps tools stay in sync. The rollback\n" +
-			"ends when the route changes, after --for, or with --undo. Meanwhile, the route's condition\n" +
-			"fleetgate.io/Programmed is False, with the reason RolledBack.",
+			"with it that do not fail now. It is also refused if requests would lose protection, and so is --undo.\n" +
+			"The route itself is not touched, so GitOps tools stay in sync. The rollback ends when the route changes,\n" +
+			"after --for, or with --undo. Meanwhile, the route's condition fleetgate.io/Programmed is False, with the\n" +
+			"reason RolledBack.",
 		Example: "  fleetgate rollback httproute/checkout -n shop --reason INC-311\n" +
 			"  fleetgate rollback httproute/checkout -n shop --to 48190 --for 2h\n" +
 			"  fleetgate rollback httproute/checkout -n shop --undo",
@@ -44,7 +45,7 @@ func newRollbackCommand(a *replicaClient) *cobra.Command {
 	fs.DurationVar(&duration, "for", 0, "when it ends, such as 2h (default: when the route changes)")
 	fs.StringVar(&q.Reason, "reason", "", "shown in the status of the route")
 	fs.BoolVar(&q.Undo, "undo", false, "serve the newest version again")
-	fs.BoolVar(&q.Force, "force", false, "serve the earlier version even if requests will fail with it")
+	fs.BoolVar(&q.Force, "force", false, "serve the version even if requests will fail or lose protection with it")
 	fs.BoolVar(&dryRun, "dry-run", false, "only show what would be served, and what differs from now")
 	fs.DurationVar(&timeout, "timeout", time.Minute, "how long to wait for the proxies")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -102,6 +103,7 @@ func (a *replicaClient) rollBack(ctx context.Context, q api.RollbackRequest, tim
 		for _, problem := range r.answer.Problems {
 			a.notice("%s: requests fail with the version that is now served: %s", r, problem)
 		}
+		a.noteLosses(r, "protection is lost")
 		accepted = append(accepted, r)
 	}
 	end := a.now().Add(timeout)
@@ -133,8 +135,16 @@ func (a *replicaClient) previewRollbacks(ctx context.Context, q api.RollbackRequ
 		for _, problem := range r.answer.Problems {
 			a.notice("%s: requests would fail: %s", r, problem)
 		}
+		a.noteLosses(r, "protection would be lost")
 	}
 	return errors.Join(errs...)
+}
+
+// noteLosses prints the checks that requests lose by a forced rollback.
+func (a *replicaClient) noteLosses(r rollback, what string) {
+	for _, loss := range r.answer.Losses {
+		a.notice("%s: %s: %s", r, what, loss)
+	}
 }
 
 // electionTime is how long a rollback waits for a leader. An incident may be why the last one is gone.

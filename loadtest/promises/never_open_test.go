@@ -132,7 +132,7 @@ func TestNeverOpen(t *testing.T) {
 	i.reaches("404")
 	i.remove("policy.yaml")
 	r.says("deleted", "history", "accesspolicy/vault", "--limit", "1")
-	r.says("had an AccessPolicy, which is gone", "rollback", "httproute/vault", "--force")
+	r.says("no AccessPolicy would protect that version", "rollback", "httproute/vault", "--force")
 
 	rejectedWithPolicy(incident{r, "rejected"})
 	rolledBackToOtherRules(incident{r, "rules"})

@@ -53,7 +53,7 @@ func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackR
 	case q.Undo && !rolledBack:
 		return none, refused("it is not rolled back")
 	case q.Undo:
-		return v.undo(ctx, rec, q.By)
+		return v.undo(ctx, rec, q)
 	case q.To > v.Store.Applied():
 		return none, refused("there is no index %d yet: see fleetgate history", q.To)
 	case q.To == 0 && rolledBack:
@@ -65,30 +65,50 @@ func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackR
 	}
 	if objectVersion(earlier) == objectVersion(now.newest) {
 		if now.rolledBack() {
-			return v.undo(ctx, rec, q.By)
+			return v.undo(ctx, rec, q)
 		}
 		return api.RollbackAnswer{Serves: fmt.Sprintf("the route itself has not changed since index %d", q.To)}, nil
 	}
 	if now.newest == nil {
 		which += " in place of the deleted route"
 	}
-	back, err := v.prepare(ctx, key, now, *earlier, q.Force)
+	return v.serveEarlier(ctx, key, now, *earlier, termsOf(now, q, which), q)
+}
+
+// serveEarlier checks an earlier content of a route, and puts it in force.
+func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVersions, earlier store.Content, t terms,
+	q api.RollbackRequest) (none api.RollbackAnswer, err error) {
+	access := v.Shards.Protection(key, earlier)
+	if err := v.servable(now.newest, access); err != nil {
+		return none, err
+	}
+	losses, err := v.lostProtection(ctx, key, now, &earlier, q.Force)
 	if err != nil {
 		return none, err
 	}
-	return v.begin(ctx, key, back, termsOf(now, q, which), q.By)
+	back, err := v.prepare(ctx, key, now, earlier, access, q.Force)
+	if err != nil {
+		return none, err
+	}
+	answer, err := v.begin(ctx, key, back, t, q.By)
+	answer.Losses = losses
+	return answer, err
 }
 
 // undo ends a rollback at the request of an operator.
-func (v *Versions) undo(ctx context.Context, rec *store.Record, by string) (api.RollbackAnswer, error) {
-	answer := api.RollbackAnswer{Serves: "the newest version is served"}
+func (v *Versions) undo(ctx context.Context, rec *store.Record, q api.RollbackRequest) (api.RollbackAnswer, error) {
+	losses, err := v.lostProtection(ctx, rec.Key, routeVersionsOf(rec), nil, q.Force)
+	if err != nil {
+		return api.RollbackAnswer{}, err
+	}
+	answer := api.RollbackAnswer{Serves: "the newest version is served", Losses: losses}
 	if rec.Absent {
 		answer.Serves = "it is deleted again"
 	}
 	if v.dryRun {
 		return v.previewed(ctx, rec.Key, routeVersionsOf(rec).newest, answer)
 	}
-	res, err := v.endRollback(ctx, rec, by, "the rollback was undone")
+	res, err := v.endRollback(ctx, rec, q.By, "the rollback was undone")
 	if err == nil && res.Code != "" {
 		err = refused("its rollback has changed in the meantime: see fleetgate history")
 	}

@@ -17,13 +17,10 @@ import (
 )
 
 // prepare returns the rollback to an earlier content of a route, with its references resolved now and its backends
-// compiled. Unless force is set, it refuses one that has a problem which the served version does not have.
+// compiled. Unless force is set, it refuses one that has a problem which the served version does not have. access
+// identifies the AccessPolicies that the content has today.
 func (v *Versions) prepare(ctx context.Context, key record.Key, now routeVersions, earlier store.Content,
-	force bool) (back store.Rollback, err error) {
-	access := v.Shards.Protection(key, earlier)
-	if err := v.noWeaker(key, earlier, now.newest, access); err != nil {
-		return back, err
-	}
+	access string, force bool) (back store.Rollback, err error) {
 	content, known := v.Shards.Resolve(key, earlier)
 	if !known {
 		if err := grantedStill(key.Namespace, &content, now.served()); err != nil {

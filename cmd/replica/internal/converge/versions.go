@@ -23,10 +23,17 @@ type Versions struct {
 	Pipeline *serving.Pipeline
 	Acks     *Acks
 	Group    shard.Proposer
-	Shards   *shard.Manager // resolves the references of earlier versions
+	Shards   Resolver
 	Log      *slog.Logger
 
 	dryRun bool // see Preview
+}
+
+// Resolver compiles earlier contents of routes among today's objects, as shard.Manager does.
+type Resolver interface {
+	Resolve(route store.Key, earlier store.Content) (_ store.Content, known bool)
+	Protection(route store.Key, earlier store.Content) string
+	Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content
 }
 
 // Maintain pins records that proxies reject, and removes pins of content that has changed. If proxies also reject a

@@ -3,6 +3,7 @@ package planner
 import (
 	"fmt"
 	"net/netip"
+	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -20,16 +21,30 @@ func (c *comparison) findLosses(gateway record.Key, before, after explain.Answer
 	if fallsThrough || !slices.ContainsFunc(after.Outcomes, serves) {
 		return
 	}
-	losses := slices.Concat(lostSettings(before, after), lostRequirements(before, after))
-	if slices.Contains(before.Requires, explain.AllowedAddress) &&
-		!reflect.DeepEqual(c.before.edge(gateway), c.after.edge(gateway)) {
-		losses = append(losses, "the way in which the client's address is determined")
-	}
-	for _, lost := range losses {
+	for _, lost := range lostChecks(c.before.passage(gateway, before), c.after.passage(gateway, after)) {
 		if c.isNew([2]string{route, lost}) {
 			c.result.Protection.Add(plan.Loss{Route: route, Lost: lost, Request: r})
 		}
 	}
+}
+
+// passage is the way of a request through a Gateway.
+type passage struct {
+	explain.Answer
+	edge *record.Edge
+}
+
+func (s side) passage(gateway record.Key, a explain.Answer) passage {
+	return passage{a, s.edge(gateway)}
+}
+
+// lostChecks describes the checks of one passage that another lacks, or has in a form that may admit more.
+func lostChecks(before, after passage) []string {
+	out := slices.Concat(lostSettings(before.Answer, after.Answer), lostRequirements(before.Answer, after.Answer))
+	if slices.Contains(before.Requires, explain.AllowedAddress) && !reflect.DeepEqual(before.edge, after.edge) {
+		out = append(out, "the way in which the client's address is determined")
+	}
+	return out
 }
 
 // serves reports whether an outcome gives the client something, or will once the backend has a pod.
@@ -54,11 +69,15 @@ func lostRequirements(before, after explain.Answer) (out []string) {
 	if asksOtherwise(before, after) {
 		out = append(out, "the settings of external authorization")
 	}
-	if o := before.Outcomes; len(o) == 1 && (o[0].Status == 401 || o[0].Status == 403) &&
-		!slices.ContainsFunc(before.Policies, func(p explain.Policy) bool { return p.Kind == record.AccessPolicy }) {
-		out = append(out, fmt.Sprint("the fixed response ", o[0].Status))
+	if status := before.Taken.GetDirectResponse().GetStatus(); status/100 == 4 && !isLoginPath(before) {
+		out = append(out, fmt.Sprint("the fixed response ", status))
 	}
 	return out
+}
+
+// isLoginPath reports whether a request is for a path that an AccessPolicy answers itself, such as its callback.
+func isLoginPath(a explain.Answer) bool {
+	return strings.HasPrefix(path.Base(a.Taken.GetName()), "policy-")
 }
 
 // asksOtherwise reports whether two answers have ExternalAuth filters with different settings.

@@ -1,0 +1,77 @@
+package assemble
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Around returns the records that decide on the requests which a route can take, with the contents that it has or with
+// others. It leaves out the routes of other hosts, and their backends.
+func (r Records) Around(route record.Key, others []record.Content) Records {
+	versions := r.changes[route].versions(route.Kind)
+	for _, c := range others {
+		versions = append(versions, decode(route.Kind, &Content{Content: c}))
+	}
+	out, used := Records{r.config, map[record.Key]Change{}}, set{}
+	use := func(all []*decoded) {
+		for _, d := range all {
+			for _, ref := range d.Refs {
+				used[ref] = struct{}{}
+			}
+		}
+	}
+	use(versions)
+	meets := func(d *decoded) bool { return slices.ContainsFunc(versions, d.sharesHost) }
+	for k, c := range r.changes {
+		own := c.versions(k.Kind)
+		unrelated := k.Kind == record.KindRoute && !slices.ContainsFunc(own, meets)
+		if !unrelated && k.Kind != record.KindBackend && k.Kind != record.KindEndpoints {
+			out.changes[k] = c
+			use(own)
+		}
+	}
+	for k := range used {
+		if c, ok := r.changes[k]; ok {
+			out.changes[k] = c
+		}
+	}
+	return out
+}
+
+// versions returns all contents of a change.
+func (c Change) versions(kind record.Kind) (out []*decoded) {
+	all := []*Content{c.Cur, c.Prev}
+	if c.Rollback != nil {
+		all = append(all, c.Rollback.Content)
+	}
+	for _, content := range all {
+		if content != nil {
+			out = append(out, decode(kind, content))
+		}
+	}
+	return out
+}
+
+// sharesHost reports whether two contents of routes can match the same host.
+func (d *decoded) sharesHost(other *decoded) bool {
+	a, b := d.route().Hostnames, other.route().Hostnames
+	return len(a) == 0 || len(b) == 0 || slices.ContainsFunc(a, func(x string) bool {
+		return slices.ContainsFunc(b, func(y string) bool { return covers(x, y) || covers(y, x) })
+	})
+}
+
+// Serving returns a State of the records in which a route is not rolled back. If content is not nil, the route has
+// that content, and does not wait for the records that it refers to.
+func (r Records) Serving(route record.Key, content *record.Content) *State {
+	c := r.changes[route]
+	c.Key, c.Rollback = route, nil
+	if content != nil {
+		c = Change{Key: route, Cur: &Content{Content: *content}}
+		c.Cur.Refs = filter(content.Refs, func(k record.Key) bool { return r.Hash(k) != "" })
+	}
+	r.changes = maps.Clone(r.changes)
+	r.changes[route] = c
+	return r.Assemble(nil)
+}
