@@ -11,7 +11,7 @@ import (
 // RouteConfiguration each, resource.ScopedListener, whose routes are divided by host, and resource.GrownListener, which
 // has the filter chains of both. Envoy drains the connections of a chain that it loses. So a client that has plain
 // listeners when its fleet becomes large is given the grown ones, and only a client without listeners the scoped ones.
-// It keeps either for as long as the fleet has them.
+// It keeps either for as long as the fleet has them, and asks the fleet to keep them when it shrinks.
 //
 // Replicas do not store which client has which form: a client reports the versions of its listeners when it connects,
 // which end in resource.ScopedVersion or resource.GrownVersion.
@@ -32,6 +32,23 @@ func (s *stream) chooseForm(reported []nameVersion) {
 func isScoped(version string) bool { return strings.HasSuffix(version, resource.ScopedVersion) }
 
 func isGrown(version string) bool { return strings.HasSuffix(version, resource.GrownVersion) }
+
+func hasScopes(listener nameVersion) bool {
+	return isScoped(listener.version) || isGrown(listener.version)
+}
+
+// keepScopes makes the fleet offer scoped routes until the stream ends. The caller must not hold the fleet's lock.
+func (s *stream) keepScopes() {
+	if s.release == nil && s.srv.cfg.KeepScopes != nil {
+		s.release = s.srv.cfg.KeepScopes(s.fleet.name)
+	}
+}
+
+func (s *stream) releaseScopes() {
+	if s.release != nil {
+		s.release()
+	}
+}
 
 // isLarge reports whether all proxies of the fleet should have scoped routes.
 func (f *fleet) isLarge() bool {

@@ -87,6 +87,10 @@ type Config struct {
 	// Trial returns a rejected resource as it would be if some of its parts were pinned. If Trial is nil, rejections are
 	// not narrowed down to parts.
 	Trial TrialFunc
+	// KeepScopes is called for a stream whose client has scoped routes, and release when that stream has ended. In
+	// between, the fleet should offer such listeners, or the client drains its connections. KeepScopes may call Apply.
+	// If it is nil, clients lose the forms that their fleet loses.
+	KeepScopes func(fleet string) (release func())
 	// SystemVersion returns the system_version_info for a store index.
 	SystemVersion func(index uint64) string
 	MaxNames      int // names of one type on one stream; 100,000 by default

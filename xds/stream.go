@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -57,6 +58,7 @@ type stream struct {
 	listening bool               // the client was sent listeners
 	scoped    bool               // the client is served ScopedListeners (forms.go)
 	retired   map[uint32]retired // by id of the scope
+	release   func()             // ends Config.KeepScopes, nil = it was not called
 
 	variant
 	grown       bool // the client is served GrownListeners (forms.go)
@@ -151,6 +153,7 @@ func (s *stream) recoverPanic(f func() error) (err error) {
 func (s *stream) run() error {
 	s.mu.Lock() // it stays locked when run returns, so that receive changes nothing afterwards
 	defer s.timer.Stop()
+	defer s.releaseScopes()
 	go func() {
 		err := s.recoverPanic(s.receive)
 		s.ended.Store(&err)
@@ -321,6 +324,9 @@ func (s *stream) flush(now time.Time) error {
 		return status.Error(codes.Unavailable,
 			"the fleet's listeners now exist in other forms: reconnect to be served the right one")
 	}
+	if s.scoped || s.grown {
+		s.keepScopes()
+	}
 	if len(s.unsent) > 0 {
 		planned, s.unsent = append(s.unsent, planned...), nil
 	}
@@ -411,6 +417,9 @@ func (s *stream) markProcessed(r *response) {
 }
 
 func (s *stream) subscribe(t resource.Type, r *request) {
+	if t == resource.Listener && slices.ContainsFunc(r.initial, hasScopes) {
+		s.keepScopes()
+	}
 	s.fleet.mu.RLock()
 	defer s.fleet.mu.RUnlock()
 	sub := &s.types[t]

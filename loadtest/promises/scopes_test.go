@@ -155,3 +155,61 @@ func hosts(domain string, n int) string {
 	}
 	return text.String()
 }
+
+// TestGatewayShrinks: policies make a Gateway large, and are deleted again. Connections from before and from in between
+// stay open, on an Envoy that has grown and on one that started with scoped routes, also when they change replicas.
+func TestGatewayShrinks(t *testing.T) {
+	long(t)
+	drainSoon(t)
+	const first = "host-0.first.example"
+	port := freeport.Take(t)
+	var routes, policies strings.Builder
+	for i := range 110 {
+		routes.WriteString(hosts(fmt.Sprint("t", i), 1))
+		policies.WriteString(accessPolicy(fmt.Sprintf("t%d-0", i), "", "addresses: {deny: [192.0.2.0/24]}"))
+	}
+	r := start(t, map[string]string{"backend.yaml": service("web", "", answerWeb(t, "server")),
+		"gateway.yaml": envoyClass + object("Gateway", "gw",
+			fmt.Sprintf("gatewayClassName: envoy\nlisteners: [{name: http, protocol: HTTP, port: %d}]", port)),
+		"routes.yaml": hosts("first", 1) + routes.String()})
+	r.waitLive("default", "first-0", 1, soon)
+	stat := func(proxy, name string) int64 { return r.envoyStats(proxy, name)["listener_manager."+name] }
+	r.save("policies.yaml", policies.String())
+	for _, proxy := range []string{"gw-1", "gw-2"} {
+		r.until(proxy+" has grown", soon, func() bool { return stat(proxy, "listener_in_place_updated") == 1 })
+	}
+	if err := syscall.Kill(r.pidsOf("gw-1")[0], syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	r.until("the new Envoy has started with scopes", soon, func() bool {
+		s := r.envoyStats("gw-1", "in_place|workers_started")
+		return s["listener_manager.workers_started"] == 1 && s["listener_manager.listener_in_place_updated"] == 0
+	})
+	talks := newTalks(20 * time.Millisecond)
+	for range 3 { // the kernel spreads them over both Envoys
+		holdAll(t, talks, place{address: fmt.Sprint("127.0.0.1:", port), host: first})
+	}
+	isServed := func(name string) {
+		r.save(name+".yaml", hosts(name, 1))
+		r.waitLive("default", name+"-0", 1, soon)
+		r.nothingDrains()
+		if a, b := stat("gw-1", "listener_in_place_updated"), stat("gw-2", "listener_in_place_updated"); a != 0 || b != 1 {
+			t.Errorf("%s: the Envoys have updated their listeners %d and %d times, want 0 and 1", name, a, b)
+		}
+	}
+	r.save("policies.yaml", accessPolicy("t0-0", "", "addresses: {deny: [192.0.2.0/24]}"))
+	r.says("deleted", "history", "accesspolicy/t109-0", "--limit", "1")
+	isServed("shrunk")
+	for i := range 3 {
+		name := fmt.Sprint("replica-", i+1)
+		old := r.pids()[name]
+		if old == 0 || syscall.Kill(old, syscall.SIGKILL) != nil {
+			t.Fatalf("%s was not killed: %v", name, r.pids())
+		}
+		r.until(name+" is back", soon, func() bool { now := r.pids()[name]; return now != 0 && now != old })
+		isServed(fmt.Sprint("moved", i))
+	}
+	if talks.end(); len(talks.why) > 0 {
+		t.Errorf("%d connections or exchanges failed, the first: %s", len(talks.why), talks.why[0])
+	}
+}

@@ -14,7 +14,7 @@ import (
 //
 // Changing the form of a listener drains its connections. So a Gateway whose number of hosts grows offers both forms,
 // and a third for the proxies that started with the plain one: it has the chains of both, and only old connections use
-// the plain ones.
+// the plain ones. A Gateway that shrinks offers all three for as long as a proxy runs scoped listeners.
 type forms int
 
 const (
@@ -36,15 +36,18 @@ func (f forms) listeners() []resource.Type {
 }
 
 const (
-	// scopedFrom is the number of exact hosts of a listener from which starting proxies get scoped listeners. When fewer
-	// than half as many are left, proxies with scoped listeners get plain ones, which drains their connections.
+	// scopedFrom is the number of exact hosts of a listener from which starting proxies get scoped listeners. They are
+	// prepared from half as many.
 	scopedFrom = 1000
 	// policyWeight is the number of further hosts that one with policies counts as: Envoy takes ten times as long for
 	// it.
 	policyWeight = 9
 	// maxCopied is the number of matches in wildcard hosts up to which scoped listeners are worthwhile, because each scope
-	// has a copy of these matches. Proxies that already have scoped listeners keep them up to twice this number.
+	// has a copy of these matches. They are prepared up to twice this number.
 	maxCopied = 100
+	// maxKept is the number of such matches up to which proxies keep their scoped listeners. Beyond it, the copies
+	// would cost a proxy more than draining the connections does.
+	maxKept = 10 * maxCopied
 )
 
 // formsAsked returns the forms that the parameters of a Gateway ask for, and false if they leave it to its hosts.
@@ -91,15 +94,31 @@ func (g *gateway) formsFor(scopedFrom int) forms {
 	switch {
 	case exact >= scopedFrom && copied <= maxCopied:
 		return scopedFirst
-	case exact >= scopedFrom/2 && copied <= 2*maxCopied:
+	case exact >= scopedFrom/2 && copied <= 2*maxCopied,
+		copied <= maxKept && g.config.KeepsScopes != nil && g.config.KeepsScopes(g.fleet):
 		return plainFirst
 	}
 	return onlyPlain
 }
 
+// Reform serves the listeners of a fleet in the forms that Config.KeepsScopes now calls for.
+func (s *State) Reform(fleet string) Delta {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := newWork()
+	if f := s.fleet(fleet); f != nil {
+		w.fleet(f.key)
+	}
+	d, crash := s.try(nil, w)
+	if crash != "" {
+		return s.repair(nil, w.gone)
+	}
+	return d
+}
+
 // copied returns how many matches each scope has to copy.
 func (c *config) copied() (n int) {
-	if len(c.wildcards) > 2*maxCopied {
+	if len(c.wildcards) > maxKept {
 		return len(c.wildcards)
 	}
 	for _, h := range c.wildcards {

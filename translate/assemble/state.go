@@ -19,6 +19,9 @@ type Config struct {
 	ListenAddress   string   // of Envoy listeners, "" = all
 	AccessLog       string   // of Envoy: a file such as "/dev/stdout", "" = none
 	MaxCertificates int      // per Gateway, 0 = DefaultCertificates
+	// KeepsScopes reports whether some proxy of a fleet runs scoped listeners, which are then served however few hosts
+	// are left; nil = none does. It must not call the State. Call Reform when its answer changes.
+	KeepsScopes func(fleet string) bool
 }
 
 // State holds a set of records, and the resources and statuses that result from them. It is safe for concurrent use.

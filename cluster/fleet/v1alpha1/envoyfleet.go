@@ -155,8 +155,8 @@ type EnvoyFleetSpec struct {
 	// then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
 	// Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
 	// routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys keep what they have,
-	// down to half as many hostnames. After a change of this field, existing connections are closed once their drain
-	// time is over.
+	// up to 1,000 such matches. After a change of this field, existing connections are closed once their drain time is
+	// over.
 	// +kubebuilder:validation:Enum=Auto;On;Off
 	ScopedRoutes *string `json:"scopedRoutes,omitempty"`
 	// connectionLimit is the maximum number of client connections of one Envoy. The default is 50000. Connections above

@@ -37,6 +37,7 @@ type Pipeline struct {
 	complete   completeness
 	loading    loading
 	confirming confirming
+	scopes     scopeUsers
 	unread     unread // used only by the goroutine that applies changes
 
 	// mu is held for a whole step. Queries of state do not hold it, since state has its own lock: they would delay

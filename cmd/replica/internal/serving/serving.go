@@ -16,7 +16,7 @@ import (
 // Config is the configuration of a Pipeline.
 type Config struct {
 	Store    *store.Store
-	XDS      xds.Config // without Trial, Complete and Confirm
+	XDS      xds.Config // without Trial, Complete, Confirm and KeepScopes
 	Assembly assemble.Config
 	Logger   *slog.Logger
 	// Open decrypts a sealed secret.
@@ -41,6 +41,7 @@ func New(c Config, records []*store.Record) (*Pipeline, error) {
 	p := &Pipeline{db: c.Store, open: c.Open, issuer: c.Issuer, check: c.Check, touch: c.Touch, selects: c.Selects,
 		changed: c.Changed, stepped: c.Stepped, log: c.Logger, config: c.Assembly}
 	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.await
+	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopes, p.scopes.has
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm
 		p.confirming.call, p.confirming.caughtUp = c.AskOwner, c.XDS.WaitCaughtUp
