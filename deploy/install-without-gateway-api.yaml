@@ -1079,6 +1079,17 @@ spec:
                         required:
                         - name
                         type: object
+                      sessionLifetime:
+                        description: |-
+                          sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default is
+                          24h.
+                        maxLength: 28
+                        pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be between 5m and 720h
+                          rule: duration(self) >= duration('5m') && duration(self)
+                            <= duration('720h')
                     required:
                     - clientID
                     - issuer
@@ -2112,8 +2123,8 @@ spec:
                   then costs an Envoy some 3 ms instead of 250 ms for 10,000 hostnames, and each request some 10 us more. With
                   Auto, Envoys that start when a listener has 1,000 hostnames or more have it, except if more than 100 matches of
                   routes are for wildcards, since these are copied into each of the 128 parts. Running Envoys keep what they have,
-                  down to half as many hostnames. After a change of this field, existing connections are closed once their drain
-                  time is over.
+                  up to 1,000 such matches. After a change of this field, existing connections are closed once their drain time is
+                  over.
                 enum:
                 - Auto
                 - "On"

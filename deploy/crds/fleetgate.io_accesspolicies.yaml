@@ -578,6 +578,17 @@ spec:
                         required:
                         - name
                         type: object
+                      sessionLifetime:
+                        description: |-
+                          sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default is
+                          24h.
+                        maxLength: 28
+                        pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be between 5m and 720h
+                          rule: duration(self) >= duration('5m') && duration(self)
+                            <= duration('720h')
                     required:
                     - clientID
                     - issuer

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"time"
 
 	"github.com/fleetgate/fleetgate/translate/address"
 )
@@ -44,7 +45,12 @@ type Settings struct {
 	AfterLogoutPath string   `json:"afterLogout,omitempty"`
 	Headers         []Header `json:"headers,omitempty"`
 	Session         Contents `json:"session"`
+	// Seconds is the time after a login at which its session ends, 0 = DefaultLifetime.
+	Seconds int64 `json:"seconds,omitempty"`
 }
+
+// DefaultLifetime is the time after a login at which its session ends, unless the policy states one.
+const DefaultLifetime = 24 * time.Hour
 
 // Contents say what a session holds. A session with other contents is not valid.
 type Contents struct {

@@ -117,7 +117,8 @@ func (v *visit) navigates() bool {
 // have used the same refresh token, in which case its response carries the new session.
 func (v *visit) currentSession(ctx context.Context) (*session, error) {
 	s := v.jar.session()
-	if s == nil {
+	lifetime := cmp.Or(time.Duration(v.Seconds)*time.Second, login.DefaultLifetime)
+	if s == nil || v.now >= s.began()+lifetime.Milliseconds() {
 		return nil, nil
 	}
 	valid, err := v.now < s.Expiry, error(nil)

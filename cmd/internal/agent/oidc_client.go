@@ -125,7 +125,7 @@ func (c *oidcClient) redeem(ctx context.Context, want login.Contents, a attempt,
 	if id == nil || id.Nonce != a.Nonce || id.Subject == "" {
 		return nil, fmt.Errorf("%w: there is no ID token with a subject and the nonce of this login", errRefused)
 	}
-	return c.successor(ctx, e, want, &session{Subject: id.Subject}, token, id)
+	return c.successor(ctx, e, want, &session{Subject: id.Subject, Login: c.providers.now().UnixMilli()}, token, id)
 }
 
 // refresh returns the session that follows another.
@@ -181,28 +181,54 @@ func (c *oidcClient) verify(ctx context.Context, e *endpoints, token *oauth2.Tok
 // successor returns the session for a response of the token endpoint. A refresh need not have an ID token.
 func (c *oidcClient) successor(ctx context.Context, e *endpoints, want login.Contents, old *session,
 	token *oauth2.Token, id *oidc.IDToken) (*session, error) {
-	s := &session{Subject: old.Subject, RefreshToken: token.RefreshToken}
+	s := &session{Subject: old.Subject, Login: old.began(), RefreshToken: token.RefreshToken}
 	if want.AccessToken {
 		s.AccessToken = token.AccessToken
 	}
 	if e.EndSession != "" {
 		s.IDToken = cmp.Or(rawIDToken(token), old.IDToken)
 	}
-	now, lifetime := c.providers.now(), s.lifetime(token, id)
-	s.Renew, s.Expiry = now.Add(lifetime*3/4).UnixMilli(), now.Add(lifetime).UnixMilli()
-
-	all, signed := map[string]any{}, map[string]any{}
-	if id == nil {
-		maps.Copy(all, old.Claims)
-	} else if err := id.Claims(&signed); err != nil {
-		return nil, err
+	now, signed := c.providers.now().UnixMilli(), map[string]any{}
+	s.endBy(now, now+s.lifetime(token, id).Milliseconds())
+	if s.SignedExpiry = cmp.Or(old.SignedExpiry, old.Expiry); id != nil {
+		s.SignedExpiry = now + min(time.Until(id.Expiry), maxLifetime).Milliseconds()
+		if err := id.Claims(&signed); err != nil {
+			return nil, err
+		}
 	}
+	var info map[string]any
 	if slices.ContainsFunc(want.Claims, func(path []string) bool { return claimAt(signed, path) == nil }) {
-		maps.Copy(all, c.userInfo(ctx, e, token, s.Subject))
+		info = c.userInfo(ctx, e, token, s.Subject)
 	}
+	all := map[string]any{"sub": s.Subject}
+	maps.Copy(all, info)
 	maps.Copy(all, signed)
 	s.Claims = pickClaims(all, want.Claims)
+	for name := range s.Claims {
+		if signed[name] == nil && name != "sub" {
+			s.FromUserInfo = append(s.FromUserInfo, name)
+		}
+	}
+	if id == nil {
+		s.carryClaims(old, info != nil, now)
+	}
 	return s, s.checkSize()
+}
+
+// carryClaims gives a session that was refreshed without an ID token the claims that the provider has not stated again,
+// and ends it when these expire. A claim from the user info is gone if a new user info lacks it.
+func (s *session) carryClaims(old *session, hasUserInfo bool, now int64) {
+	for name, value := range old.Claims {
+		switch fromUserInfo := slices.Contains(old.FromUserInfo, name); {
+		case s.Claims[name] != nil || fromUserInfo && hasUserInfo:
+		case fromUserInfo:
+			s.Claims[name], s.FromUserInfo = value, append(s.FromUserInfo, name)
+			s.endBy(now, old.Expiry)
+		default:
+			s.Claims[name] = value
+			s.endBy(now, s.SignedExpiry)
+		}
+	}
 }
 
 // lifetime is that of the ID token. That of the access token counts if it is forwarded, or can be refreshed.

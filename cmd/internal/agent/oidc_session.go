@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -38,6 +39,22 @@ type session struct {
 	RefreshToken string         `json:"refresh,omitempty"`
 	AccessToken  string         `json:"access,omitempty"` // only if it is forwarded
 	IDToken      string         `json:"id,omitempty"`     // only if the provider needs it for a logout
+
+	// Sessions of earlier releases lack these fields.
+	Login        int64    `json:"login,omitempty"`  // see began
+	SignedExpiry int64    `json:"signed,omitempty"` // of the newest ID token
+	FromUserInfo []string `json:"info,omitempty"`   // the names of the claims that no ID token has stated
+}
+
+// began returns the time of the login. A session that does not have it counts from when it was issued, which is the
+// same for all copies of its cookies.
+func (s *session) began() int64 { return cmp.Or(s.Login, s.Expiry-4*(s.Expiry-s.Renew)) }
+
+// endBy shortens a session that is issued now.
+func (s *session) endBy(now, end int64) {
+	if s.Expiry == 0 || end < s.Expiry {
+		s.Renew, s.Expiry = now+(end-now)*3/4, end
+	}
 }
 
 // attempt is what a browser holds of a login that has begun.

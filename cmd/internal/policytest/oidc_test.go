@@ -145,6 +145,24 @@ func TestOIDCRefreshAndLogout(t *testing.T) {
 	}
 }
 
+// TestOIDCSessionEndsAfterLogin checks that refreshes do not prolong a session beyond its lifetime, be it the default.
+func TestOIDCSessionEndsAfterLogin(t *testing.T) {
+	t.Parallel()
+	for field, lifetime := range map[string]time.Duration{"": 24 * time.Hour, "sessionLifetime: 30m": 30 * time.Minute} {
+		p := startIdentityProvider(t)
+		r := start(t, p.objects()+route("a")+policy("AccessPolicy", "a", "HTTPRoute/a", p.login(refreshing+field)),
+			providerAgent(&p.ahead, nil))
+		b := &browser{rig: r, provider: p}
+		b.upTo("a.example/x", b.upTo("a.example/oauth2", "http://a.example/x"))
+		for _, step := range []time.Duration{lifetime / 2, lifetime/2 - time.Second} {
+			p.wait(step)
+			b.visits("200|set-cookie", "http://a.example/")
+		}
+		p.wait(time.Second)
+		r.answers("401", "GET a.example/", b.cookie())
+	}
+}
+
 // TestOIDCOutages checks that sessions stay valid while the provider is down, and that requests are denied if the agent
 // or the Secret is missing.
 func TestOIDCOutages(t *testing.T) {

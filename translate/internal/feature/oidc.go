@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	tometadatav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_to_metadata/v3"
 
@@ -54,6 +55,14 @@ func loginSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
 	if out.CallbackPath == out.LogoutPath || out.AfterLogoutPath == out.CallbackPath ||
 		out.AfterLogoutPath == out.LogoutPath {
 		return out, errors.New("callbackPath, logoutPath and afterLogoutPath must differ: change one")
+	}
+	if in.SessionLifetime != "" {
+		d, err := time.ParseDuration(string(in.SessionLifetime))
+		if err != nil || d < 5*time.Minute || d > 720*time.Hour {
+			return out, fmt.Errorf("sessionLifetime %q is not valid: write a duration between 5m and 720h",
+				in.SessionLifetime)
+		}
+		out.Seconds = int64(d.Seconds())
 	}
 	var taken []string
 	if in.ForwardAccessToken {
@@ -144,6 +153,9 @@ func describeLogin(g *Guard, in *v1alpha1.OIDC, s login.Settings) {
 	g.describe(field+"scopes", strings.Join(s.Session.Scopes, ", "))
 	g.describe(field+"callbackPath", s.CallbackPath)
 	g.describe(field+"logoutPath", s.LogoutPath)
+	if in.SessionLifetime != "" {
+		g.describe(field+"sessionLifetime", string(in.SessionLifetime))
+	}
 	describeClaimHeaders(g, field+"claimHeaders", in.ClaimHeaders)
 	if in.ForwardAccessToken {
 		g.describe(field+"forwardAccessToken", "true")

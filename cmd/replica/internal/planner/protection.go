@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -128,6 +129,10 @@ func asStrict(old explain.Setting, value string) bool {
 		return within(now, was)
 	case old.Field == "addresses.deny":
 		return within(was, now)
+	case old.Field == "authentication.oidc.sessionLifetime":
+		before, _ := time.ParseDuration(old.Value) // the compiler has checked both
+		after, _ := time.ParseDuration(value)
+		return after <= before
 	}
 	return old.Field == "rateLimits" || old.Value == value
 }
