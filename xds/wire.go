@@ -40,7 +40,11 @@ func frameEntry(t resource.Type, r resource.Resource) mem.BufferSlice {
 	head := protowire.AppendTag(nil, responseResources, protowire.BytesType)
 	head = protowire.AppendVarint(head, uint64(len(body)+len(any)+length+len(name)))
 	pieces := append(append([][]byte{slices.Concat(head, body, any)}, r.Bytes...), name)
-	if length <= copyBelow {
+	switch {
+	case length > copyBelow:
+	case t == resource.Route:
+		pieces = joinSmall(pieces)
+	default:
 		return mem.BufferSlice{mem.SliceBuffer(slices.Concat(pieces...))}
 	}
 	out := make(mem.BufferSlice, len(pieces))
@@ -53,6 +57,19 @@ func frameEntry(t resource.Type, r resource.Resource) mem.BufferSlice {
 // copyBelow is the size in bytes up to which the pieces of a resource are copied into one buffer, which is cheaper than
 // sending many buffers to each client.
 const copyBelow = 64 << 10
+
+// joinSmall joins the small pieces of a RouteConfiguration. It copies no others, because those of thousands of tenants
+// may share them.
+func joinSmall(pieces [][]byte) (out [][]byte) {
+	isLarge := func(p []byte) bool { return len(p) > 2<<10 }
+	for at := slices.IndexFunc(pieces, isLarge); at >= 0; at = slices.IndexFunc(pieces, isLarge) {
+		if at > 0 {
+			out = append(out, slices.Concat(pieces[:at]...))
+		}
+		out, pieces = append(out, pieces[at]), pieces[at+1:]
+	}
+	return append(out, slices.Concat(pieces...))
+}
 
 func appendString(b []byte, field protowire.Number, s string) []byte {
 	return protowire.AppendString(protowire.AppendTag(b, field, protowire.BytesType), s)

@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"hash/fnv"
 	"slices"
 	"strings"
@@ -390,15 +391,20 @@ func (c *config) joined() (bytes [][]byte, version string) {
 		head = envoy.AllowLargeResponses(head)
 	}
 	head = append(head, c.altSvc...)
-	head = append(head, c.guard.runs().OfConfiguration()...)
-	bytes, hashes := append(make([][]byte, 0, len(c.pieces)+1), head), slices.Clone(head)
+	bytes, hashes := append([][]byte{head}, c.guard.runs().PiecesOfConfiguration()...), sha256.New()
+	for _, b := range bytes { // the configurations of all tenants share the pieces of the Gateway's policies
+		hashes.Write(b)
+	}
+	bytes = slices.Grow(bytes, len(c.pieces))
+	var id [1 + sha256.Size]byte
 	for i := range c.pieces {
 		if p := &c.pieces[i]; len(p.hosts) > 0 {
-			bytes = append(bytes, p.bytes)
-			hashes = append(append(hashes, byte(i)), p.hash[:]...)
+			bytes, id[0] = append(bytes, p.bytes), byte(i)
+			copy(id[1:], p.hash[:])
+			hashes.Write(id[:])
 		}
 	}
-	return bytes, record.Hash(hashes)
+	return bytes, hex.EncodeToString(hashes.Sum(nil)[:8])
 }
 
 // flushShares rebuilds the shares that changed. It returns the parts of all shares and their highest index.

@@ -13,6 +13,7 @@ var everything = []many{
 	tenants("tenants below a wildcard", "t$N.example.com", []string{https("all", "*.example.com", "{name: tls}")}),
 	tenants("tenants with HTTP", "t$N.example.com", nil,
 		"{name: http, port: 80, protocol: HTTP, hostname: t$N.example.com}"),
+	tenantsBelowPolicies(),
 	certificates(),
 	hosts,
 	routes("hosts with scoped routes", 1000, "t$N.example.com", "/", whole("a RouteConfiguration")),
@@ -72,6 +73,25 @@ func tenants(name, hostname string, own []string, more ...string) many {
 			{"endpoints", slice("t$N", "web"), constant}, {"labels", space, routeGrowth},
 			{"ListenerSet", set, routeGrowth}, {"Gateway", g, editsGateway}}}
 }
+
+// tenantsBelowPolicies are tenants of a Gateway with a large error page and many address ranges.
+func tenantsBelowPolicies() many {
+	const target = "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: gw}]"
+	var ranges []string
+	for i := range 256 {
+		ranges = append(ranges, fmt.Sprintf("10.$V.%d.0/25", i))
+	}
+	page := fmt.Sprintf("{kind: TrafficPolicy, metadata: {namespace: infra, name: page}, spec: {%s, "+
+		"errorPages: [{codes: [503], body: v$V%s}]}}", target, strings.Repeat("x", pageSize))
+	deny := fmt.Sprintf("{kind: AccessPolicy, metadata: {namespace: infra, name: deny}, spec: {%s, "+
+		"addresses: {deny: [%s]}}}", target, strings.Join(ranges, ", "))
+	m := tenants("tenants below policies", "t$N.example.com", nil)
+	m.shared = append(m.shared, page, deny)
+	m.edits = append(m.edits, edit{"page", page, each("Envoy shares no filter between RouteConfigurations")})
+	return m
+}
+
+const pageSize = 30_000
 
 // certificates belong to one listener. The API allows 64.
 func certificates() many {

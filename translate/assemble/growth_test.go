@@ -99,6 +99,25 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
+// TestTenantsShareTheGatewaysPolicies counts the bytes of the resources, and each piece of memory once.
+func TestTenantsShareTheGatewaysPolicies(t *testing.T) {
+	held := func(m many) (size int) {
+		seen := map[*byte]bool{}
+		for _, r := range newSite(translate.Limits{}, 0).apply(m.start(t, 100)).delta.Fleets[0].Resources {
+			for _, piece := range r.Bytes {
+				if len(piece) > 0 && !seen[&piece[0]] {
+					seen[&piece[0]], size = true, size+len(piece)
+				}
+			}
+		}
+		return size
+	}
+	more := held(tenantsBelowPolicies()) - held(tenants("tenants", "t$N.example.com", nil))
+	if more < pageSize || more > 5*pageSize {
+		t.Errorf("with a page of %d bytes, 100 tenants take %d bytes more", pageSize, more)
+	}
+}
+
 // TestGrowthIsNoticed: the comparison reports a cost that is linear but declared constant, and one that is quadratic.
 func TestGrowthIsNoticed(t *testing.T) {
 	small, large := hosts.costs(t, 10), hosts.costs(t, 100)

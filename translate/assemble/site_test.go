@@ -25,6 +25,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 	"sigs.k8s.io/yaml"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -280,6 +281,8 @@ func deleted(objects []object) []object {
 }
 
 var kinds = map[string]func() event.Object{
+	"AccessPolicy":          func() event.Object { return &policyv1.AccessPolicy{} },
+	"TrafficPolicy":         func() event.Object { return &policyv1.TrafficPolicy{} },
 	"BackendTLSPolicy":      func() event.Object { return &gatewayv1.BackendTLSPolicy{} },
 	"EndpointSlice":         func() event.Object { return &discoveryv1.EndpointSlice{} },
 	"Gateway":               func() event.Object { return &gatewayv1.Gateway{} },

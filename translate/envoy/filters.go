@@ -71,6 +71,22 @@ func (f Filters) ForRerouting() Filters {
 // OfConfiguration makes the hosts of a RouteConfiguration run the filters. It returns bytes to append to the message.
 func (f Filters) OfConfiguration() []byte { return f.instead(configPerFilter, nil) }
 
+// PiecesOfConfiguration is OfConfiguration in pieces. The large ones are the configurations themselves, so that many
+// RouteConfigurations can share them.
+func (f Filters) PiecesOfConfiguration() (out [][]byte) {
+	for _, filter := range filterOrder {
+		config := f[filter.name]
+		if config == nil {
+			continue
+		}
+		entry := protowire.AppendTag(appendBytes(nil, entryKey, filter.name), entryValue, protowire.BytesType)
+		entry = protowire.AppendVarint(entry, uint64(len(config)))
+		head := protowire.AppendTag(nil, configPerFilter, protowire.BytesType)
+		out = append(out, append(protowire.AppendVarint(head, uint64(len(entry)+len(config))), entry...), config)
+	}
+	return out
+}
+
 // OfHost makes one host run the filters instead of those of its RouteConfiguration. It returns bytes to append to the
 // VirtualHost.
 func (f Filters) OfHost(configuration Filters) []byte {
