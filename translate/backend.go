@@ -365,17 +365,11 @@ func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRefe
 				ref.Name))
 		return record.Key{}, &p
 	}
-	namespace := from.Namespace
-	if ref.Namespace != nil {
-		namespace = string(*ref.Namespace)
+	to, problem := v.refer(from, "Service", ref.Namespace, ref.Name, string(gatewayv1.RouteReasonBackendNotFound))
+	if problem != nil {
+		return record.Key{}, problem
 	}
-	name := string(ref.Name)
-	if !v.granted(from.Kind, from.Namespace, "Service", namespace, name) {
-		p := unresolved("RefNotPermitted",
-			fmt.Sprintf("no ReferenceGrant in namespace %s allows %ss of %s to use Service %s: create one", namespace,
-				from.Kind, from.Namespace, name))
-		return record.Key{}, &p
-	}
+	namespace, name := to.namespace, to.name
 	var number int32
 	if ref.Port != nil {
 		number = int32(*ref.Port)
@@ -389,5 +383,5 @@ func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRefe
 		p := unresolved(reason, fmt.Sprintf("Service %s/%s %s", namespace, name, why))
 		return record.Key{}, &p
 	}
-	return v.key(record.KindBackend, namespace, backendName(name, number, consumer)), nil
+	return to.key(record.KindBackend, backendName(name, number, consumer)), nil
 }

@@ -278,15 +278,9 @@ func resolveCertificate(v *view, owner record.Object, ref gatewayv1.SecretObject
 			fmt.Sprintf("%s is not a core Secret: name a Secret of type kubernetes.io/tls", ref.Name))
 		return record.Key{}, &p
 	}
-	target := owner.Namespace
-	if ref.Namespace != nil {
-		target = string(*ref.Namespace)
+	to, problem := v.refer(owner, "Secret", ref.Namespace, ref.Name, "InvalidCertificateRef")
+	if problem != nil {
+		return record.Key{}, problem
 	}
-	if !v.granted(owner.Kind, owner.Namespace, "Secret", target, string(ref.Name)) {
-		p := unresolved("RefNotPermitted",
-			fmt.Sprintf("no ReferenceGrant in namespace %s allows %ss of %s to use Secret %s: create one", target,
-				owner.Kind, owner.Namespace, ref.Name))
-		return record.Key{}, &p
-	}
-	return v.key(record.KindSecret, target, string(ref.Name)), nil
+	return to.key(record.KindSecret, to.name), nil
 }

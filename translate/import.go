@@ -87,17 +87,11 @@ func checkExported(f *serviceFact, name string) *record.Problem {
 // whether any cluster exports the Service.
 func resolveImport(v *view, from record.Object, ref gatewayv1.BackendObjectReference, consumer string) (record.Key,
 	*record.Problem) {
-	namespace, name := from.Namespace, string(ref.Name)
-	if ref.Namespace != nil {
-		namespace = string(*ref.Namespace)
+	to, problem := v.refer(from, kindImport, ref.Namespace, ref.Name, string(gatewayv1.RouteReasonBackendNotFound))
+	if problem != nil {
+		return record.Key{}, problem
 	}
-	if !v.granted(from.Kind, from.Namespace, kindImport, namespace, name) {
-		p := unresolved("RefNotPermitted",
-			fmt.Sprintf("no ReferenceGrant in namespace %s allows %ss of %s to use ServiceImport %s: create one",
-				namespace, from.Kind, from.Namespace, name))
-		return record.Key{}, &p
-	}
-	return v.key(record.KindBackend, namespace, backendName(importPrefix+name, int32(value(ref.Port)), consumer)), nil
+	return to.key(record.KindBackend, backendName(importPrefix+to.name, int32(value(ref.Port)), consumer)), nil
 }
 
 // compileImport compiles the Envoy cluster of a ServiceImport, except for the settings that depend on other clusters.

@@ -80,17 +80,12 @@ func resolveAuthority(v *view, from record.Object, ref gatewayv1.ObjectReference
 		}
 		return v.key(record.KindTrust, "", record.Join(kindTrustBundle, string(ref.Name))), nil
 	}
-	namespace := from.Namespace
-	if ref.Namespace != nil {
-		namespace = string(*ref.Namespace)
+	to, problem := v.refer(from, string(ref.Kind), ref.Namespace, ref.Name,
+		string(gatewayv1.ListenerReasonInvalidCACertificateRef))
+	if problem != nil {
+		return record.Key{}, problem
 	}
-	if !v.granted(from.Kind, from.Namespace, string(ref.Kind), namespace, string(ref.Name)) {
-		p := unresolved("RefNotPermitted",
-			fmt.Sprintf("no ReferenceGrant in namespace %s allows %ss of %s to use %s %s: create one", namespace,
-				from.Kind, from.Namespace, ref.Kind, ref.Name))
-		return record.Key{}, &p
-	}
-	return v.key(record.KindTrust, namespace, record.Join(string(ref.Kind), string(ref.Name))), nil
+	return to.key(record.KindTrust, record.Join(string(ref.Kind), to.name)), nil
 }
 
 // kindTrustBundle is the kind of CA certificates for the whole cluster (GEP-5075). It is built into Kubernetes 1.37,

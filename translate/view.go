@@ -29,6 +29,9 @@ type view struct {
 }
 
 func (v *view) read(in input) any {
+	if ByName(in.kind) && in.namespace != "" && !isName(in.name) {
+		return nil // an API server would refuse the request for it, and it would stay unknown
+	}
 	v.reads.Add(in)
 	f, ok := v.c.find(in)
 	if !ok {
@@ -178,7 +181,7 @@ func controllerOf(f any) string {
 	return ""
 }
 
-// key returns the key of a record in this cluster.
+// key returns the key of a record in this cluster. Names from references go through refer instead.
 func (v *view) key(kind record.Kind, namespace, name string) record.Key {
 	return record.Key{Cluster: v.c.cfg.Cluster, Namespace: namespace, Kind: kind, Name: name}
 }

@@ -39,6 +39,10 @@ func resolveXBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRef
 			"namespace, even with a ReferenceGrant: create one in namespace %s", name, *ref.Namespace, from.Namespace))
 		return record.Key{}, &p
 	}
+	to, problem := v.refer(from, kindXBackend, nil, ref.Name, "BackendNotFound")
+	if problem != nil {
+		return record.Key{}, problem
+	}
 	f := fact[xbackendFact](v, kindXBackend, from.Namespace, name)
 	if f == nil {
 		p := unresolved("BackendNotFound", fmt.Sprintf("XBackend %s/%s does not exist: create it, or name another",
@@ -50,7 +54,7 @@ func resolveXBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRef
 			from.Namespace, name, port, *ref.Port))
 		return record.Key{}, &p
 	}
-	return v.key(record.KindBackend, from.Namespace, backendName(xbackendPrefix+name, 0, consumer)), nil
+	return to.key(record.KindBackend, backendName(xbackendPrefix+name, 0, consumer)), nil
 }
 
 // destination is the supported part of an XBackend's spec.

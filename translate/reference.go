@@ -1,0 +1,46 @@
+package translate
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The Gateway API allows any text as the name in a reference. The keys of records join names with separators, so such a
+// text could spell the key of another record, such as that of a policy's credentials. A reference therefore becomes a
+// key only by way of refer.
+
+// referent is an object that a reference may use.
+type referent struct{ cluster, namespace, name string }
+
+// key returns the key of a record that is compiled from the object.
+func (r referent) key(kind record.Kind, name string) record.Key {
+	return record.Key{Cluster: r.cluster, Namespace: r.namespace, Kind: kind, Name: name}
+}
+
+// refer checks a reference to an object of a namespace, nil = that of from. invalid is the reason of the problem if no
+// object can have its name.
+func (v *view) refer(from record.Object, kind string, namespace *gatewayv1.Namespace, name gatewayv1.ObjectName,
+	invalid string) (referent, *record.Problem) {
+	to := referent{v.c.cfg.Cluster, cmp.Or(string(value(namespace)), from.Namespace), string(name)}
+	if !isName(to.namespace) || !isName(to.name) {
+		return referent{}, new(unresolved(invalid, fmt.Sprintf("no %s can have the name %q in namespace %q: correct "+
+			"the reference", kind, to.name, to.namespace)))
+	}
+	if !v.granted(from.Kind, from.Namespace, kind, to.namespace, to.name) {
+		return referent{}, new(unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+
+			"%ss of %s to use %s %s: create one", to.namespace, from.Kind, from.Namespace, kind, to.name)))
+	}
+	return to, nil
+}
+
+// isName reports whether a text has only the characters of the names of namespaces and of the objects in them.
+func isName(text string) bool {
+	return strings.Trim(text, ".") != "" && !strings.ContainsFunc(text, func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '.' && r != '_'
+	})
+}
