@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The owner of a shard keeps the references of earlier versions of routes up to date while these are served; see
-// translate.Compiler.SetEarlier.
+// The owner of a shard keeps the references of earlier versions of routes, Gateways and ListenerSets up to date while
+// these are served; see translate.Compiler.SetEarlier.
 
 // Resolve returns an earlier content of a route with its references resolved now. known is false if this session has
 // not read enough of the cluster to tell.
@@ -70,7 +70,8 @@ func (c *cache) referable(namespace string) (events []event.Event, synced bool) 
 
 // hasEarlier reports whether a record has an earlier content that can become outdated.
 func hasEarlier(r *store.Record) bool {
-	return r != nil && r.Key.Kind == record.KindRoute && (r.Rollback != nil || crossesNamespaces(r.Key, r.Prev))
+	kinds := []record.Kind{record.KindRoute, record.KindGateway, record.KindListenerSet}
+	return r != nil && slices.Contains(kinds, r.Key.Kind) && (r.Rollback != nil || crossesNamespaces(r.Key, r.Prev))
 }
 
 func crossesNamespaces(k store.Key, c *store.Content) bool {
@@ -91,7 +92,7 @@ func (m *Manager) notifyEarlier(e store.Event) {
 	}
 }
 
-// earlierChanged marks a route of this shard whose earlier contents must be read again.
+// earlierChanged marks a record of this shard whose earlier contents must be read again.
 func (c *Controller) earlierChanged(k store.Key) {
 	if !c.shard.Covers(k) {
 		return
@@ -102,7 +103,7 @@ func (c *Controller) earlierChanged(k store.Key) {
 	c.signal()
 }
 
-// compileEarlier passes the earlier contents of the marked routes to the compiler.
+// compileEarlier passes the earlier contents of the marked records to the compiler.
 func (c *Controller) compileEarlier() error {
 	c.mu.Lock()
 	marked := c.earlier
@@ -117,7 +118,7 @@ func (c *Controller) compileEarlier() error {
 		if r != nil {
 			rollback, previous = c.db.Earlier(r)
 		}
-		if !crossesNamespaces(k, previous) {
+		if !crossesNamespaces(k, previous) || k.Kind != record.KindRoute && c.level < format.EarlierListeners {
 			previous = nil
 		}
 		c.addOutput(c.compiler.SetEarlier(k, rollback, previous))

@@ -30,8 +30,9 @@ type earlierFact struct {
 	restrict bool
 }
 
-// SetEarlier sets the earlier contents of a route that are served: that of its rollback, and the previous one. Either
-// may be nil. The output has a put of the kind record.KindEarlier for each that is outdated.
+// SetEarlier sets the earlier contents of a route, a Gateway or a ListenerSet that are served: that of its rollback,
+// and the previous one. Either may be nil. The output has a put of the kind record.KindEarlier for each that is
+// outdated.
 func (c *Compiler) SetEarlier(route record.Key, rollback, previous *record.Content) Output {
 	dirty := map[record.Key]struct{}{}
 	for _, k := range c.earlier[route] {
@@ -73,6 +74,9 @@ func Resolve(cfg Config, events []event.Event, route record.Key, earlier record.
 // ReferenceGrant allows any more.
 func compileEarlier(v *view, k record.Key) compiled {
 	stored := fact[earlierFact](v, inputEarlier, k.Namespace, k.Name)
+	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
+		return revokeListeners(v, replaced.Kind, stored.content)
+	}
 	var route record.Route
 	if record.UnmarshalWhole(stored.content.Payload, &route) != nil {
 		return compiled{}

@@ -1,11 +1,8 @@
 package translate
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
-
-	"golang.org/x/tools/txtar"
 
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -15,7 +12,6 @@ import (
 // Gateways resolves to what the route compiles to now, and the other way round. Without its spec, it loses exactly the
 // backends that need a grant.
 func TestEarlierVersionsFollowTheWorld(t *testing.T) {
-	files, _ := filepath.Glob("testdata/*.txtar")
 	config := testConfig()
 	config.KeepSpecs = true
 	compile := func(events []event.Event) map[record.Key]Put {
@@ -24,13 +20,7 @@ func TestEarlierVersionsFollowTheWorld(t *testing.T) {
 		return c.Records()
 	}
 	changed, revoked := 0, 0
-	for _, file := range files {
-		archive, err := txtar.ParseFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		all := parseObjects(t, string(archive.Files[slices.IndexFunc(archive.Files,
-			func(f txtar.File) bool { return f.Name == "in.yaml" })].Data))
+	for file, all := range objectsOfCases(t) {
 		routes := slices.DeleteFunc(slices.Clone(all), func(e event.Event) bool {
 			k, _ := RecordOf("", e)
 			return k.Kind != record.KindRoute
@@ -68,3 +58,77 @@ func TestEarlierVersionsFollowTheWorld(t *testing.T) {
 		t.Errorf("%d routes depend on other objects, %d on grants", changed, revoked)
 	}
 }
+
+// TestEarlierListenersLoseTheirGrants: an earlier version of each Gateway and ListenerSet of the cases stays as it is
+// while its grants exist. Without them, it refers to what the compiler would let it refer to.
+func TestEarlierListenersLoseTheirGrants(t *testing.T) {
+	revoked, cases := map[record.Kind]bool{}, objectsOfCases(t)
+	cases["shared certificates"] = parseObjects(t, sharedCertificates)
+	for file, all := range cases {
+		ungranted := slices.DeleteFunc(slices.Clone(all), func(e event.Event) bool { return e.Kind == "ReferenceGrant" })
+		with, without := New(testConfig()), New(testConfig())
+		with.Apply(all)
+		without.Apply(ungranted)
+		for k, put := range with.Records() {
+			if k.Kind != record.KindGateway && k.Kind != record.KindListenerSet {
+				continue
+			}
+			kept, _ := Resolve(testConfig(), all, k, put.Content())
+			left, _ := Resolve(testConfig(), ungranted, k, put.Content())
+			if want := without.Records()[k].Refs; kept.Hash != put.Content().Hash || !slices.Equal(left.Refs, want) {
+				t.Errorf("%s: %s refers to %v, and without grants to %v; want %v", file, k, kept.Refs, left.Refs, want)
+			}
+			for _, ref := range put.Refs {
+				revoked[ref.Kind] = revoked[ref.Kind] || !slices.Contains(left.Refs, ref)
+			}
+		}
+	}
+	if !revoked[record.KindSecret] || !revoked[record.KindTrust] || !revoked[record.KindBackend] {
+		t.Errorf("the cases have lost only %v", revoked)
+	}
+}
+
+// sharedCertificates has a Gateway and a ListenerSet that use a certificate and a server of another namespace.
+const sharedCertificates = `apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {name: envoy}
+spec: {controllerName: fleetgate.io/gatewayclass-controller}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: gw, namespace: shop}
+spec:
+  gatewayClassName: envoy
+  tls: {backend: {clientCertificateRef: {name: client, namespace: vault}}}
+  listeners:
+  - {name: a, port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: all, namespace: vault}, {name: own}]}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: more, namespace: shop}
+spec:
+  parentRef: {name: gw}
+  listeners: [{name: b, port: 444, protocol: HTTPS, tls: {certificateRefs: [{name: all, namespace: vault}]}}]
+---
+apiVersion: fleetgate.io/v1alpha1
+kind: AccessPolicy
+metadata: {name: login, namespace: shop}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: ListenerSet, name: more}]
+  authentication: {forward: {backendRef: {name: auth, namespace: vault, port: 80}}}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: auth, namespace: vault}
+spec: {ports: [{port: 80}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: ReferenceGrant
+metadata: {name: all, namespace: vault}
+spec:
+  from:
+  - {group: gateway.networking.k8s.io, kind: Gateway, namespace: shop}
+  - {group: gateway.networking.k8s.io, kind: ListenerSet, namespace: shop}
+  - {group: fleetgate.io, kind: AccessPolicy, namespace: shop}
+  to: [{group: "", kind: Secret}, {group: "", kind: Service}]
+`

@@ -35,7 +35,7 @@ func (c Command) CheckLevel(level int) error {
 	if c.Put != nil {
 		for _, op := range c.Put.Ops {
 			if op.Key.Kind == record.KindEarlier {
-				needs = max(needs, format.Resolving)
+				needs = max(needs, earlierNeeds(op.Key))
 			} else if op.Content != nil {
 				needs = max(needs, record.Needs(op.Key.Kind, op.Content.Payload))
 			}
@@ -45,6 +45,14 @@ func (c Command) CheckLevel(level int) error {
 		return fmt.Errorf("%w (it is %d, the change needs %d)", ErrLevel, level, needs)
 	}
 	return nil
+}
+
+// earlierNeeds returns the format level from which an operation of the kind record.KindEarlier has its effect.
+func earlierNeeds(k Key) int {
+	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
+		return format.EarlierListeners
+	}
+	return format.Resolving
 }
 
 // Needs returns the format level that a reader of the record must support.

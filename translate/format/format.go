@@ -68,6 +68,8 @@ const (
 	RedirectFirst = 6
 	// SharedPorts keeps one tenant from taking a port from the others, and from making it expensive.
 	SharedPorts = 6
+	// EarlierListeners lets the last good version of a Gateway or a ListenerSet lose what no grant allows any more.
+	EarlierListeners = 6
 	// Newest is the highest level that this build supports.
 	Newest = 6
 )
