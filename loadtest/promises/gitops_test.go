@@ -44,6 +44,7 @@ func TestHealthChecks(t *testing.T) {
 	h.judgesEveryKind()
 	h.judgesProblems()
 	h.judgesOtherControllers()
+	h.judgesPolicies()
 	h.judgesChanges()
 }
 
@@ -64,6 +65,8 @@ func (h healthChecks) judgesEveryKind() {
 	} {
 		h.apply(route, "{"+fields+", rules: [{backendRefs: [{name: a, port: 8080}]}]}")
 	}
+	h.apply("AccessPolicy/office", "{addresses: {deny: [192.0.2.0/24]}, "+targetRoutes("two")+"}")
+	h.apply("TrafficPolicy/small", "{maxRequestBody: 1Mi, "+targetRoutes("two")+"}")
 	for name := range h.specs {
 		o := h.await(name, saysHealthy)
 		o.SetGeneration(o.GetGeneration() + 1)
@@ -84,6 +87,29 @@ func (h healthChecks) judgesProblems() {
 		"{name: b, protocol: HTTPS, port: %d, tls: {certificateRefs: [{name: missing}]}}]}", freeport.Take(h.t),
 		freeport.Take(h.t)))
 	h.await("ListenerSet/bare", saysDegraded, "InvalidCertificateRef", "2 of 2")
+}
+
+func (h healthChecks) judgesPolicies() {
+	h.apply("AccessPolicy/typo", "{addresses: {deny: [192.0.2.0/24]}, "+targetRoutes("absent")+"}")
+	h.await("AccessPolicy/typo", saysDegraded, "TargetNotFound")
+	h.apply("TrafficPolicy/small", "{maxRequestBody: 1Mi, "+targetRoutes("two", "absent")+"}")
+	h.await("TrafficPolicy/small", saysDegraded, "PartiallyInvalid", "2 of 2")
+	h.apply("HTTPRoute/named", `{parentRefs: [{name: gw, sectionName: http}], hostnames: [named.example], rules: [{
+  backendRefs: [{name: a, port: 8080}],
+  filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: named}}]}]}`)
+	h.await("HTTPRoute/named", saysDegraded, "InvalidPolicy", "2 of 2")
+	h.apply("AccessPolicy/named", "{authentication: {basic: {secretRef: {name: missing}}}}")
+	h.await("AccessPolicy/named", saysDegraded, "InvalidDataRef")
+	h.apply("AccessPolicy/named", "{addresses: {deny: [192.0.2.0/24]}}")
+	h.await("AccessPolicy/named", saysHealthy)
+	h.await("HTTPRoute/named", saysHealthy)
+}
+
+func targetRoutes(names ...string) string {
+	for i, name := range names {
+		names[i] = "{group: gateway.networking.k8s.io, kind: HTTPRoute, name: " + name + "}"
+	}
+	return "targetRefs: [" + strings.Join(names, ", ") + "]"
 }
 
 // judgesOtherControllers adds the entry of another controller to a status that Fleetgate wrote.
@@ -125,6 +151,8 @@ func (h healthChecks) judgesChanges() {
 	defer resume()
 	h.apply(shop, httpSpec("{name: gw}", "/second", "a"))
 	h.await(shop, saysProgressing, "1 of 2")
+	h.apply("TrafficPolicy/shop", "{maxRequestBody: 1Mi, "+targetRoutes("shop")+"}")
+	h.await("TrafficPolicy/shop", saysProgressing, "Pending")
 	resume()
 	h.await(shop, saysHealthy, `"observedGeneration":2`)
 
@@ -132,6 +160,8 @@ func (h healthChecks) judgesChanges() {
 	h.await(shop, saysFailed, "RolledBack")
 	h.apply(shop, strings.Replace(httpSpec("{name: gw}", "'/[a-z]{1,200}'", "a"), "PathPrefix", "RegularExpression", 1))
 	h.await(shop, saysFailed, "Rejected")
+	h.apply("AccessPolicy/shop", "{addresses: {deny: [192.0.2.0/24]}, "+targetRoutes("shop")+"}")
+	h.await("AccessPolicy/shop", saysFailed, "Rejected")
 }
 
 func httpSpec(parents, path, service string) string {
@@ -142,14 +172,21 @@ func httpSpec(parents, path, service string) string {
 // apply saves an object, given as kind/name.
 func (h healthChecks) apply(object, spec string) {
 	kind, name, _ := strings.Cut(object, "/")
-	file, text := kind+"-"+name+".yaml", fmt.Sprintf("apiVersion: gateway.networking.k8s.io/v1\nkind: %s\n"+
-		"metadata: {name: %s, namespace: default}\nspec: %s\n", kind, name, spec)
+	file, text := kind+"-"+name+".yaml", fmt.Sprintf("apiVersion: %s\nkind: %s\n"+
+		"metadata: {name: %s, namespace: default}\nspec: %s\n", apiVersionOf(kind), kind, name, spec)
 	if kind == "Gateway" { // it replaces the one with which the rig started
 		class, _, _ := strings.Cut(base, "---\n")
 		file, text = "gateway.yaml", class+"---\n"+text
 	}
 	h.specs[object] = spec
 	h.save(file, text)
+}
+
+func apiVersionOf(kind string) string {
+	if strings.HasSuffix(kind, "Policy") {
+		return "fleetgate.io/v1alpha1"
+	}
+	return "gateway.networking.k8s.io/v1"
 }
 
 // await returns an object when its status contains all words, and the checks give a verdict.
@@ -212,7 +249,7 @@ func (h healthChecks) argoCD(o *unstructured.Unstructured) string {
 	lua.OpenBase(l)
 	lua.OpenTable(l)
 	l.SetGlobal("obj", toLua(l, o.Object))
-	h.check(l.DoString(patch.Data["resource.customizations.health.gateway.networking.k8s.io_"+o.GetKind()]))
+	h.check(l.DoString(patch.Data["resource.customizations.health."+o.GroupVersionKind().Group+"_"+o.GetKind()]))
 	return l.GetField(l.Get(-1), "status").String()
 }
 
@@ -240,7 +277,7 @@ func toLua(l *lua.LState, value any) lua.LValue {
 func (h healthChecks) flux(o *unstructured.Unstructured) string {
 	var patch struct {
 		Spec struct {
-			HealthCheckExprs []struct{ Kind, Failed, Current string }
+			HealthCheckExprs []struct{ APIVersion, Kind, Failed, Current string }
 		}
 	}
 	h.load("flux-health.yaml", &patch)
@@ -259,7 +296,7 @@ func (h healthChecks) flux(o *unstructured.Unstructured) string {
 	}
 	for _, check := range patch.Spec.HealthCheckExprs {
 		switch {
-		case check.Kind != o.GetKind():
+		case check.Kind != o.GetKind() || check.APIVersion != o.GetAPIVersion():
 		case holds(check.Failed):
 			return "Failed"
 		case holds(check.Current):

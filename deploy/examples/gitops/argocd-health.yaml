@@ -1,5 +1,5 @@
-# A patch for the ConfigMap argocd-cm: routes, Gateways and ListenerSets are healthy once Envoys serve their current
-# generation. The scripts need no libraries. See deploy/docs/gitops.md.
+# A patch for the ConfigMap argocd-cm: routes, Gateways, ListenerSets and policies are healthy once Envoys serve their
+# current generation. The scripts need no libraries. See deploy/docs/gitops.md.
 data:
   resource.customizations.health.gateway.networking.k8s.io_HTTPRoute: &route |
     local programmed = "fleetgate.io/Programmed"
@@ -79,3 +79,31 @@ data:
     if waiting then return {status = "Progressing", message = waiting} end
     return {status = "Healthy", message = "every listener is served"}
   resource.customizations.health.gateway.networking.k8s.io_ListenerSet: *listeners
+
+  resource.customizations.health.fleetgate.io_AccessPolicy: &policy |
+    local function is_failure(c)
+      if c.type == "Programmed" then return c.status == "False" and c.reason ~= "Pending" end
+      if c.type == "PartiallyInvalid" then return c.status == "True" end
+      return c.status == "False" and (c.type == "Accepted" or c.type == "ResolvedRefs")
+    end
+
+    local ancestors, waiting = (obj.status or {}).ancestors or {}, nil
+    for _, ancestor in ipairs(ancestors) do
+      local name, programmed = ancestor.ancestorRef.name, nil
+      for _, c in ipairs(ancestor.conditions or {}) do
+        if c.observedGeneration == obj.metadata.generation then
+          if is_failure(c) then
+            return {status = "Degraded", message = name .. ": " .. c.reason .. ": " .. c.message}
+          end
+          if c.type == "Programmed" then programmed = c end
+        end
+      end
+      if not (programmed and programmed.status == "True") then
+        waiting = name .. ": " .. (programmed and programmed.message or "no status for this generation")
+      end
+    end
+    if waiting or #ancestors == 0 then
+      return {status = "Progressing", message = waiting or "the policy has no status"}
+    end
+    return {status = "Healthy", message = "every Gateway enforces the policy"}
+  resource.customizations.health.fleetgate.io_TrafficPolicy: *policy

@@ -1,5 +1,5 @@
-# A patch for a Kustomization of Flux: it is ready once Envoys serve the current generation of its routes, Gateways and
-# ListenerSets. See deploy/docs/gitops.md.
+# A patch for a Kustomization of Flux: it is ready once Envoys serve the current generation of its routes, Gateways,
+# ListenerSets and policies. See deploy/docs/gitops.md.
 spec:
   wait: true
   healthCheckExprs:
@@ -41,3 +41,16 @@ spec:
         !s.conditions.exists(c, c.type in ['Accepted', 'ResolvedRefs'] && c.status == 'False' ||
           c.type == 'Conflicted' && c.status == 'True'))
   - {apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, failed: *listenersFailed, current: *listenersCurrent}
+  - apiVersion: fleetgate.io/v1alpha1
+    kind: AccessPolicy
+    # A missing target or Secret may still come, so only these fail before the timeout.
+    failed: &policyFailed >-
+      status.ancestors.exists(a, a.conditions.exists(c, c.type == 'Programmed' &&
+        c.reason in ['Rejected', 'RolledBack'] && c.observedGeneration == metadata.generation))
+    current: &policyCurrent >-
+      status.ancestors.size() > 0 && status.ancestors.all(a,
+        a.conditions.exists(c, c.type == 'Programmed' && c.status == 'True' &&
+          c.observedGeneration == metadata.generation) &&
+        !a.conditions.exists(c, c.type in ['Accepted', 'ResolvedRefs'] && c.status == 'False' ||
+          c.type == 'PartiallyInvalid' && c.status == 'True'))
+  - {apiVersion: fleetgate.io/v1alpha1, kind: TrafficPolicy, failed: *policyFailed, current: *policyCurrent}
