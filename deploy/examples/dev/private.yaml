@@ -12,6 +12,8 @@ spec:
     - path:
         type: PathPrefix
         value: /private
+    filters: # while this policy is missing, the rule answers 500
+    - {type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: private}}
     backendRefs:
     - name: nginx-service
       port: 8080
@@ -22,8 +24,6 @@ metadata:
   name: private
   namespace: default
 spec:
-  targetRefs:
-  - {group: gateway.networking.k8s.io, kind: HTTPRoute, name: private}
   authentication:
     basic:
       secretRef: {name: users}

@@ -1,0 +1,97 @@
+package readme
+
+import (
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+)
+
+// openIfMissing is what a comment of an example must say if no rule can name its AccessPolicy.
+const openIfMissing = "open while this policy is missing"
+
+// TestExamplesAreSafeWithoutTheirPolicies: a route that a policy targets is open while the policy is missing, and one
+// that names the policy is closed. Readers copy examples, so these use the second form wherever it exists.
+func TestExamplesAreSafeWithoutTheirPolicies(t *testing.T) {
+	examples := map[string][]string{}
+	for _, page := range manual(t) {
+		for _, b := range page.Blocks {
+			examples[page.File] = append(examples[page.File], b.Text)
+		}
+	}
+	err := filepath.WalkDir(filepath.Join(root, "deploy/examples"), func(file string, _ fs.DirEntry, err error) error {
+		if filepath.Ext(file) == ".yaml" {
+			examples[file] = []string{read(t, file)}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	policies := 0
+	for file, texts := range examples {
+		for _, text := range texts {
+			policies += len(isAccessPolicy.FindAllString(text, -1))
+			for _, complaint := range unsafePolicies(text) {
+				t.Errorf("%s: %s", file, complaint)
+			}
+		}
+	}
+	if policies < 8 {
+		t.Errorf("only %d examples of an AccessPolicy were found", policies)
+	}
+}
+
+func TestUnsafeExamplesAreNoticed(t *testing.T) {
+	const policy, names = "kind: AccessPolicy\nmetadata: {name: a}\n",
+		"---\nfilters: [{extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: a}}]\n"
+	for text, safe := range map[string]bool{
+		policy + names: true,
+		policy:         false,
+		policy + "spec: {targetRefs: [{kind: HTTPRoute}]} # " + openIfMissing: false,
+		policy + "spec: {targetRefs: [{kind: Gateway}]}":                      false,
+		policy + "spec: {targetRefs: [{kind: Gateway}]} # " + openIfMissing:   true,
+		policy + "spec: {public: true, targetRefs: [{kind: HTTPRoute}]}":      true,
+		"{kind: AccessPolicy, spec: {targetRefs: [{kind: GRPCRoute}]}}":       false,
+	} {
+		if got := unsafePolicies(text); (len(got) == 0) != safe {
+			t.Errorf("%s: got %q", text, got)
+		}
+	}
+}
+
+// isAccessPolicy matches the kind of an object, and not that of a reference, which follows its group.
+var isAccessPolicy = regexp.MustCompile(`(?m)(^|^\{|v1alpha1, )kind: AccessPolicy\b`)
+
+// unsafePolicies says what is wrong with the AccessPolicies of an example.
+func unsafePolicies(example string) (out []string) {
+	for _, text := range strings.Split(example, "\n---\n") {
+		if !isAccessPolicy.MatchString(text) {
+			continue
+		}
+		var p struct {
+			Metadata struct{ Name string }
+			Spec     struct {
+				Public     bool
+				TargetRefs []struct{ Kind string }
+			}
+		}
+		err := yaml.Unmarshal([]byte(text), &p)
+		named := regexp.MustCompile(`kind: AccessPolicy,\s+name: ` + regexp.QuoteMeta(p.Metadata.Name) + `}`)
+		hasRules := func(t struct{ Kind string }) bool { return t.Kind == "HTTPRoute" || t.Kind == "GRPCRoute" }
+		switch targets := p.Spec.TargetRefs; {
+		case err != nil:
+			out = append(out, "an AccessPolicy cannot be read: "+err.Error())
+		case p.Spec.Public: // it only makes an exception
+		case (len(targets) == 0 || slices.ContainsFunc(targets, hasRules)) && !named.MatchString(example):
+			out = append(out, "show a rule that names the AccessPolicy "+p.Metadata.Name+" with ExtensionRef")
+		case len(slices.DeleteFunc(targets, hasRules)) > 0 && !strings.Contains(text, openIfMissing):
+			out = append(out, "say in a comment of "+p.Metadata.Name+" that its target is "+openIfMissing)
+		}
+	}
+	return out
+}
