@@ -280,7 +280,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	g.calls.Handle(peer.CallJoin, g.handleJoin)
 	g.calls.Handle(callHash, g.handleHash)
 	g.calls.Handle(callLeave, g.handleLeave)
-	g.calls.Handle(callRemove, g.handleRemove)
+	g.HandleAction(callRemove, g.handleRemove)
 	g.calls.Handle(callPropose, g.handlePropose)
 	g.calls.Handle(callLevel, g.handleLevel)
 	g.calls.Handle(callCommit, g.handleCommitIndex)

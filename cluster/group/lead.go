@@ -240,6 +240,9 @@ func (g *Group) transferTo(ctx context.Context, s raft.Server) error {
 	if _, ok := g.notifier.answers(s.ID, g.cfg.Heartbeat); !ok {
 		return fmt.Errorf("transferring leadership to %s: it does not answer", s.ID)
 	}
+	if IsDryRun(ctx) {
+		return nil
+	}
 	g.notifier.sendAll()
 	err := g.awaitFuture(ctx, func() raft.Future { return g.raft.LeadershipTransferToServer(s.ID, s.Address) })
 	if err != nil {

@@ -83,7 +83,7 @@ func (c Config) remove(ctx context.Context, name string) error {
 	group := membership{ClusterID: at.ClusterID, Generation: at.Generation}.name()
 	client := c.client(group)
 	defer client.Disconnect()
-	_, err := client.Call(ctx, peer.HostPort(at.Leader), "", callRemove, []byte(name))
+	_, err := client.Call(ctx, peer.HostPort(at.Leader), "", callName(ctx, callRemove), []byte(name))
 	return err
 }
 
@@ -95,6 +95,9 @@ func (g *Group) handleRemove(ctx context.Context, _ string, body []byte) ([]byte
 	ids, err := removable(g.memberStatuses(ctx, g.cfg.Store.Applied()), string(body))
 	if err != nil {
 		return nil, err
+	}
+	if IsDryRun(ctx) {
+		return json.Marshal(ids)
 	}
 	for _, id := range ids {
 		g.log.Warn("removing a replica on request", "replica", id)

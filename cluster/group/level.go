@@ -50,7 +50,7 @@ func (g *Group) RaiseLevel(ctx context.Context) error {
 	}
 	var behind []string
 	for _, m := range g.Members() {
-		answer, err := g.Call(ctx, m.ID, callLevel, nil) // releases without levels answer with an error
+		answer, err := g.Call(WithDryRun(ctx, false), m.ID, callLevel, nil) // releases without levels refuse it
 		if err != nil || format.Parse(string(answer)) < g.cfg.Supports {
 			behind = append(behind, m.ID)
 		}
@@ -59,7 +59,7 @@ func (g *Group) RaiseLevel(ctx context.Context) error {
 		return fmt.Errorf("%w %d: upgrade, start or remove %s", ErrHeldBack, g.cfg.Supports, strings.Join(behind, ", "))
 	}
 	raw, err := store.EncodeCommand(store.Command{Level: &store.LevelCommand{Level: g.cfg.Supports}})
-	if err == nil {
+	if err == nil && !IsDryRun(ctx) {
 		_, err = g.applyHere(ctx, raw)
 	}
 	return err

@@ -27,6 +27,9 @@ var errRetry = errors.New("the outcome of the proposal is not known")
 // fails its compare-and-set. The Index of the answer can be passed to WaitApplied. Concurrent proposals are batched:
 // those that arrive while one is in flight go into the next write of the log.
 func (g *Group) Propose(ctx context.Context, cmd store.Command) (store.Result, error) {
+	if IsDryRun(ctx) {
+		return store.Result{}, errDryRun
+	}
 	raw, err := store.EncodeCommand(cmd)
 	if err != nil {
 		return store.Result{}, err
@@ -168,6 +171,7 @@ func asSentinel(err error) error {
 
 // Call calls the replica with the given ID. A call to this replica is answered locally.
 func (g *Group) Call(ctx context.Context, replica, name string, body []byte) ([]byte, error) {
+	name = callName(ctx, name)
 	if replica == g.id {
 		h := g.calls.Handler(name)
 		if h == nil {
@@ -240,7 +244,7 @@ func (g *Group) WaitApplied(ctx context.Context, index uint64) error {
 // AskCommitIndex asks the leader for an index at which a store holds everything that was committed at the time of the
 // call. The leader verifies that it still leads before it answers.
 func (g *Group) AskCommitIndex(ctx context.Context) (uint64, error) {
-	out, err := g.CallLeader(ctx, callCommit, nil)
+	out, err := g.CallLeader(WithDryRun(ctx, false), callCommit, nil)
 	if err != nil {
 		return 0, err
 	}

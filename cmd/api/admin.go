@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -55,6 +56,32 @@ func (q LogLevelRequest) Validate() error {
 	}
 	if q.Seconds < 0 || q.Seconds > int64(MaxLogLevelTime/time.Second) {
 		return errors.New("the duration of a log level must be from 0 to 30 days")
+	}
+	return nil
+}
+
+// maxRollbackTime is the limit of RollbackRequest.Seconds: the longest that a time.Duration can hold.
+const maxRollbackTime = math.MaxInt64 / int64(time.Second)
+
+// Validate returns an error for the author of an invalid request.
+func (q RollbackRequest) Validate() error {
+	switch {
+	case !slices.Contains(RouteKinds, q.Kind):
+		return fmt.Errorf("kind %.40q: want one of %s", q.Kind, strings.Join(RouteKinds, ", "))
+	case q.Seconds < 0 || q.Seconds > maxRollbackTime:
+		return fmt.Errorf("seconds %d: want a duration above 0, or none for until the route changes", q.Seconds)
+	case len(q.Reason) > MaxReason:
+		return fmt.Errorf("the reason is longer than %d bytes", MaxReason)
+	case q.Undo && (q.To != 0 || q.Seconds != 0 || q.Reason != ""):
+		return errors.New("undo takes none of to, seconds and reason")
+	}
+	return nil
+}
+
+// Validate returns an error for the author of an invalid request.
+func (q RotateKeyRequest) Validate() error {
+	if !slices.Contains([]string{"seal", "peers", "proxies"}, q.Name) {
+		return fmt.Errorf("there is no key %.40q: want seal, peers or proxies", q.Name)
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func newBackupCommand(a *replicaClient) *cobra.Command {
 		defer cancel()
 		return o.run(ctx, a, args[0])
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // limited returns a context that ends after a timeout; 0 = never.
@@ -83,6 +83,10 @@ func (o backupOptions) run(ctx context.Context, a *replicaClient, target string)
 	keys, err := o.localKeys(a)
 	if err != nil {
 		return usageError{err}
+	}
+	if a.dryRun {
+		_, err := a.change(ctx, "/v1/backup", api.BackupRequest{Stale: o.stale})
+		return err
 	}
 	archive, err := a.client().Stream(ctx, "/v1/backup", "application/json", func(w io.Writer) error {
 		return json.NewEncoder(w).Encode(api.BackupRequest{Stale: o.stale})

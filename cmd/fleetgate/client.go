@@ -23,6 +23,7 @@ type replicaClient struct {
 	person            installation.CLIUser
 	findsNamespace    bool // --system-namespace was not given
 	prefersCluster    bool // as for kubectl fleetgate, the current context is the default
+	dryRun            bool // see withDryRun
 	tokenFile, caFile string
 	group             client.Client
 	noticed           map[string]bool
@@ -110,12 +111,6 @@ func (a *replicaClient) view(ctx context.Context, q api.Query) (api.View, error)
 	return v, a.explain(err)
 }
 
-// change posts a request to the group.
-func (a *replicaClient) change(ctx context.Context, page string, request any) ([]byte, error) {
-	body, err := a.client().Change(ctx, page, request)
-	return body, a.explain(err)
-}
-
 // explain adds a hint to an error if no replica was reached.
 func (a *replicaClient) explain(err error) error {
 	var usage usageError
@@ -126,6 +121,11 @@ func (a *replicaClient) explain(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w; %s", err, a.howToReach())
+}
+
+// lacksCommand reports whether a request has failed because a replica runs an earlier release.
+func lacksCommand(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "earlier release, which")
 }
 
 // howToReach returns a hint for users who reached no replica.

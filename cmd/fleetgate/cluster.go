@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -211,7 +212,7 @@ func (a *replicaClient) changeCluster(ctx context.Context, action string, reques
 // newClusterAction returns a command that sends the leader one request about a member cluster. done is the format
 // of the message that reports success, with the name of the cluster as its argument.
 func newClusterAction(a *replicaClient, action, short, done string) *cobra.Command {
-	return &cobra.Command{Use: action + " NAME", Short: short, Args: cobra.ExactArgs(1),
+	return withDryRun(&a.dryRun, &cobra.Command{Use: action + " NAME", Short: short, Args: cobra.ExactArgs(1),
 		Example: "  fleetgate cluster " + action + " prod-eu",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, err := a.changeCluster(cmd.Context(), action, api.ClusterRequest{Cluster: args[0]}); err != nil {
@@ -219,7 +220,7 @@ func newClusterAction(a *replicaClient, action, short, done string) *cobra.Comma
 			}
 			_, err := fmt.Fprintf(a.out, done+"\n", args[0])
 			return err
-		}}
+		}})
 }
 
 // newClusterResume returns `fleetgate cluster resume`.
@@ -238,7 +239,8 @@ func newClusterResume(a *replicaClient) *cobra.Command {
 			return err
 		}
 		if c.Registration != nil || c.Paused {
-			if _, err := a.changeCluster(cmd.Context(), "resume", api.ClusterRequest{Cluster: c.Name}); err != nil {
+			_, err := a.changeCluster(cmd.Context(), "resume", api.ClusterRequest{Cluster: c.Name})
+			if err != nil && !errors.Is(err, errTried) {
 				return err
 			}
 		}
@@ -254,15 +256,18 @@ func newClusterResume(a *replicaClient) *cobra.Command {
 				return err
 			}
 		}
+		if a.dryRun {
+			return a.tried("no deletions of " + c.Name + " are held")
+		}
 		_, err = fmt.Fprintf(a.out, "changes from %s are applied again\n", c.Name)
 		return err
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // newClusterRemove returns `fleetgate cluster remove`.
 func newClusterRemove(a *replicaClient) *cobra.Command {
-	var yes, dryRun bool
+	var yes bool
 	var context string
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
@@ -279,7 +284,6 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what the command would do, and exit")
 	cmd.Flags().StringVar(&context, "member-context", "",
 		"kubeconfig context of the cluster (default: one with its name or server)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -290,7 +294,7 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 		if c.Configured && c.Registration == nil {
 			return fmt.Errorf("%s is still configured: remove it from --cluster of every replica first", args[0])
 		}
-		if err := a.describeRemoval(cmd.Context(), c); err != nil || dryRun {
+		if err := a.describeRemoval(cmd.Context(), c); err != nil {
 			return err
 		}
 		gateways, routes, proxies := servedIn(v, args[0])
@@ -299,6 +303,9 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 			return err
 		}
 		answer, err := a.changeCluster(cmd.Context(), "remove", api.ClusterRequest{Cluster: args[0]})
+		if a.dryRun && lacksCommand(err) { // what the removal would end is known all the same
+			return nil
+		}
 		if err != nil {
 			return err
 		}
@@ -309,7 +316,7 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 		_, err = fmt.Fprintf(a.out, "%s is removed\n", args[0])
 		return err
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // describeRemoval prints what the removal of a member cluster will do.

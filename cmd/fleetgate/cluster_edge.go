@@ -38,7 +38,7 @@ func newClusterEdge(a *replicaClient) *cobra.Command {
 		}
 		return a.printManifests(answer, q.Workload)
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // removeEdge says what follows from the removal of a cluster's edge replicas, and moves its Envoys away from them.

@@ -55,7 +55,7 @@ func newClusterVoter(a *replicaClient) *cobra.Command {
 		}
 		return a.printVoter(cmd.Context(), q, server, timeout)
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // removeVoter says what follows from the removal of a cluster's voter, and moves its Envoys away from it.
@@ -112,7 +112,7 @@ func (a *replicaClient) printVoter(ctx context.Context, q api.VoterRequest, serv
 		if err == nil {
 			answer, err = a.changeCluster(ctx, "voter", q)
 		}
-		if errors.As(err, new(client.Refusal)) {
+		if errors.As(err, new(client.Refusal)) || errors.Is(err, errTried) {
 			refused = err
 			return true, nil
 		}
@@ -149,6 +149,9 @@ func (a *replicaClient) shareHome(ctx context.Context, cluster, server string) e
 	person, err := registration.Open(a.person.Kubeconfig, a.person.Context)
 	if err != nil {
 		return err
+	}
+	if a.dryRun {
+		return a.tried("Cluster " + cluster + ": registered with a new token, and got the manifests of a voter")
 	}
 	token, err := person.Token(ctx)
 	if err != nil {

@@ -89,7 +89,7 @@ func newKeysRotate(a *replicaClient) *cobra.Command {
 		defer cancel()
 		return a.awaitRotation(ctx, old)
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // key returns one of the group's keys.

@@ -46,7 +46,7 @@ func newLogLevelCommand(a *replicaClient) *cobra.Command {
 		}
 		return a.logLevel(cmd.Context(), q, replica, format)
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // logLevel sends a request, unless it has no level, and prints the levels of the replica with a name, "" = of all.

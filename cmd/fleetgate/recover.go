@@ -16,7 +16,7 @@ import (
 
 // newRecoverCommand returns `fleetgate recover`, which restores a group that has lost its quorum.
 func newRecoverCommand(t terminal) *cobra.Command {
-	var yes bool
+	var yes, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "recover",
 		Short: "Restore a group that lost most of its disks",
@@ -34,9 +34,9 @@ func newRecoverCommand(t terminal) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return recoverGroup(cmd.Context(), cfg, t, yes)
+		return recoverGroup(cmd.Context(), cfg, t, yes, dryRun)
 	}
-	return cmd
+	return withDryRun(&dryRun, cmd)
 }
 
 const settingsOfServe = "The command needs the settings of fleetgate serve. In a replica's pod, they are in the " +
@@ -58,7 +58,7 @@ func addServeSettings(fs *pflag.FlagSet) func() (replica.Config, error) {
 	}
 }
 
-func recoverGroup(ctx context.Context, cfg replica.Config, t terminal, yes bool) error {
+func recoverGroup(ctx context.Context, cfg replica.Config, t terminal, yes, dryRun bool) error {
 	config, err := cfg.GroupConfig()
 	if err != nil {
 		return err
@@ -68,6 +68,9 @@ func recoverGroup(ctx context.Context, cfg replica.Config, t terminal, yes bool)
 		return err
 	}
 	_, _ = fmt.Fprint(t.out, describeRecovery(plan))
+	if dryRun {
+		return t.tried("Installation: recovered")
+	}
 	if err := t.confirm(yes, "Continue?"); err != nil {
 		return err
 	}

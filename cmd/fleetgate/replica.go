@@ -17,13 +17,14 @@ func newReplicaCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "replica", Aliases: []string{"replicas"}, Short: "List, drain and remove replicas",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
-	cmd.AddCommand(replicas().command(a), newReplicaDrain(a), newReplicaTransfer(a), newReplicaRemoveCommand())
+	cmd.AddCommand(replicas().command(a), newReplicaDrain(a), newReplicaTransfer(a), newReplicaRemoveCommand(a.terminal))
 	return cmd
 }
 
 // newReplicaRemoveCommand returns `fleetgate replica remove`. It is for replicas that were stopped for good without
 // scaling down a StatefulSet.
-func newReplicaRemoveCommand() *cobra.Command {
+func newReplicaRemoveCommand(t terminal) *cobra.Command {
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a stopped replica from the group",
@@ -46,13 +47,16 @@ func newReplicaRemoveCommand() *cobra.Command {
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), time.Minute)
 		defer cancel()
-		if err := group.Remove(ctx, config, args[0]); err != nil {
+		if err := group.Remove(group.WithDryRun(ctx, dryRun), config, args[0]); err != nil {
 			return err
+		}
+		if dryRun {
+			return t.tried("Replica " + args[0] + ": removed from the group")
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is no longer a member of the group\n", args[0])
 		return err
 	}
-	return cmd
+	return withDryRun(&dryRun, cmd)
 }
 
 func replicas() listing[api.Replica] {

@@ -39,5 +39,5 @@ func newReplicaTransfer(a *replicaClient) *cobra.Command {
 		_, err = fmt.Fprintf(a.out, "%s is the leader\n", id)
 		return err
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }

@@ -22,7 +22,7 @@ import (
 type restoreOptions struct {
 	key                     keyFlags
 	dataDir, keysDir, state string
-	keysOnly, yes           bool
+	keysOnly, yes, dryRun   bool
 	timeout                 time.Duration
 }
 
@@ -51,7 +51,7 @@ func newRestoreCommand(a *replicaClient) *cobra.Command {
 	fs.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
 	fs.DurationVar(&o.timeout, "timeout", 10*time.Minute, "how long to wait for the replicas")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), a, args[0]) }
-	return cmd
+	return withDryRun(&o.dryRun, cmd)
 }
 
 func (o restoreOptions) validate(a *replicaClient) error {
@@ -102,8 +102,11 @@ func (o restoreOptions) run(ctx context.Context, a *replicaClient, path string) 
 	return o.intoCluster(ctx, a, b)
 }
 
-// confirm asks about the one thing that a restore cannot check.
+// confirm asks about the one thing that a restore cannot check. A dry run ends here.
 func (o restoreOptions) confirm(t terminal) error {
+	if o.dryRun {
+		return t.tried("Installation: restored a backup")
+	}
 	return t.confirm(o.yes, "\nTwo installations must never manage the same clusters. Is the one that this backup was "+
 		"taken from gone for good?")
 }

@@ -98,7 +98,7 @@ func newShardMove(a *replicaClient) *cobra.Command {
 		return a.awaitShards(cmd.Context(), timeout, fmt.Sprintf("shard %d is on %s", id, q.Replica),
 			func(s api.Shard) bool { return s.ID == id && s.Owner != q.Replica })
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // newReplicaDrain returns `fleetgate replica drain`.
@@ -132,7 +132,7 @@ func newReplicaDrain(a *replicaClient) *cobra.Command {
 		return a.awaitShards(cmd.Context(), timeout, id+" has no shards",
 			func(s api.Shard) bool { return s.Owner == id })
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 // replicaNamed returns the ID of a replica, given that or the name of its pod.

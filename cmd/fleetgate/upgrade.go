@@ -72,7 +72,7 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "finish", Short: "Raise the format level; there is no way back", Args: cobra.NoArgs,
 		Long: "Raise the group's format level, once all replicas, edge replicas and proxies support it. This enables\n" +
 			"the features that need the level. The previous release cannot run the group afterwards.",
-		Example: "  fleetgate upgrade finish\n  fleetgate upgrade finish --yes --timeout 30m"}
+		Example: "  fleetgate upgrade finish --dry-run\n  fleetgate upgrade finish --yes --timeout 30m"}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	cmd.Flags().BoolVar(&q.Force, "force", false,
 		"do not wait for edge replicas and proxies; an old edge replica serves no record that needs the new level")
@@ -86,7 +86,11 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if !free(f) {
+		changes, err := a.changesOfFinish(cmd.Context(), f)
+		if err != nil {
+			return err
+		}
+		if printChanges(a.out, changes); !free(f) {
 			printFormat(a.out, f)
 			return errFindings
 		}
@@ -98,16 +102,11 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 		printFormat(a.out, f)
 		return nil
 	}
-	return cmd
+	return withDryRun(&a.dryRun, cmd)
 }
 
 func (a *replicaClient) finishUpgrade(ctx context.Context, f api.Format, q api.FinishRequest,
 	yes bool) (raised api.Format, err error) {
-	changes, err := a.changesOfFinish(ctx, f)
-	if err != nil {
-		return f, err
-	}
-	printChanges(a.out, changes)
 	if err := a.confirm(yes, fmt.Sprintf("Raise the format level from %d to %d? You cannot go back to the previous "+
 		"release afterwards.", f.Level, f.Target)); err != nil {
 		return f, err

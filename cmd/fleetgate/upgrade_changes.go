@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -32,7 +31,7 @@ func (a *replicaClient) comingChanges(ctx context.Context, f *api.Format,
 	c := *a.client()
 	c.Timeout = timeout
 	err := c.Read(ctx, "/v1/upgrade/changes", &changes)
-	if err != nil && strings.Contains(err.Error(), "earlier release") {
+	if lacksCommand(err) {
 		return nil, errCannotName
 	}
 	return changes, a.explain(err)

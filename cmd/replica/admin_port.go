@@ -180,6 +180,9 @@ func (r *replica) setFleet(ctx context.Context, f api.FleetRequest) (none admin.
 			"of other Gateways are determined from their pods", f.Name)
 	}
 	return none, r.accept(ctx, func(ctx context.Context) error {
+		if group.IsDryRun(ctx) {
+			return nil
+		}
 		_, err := r.group.Propose(ctx, store.Command{Fleet: &store.Fleet{Name: f.Name, Proxies: f.Proxies}})
 		if err == nil {
 			r.touchFleet(cluster, namespace, name)

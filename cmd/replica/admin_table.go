@@ -101,38 +101,46 @@ func (r *replica) readingEndpoints() []admin.Endpoint {
 
 // groupEndpoints operate the group.
 func (r *replica) groupEndpoints() []admin.Endpoint {
+	route := []string{"cluster", "namespace", "kind", "name"}
 	levels := admin.LogLevels{Own: r.logLevel, Pod: r.cfg.Pod, Member: r.membership, Replicas: r.replicaIDs}
 	return []admin.Endpoint{
-		{Route: "POST /v1/rollback", Needs: admin.Operate, About: "Serves an earlier version of a route, or ends that.",
+		{Route: "POST /v1/rollback", Needs: admin.Operate, Requires: route,
+			About:   "Serves an earlier version of a route, or ends that.",
 			Handler: admin.Change(r.requestRollback, admin.RecordedByTheStore)},
-		{Route: "POST /v1/rollback/preview", Needs: admin.Operate, About: "What a rollback would serve.",
+		{Route: "POST /v1/rollback/preview", Needs: admin.Operate, Requires: route,
+			About:   "What a rollback would serve.",
 			Handler: admin.Inquiry(r.previewRollback)},
-		{Route: "POST /v1/deletions/release", Needs: admin.Operate, About: "Confirms deletions that are held back.",
+		{Route: "POST /v1/deletions/release", Needs: admin.Operate, Requires: []string{"cluster", "ids"},
+			About:   "Confirms deletions that are held back.",
 			Handler: admin.Change(r.confirmDeletions, admin.Released)},
-		{Route: "POST /v1/shards/place", Needs: admin.Operate,
+		{Route: "POST /v1/shards/place", Needs: admin.Operate, Requires: []string{"shard"},
 			Handler: admin.Change(committing(r, r.place), admin.Placed),
 			About:   "Moves a shard to a replica, or lets the leader choose."},
-		{Route: "POST /v1/replicas/drain", Needs: admin.Operate,
+		{Route: "POST /v1/replicas/drain", Needs: admin.Operate, Requires: []string{"replica", "drained"},
 			Handler: admin.Change(committing(r, r.drain), admin.Drained),
 			About:   "Moves all shards away from a replica, or ends that."},
-		{Route: "POST /v1/replicas/transfer", Needs: admin.Operate, About: "Makes another replica the leader.",
+		{Route: "POST /v1/replicas/transfer", Needs: admin.Operate, Requires: []string{"replica"},
+			About:   "Makes another replica the leader.",
 			Handler: admin.Change(r.requestTransfer, admin.Transferred)},
 		{Route: "GET /v1/upgrade/changes", Needs: admin.View, Serial: true, Handler: admin.Get(r.comingChanges),
 			About: "The objects that are answered differently once the upgrade is [finished](upgrade.md#finish)."},
 		{Route: "POST /v1/upgrade/finish", Needs: admin.Operate, About: "Raises the [format level](formats.md).",
 			Handler: admin.Change(admin.OnLeader[api.FinishRequest, api.Format](r.membership, finishCall),
 				admin.Finished)},
-		{Route: "POST /v1/fleets", Needs: admin.Operate, Handler: admin.Change(r.setFleet, admin.FleetSet),
-			About: "Names the proxies of a Gateway in a directory of manifests, for `fleetgate dev`."},
+		{Route: "POST /v1/fleets", Needs: admin.Operate, Requires: []string{"name"},
+			Handler: admin.Change(r.setFleet, admin.FleetSet),
+			About:   "Names the proxies of a Gateway in a directory of manifests, for `fleetgate dev`."},
 		{Route: "GET /v1/log-level", Needs: admin.Operate, About: "The log level of each replica.",
 			Handler: admin.Get(levels.List)},
-		{Route: "POST /v1/log-level", Needs: admin.Operate, About: "Sets the log level of one replica, or of all.",
+		{Route: "POST /v1/log-level", Needs: admin.Operate, Requires: []string{"level"},
+			About:   "Sets the log level of one replica, or of all.",
 			Handler: admin.Change(levels.Set, admin.LogLevelSet)},
 		{Route: "GET /v1/keys", Needs: admin.Operate, About: "The group's [keys](keys.md), and how far a rotation is.",
 			Handler: admin.Get(func(ctx context.Context) ([]api.Key, error) {
 				return admin.OnLeader[admin.None, []api.Key](r.membership, listKeysCall)(ctx, admin.None{})
 			})},
-		{Route: "POST /v1/keys/rotate", Needs: admin.Operate, About: "Begins the rotation of a key.",
+		{Route: "POST /v1/keys/rotate", Needs: admin.Operate, Requires: []string{"name", "fingerprint"},
+			About: "Begins the rotation of a key.",
 			Handler: admin.Change(admin.OnLeader[api.RotateKeyRequest, struct{}](r.membership, rotateKeyCall),
 				admin.KeyRotated)},
 		// A backup is a POST because a permission to read pages must not give the group's keys.
@@ -148,7 +156,9 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 // clusterEndpoints are about member clusters.
 func (r *replica) clusterEndpoints() []admin.Endpoint {
 	return []admin.Endpoint{
-		clusterChange(r, "register", "Registers a member cluster, or changes its registration.", admin.Registered),
+		{Route: "POST /v1/clusters/register", Needs: admin.Operate, Requires: []string{"cluster"},
+			About:   "Registers a member cluster, or changes its registration. Without `scope`, that stays as it is.",
+			Handler: admin.Change(r.requestRegistration, admin.Registered)},
 		clusterChange(r, "pause", "Stops applying the changes of a member cluster.", admin.OnCluster("paused")),
 		clusterChange(r, "resume", "Ends the pause of a member cluster.", admin.OnCluster("resumed")),
 		clusterChange(r, "rotate", "Replaces the token of a member cluster.", admin.OnCluster("replaced its token")),
@@ -162,10 +172,12 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 
 func clusterChange[Q any](r *replica, action, about string, describe func(Q) admin.Action) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Needs: admin.Operate, About: about,
-		Handler: admin.Change(admin.OnLeader[Q, api.ClusterAnswer](r.membership, clusterCall(action)), describe)}
+		Requires: []string{"cluster"},
+		Handler:  admin.Change(admin.OnLeader[Q, api.ClusterAnswer](r.membership, clusterCall(action)), describe)}
 }
 
 func clusterInquiry[Q any](r *replica, action, about string) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Needs: admin.Operate, About: about,
-		Handler: admin.Inquiry(admin.OnLeader[Q, api.ClusterAnswer](r.membership, clusterCall(action)))}
+		Requires: []string{"cluster"},
+		Handler:  admin.Inquiry(admin.OnLeader[Q, api.ClusterAnswer](r.membership, clusterCall(action)))}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
 // clusterCalls returns the leader's handlers for requests about member clusters, by the last element of the URL path.
@@ -35,6 +36,23 @@ func (r *replica) clusterCalls() map[string]func(context.Context, []byte) (api.C
 	}
 }
 
+// requestRegistration passes a registration on to the leader. One that names no scope keeps the cluster's, like its
+// other settings. That is decided here, because the leader cannot tell it from one for the whole cluster.
+func (r *replica) requestRegistration(ctx context.Context, q api.RegisterRequest) (api.ClusterAnswer, error) {
+	if _, err := r.membership(); err != nil {
+		return api.ClusterAnswer{}, err
+	}
+	var notes []string
+	if known, _ := r.db.Cluster(q.Cluster); !admin.Gives(ctx, "scope") && !known.Scope.Whole() {
+		q.Scope = known.Scope
+		notes = []string{"the request names no scope, so the cluster keeps its scope: " + known.Scope.String() +
+			`; to use all of it, send "scope": {}, as this release's command line does`}
+	}
+	answer, err := admin.OnLeader[api.RegisterRequest, api.ClusterAnswer](r.membership, clusterCall("register"))(ctx, q)
+	answer.Notes = append(answer.Notes, notes...)
+	return answer, err
+}
+
 // decoded adapts a function to requests in JSON.
 func decoded[Q any](f func(context.Context, Q) (api.ClusterAnswer, error)) func(context.Context,
 	[]byte) (api.ClusterAnswer, error) {
@@ -54,7 +72,7 @@ func clusterCall(action string) string { return action + "-cluster" }
 // handleClusters registers the handlers of the leader for requests that reached another replica.
 func (r *replica) handleClusters() {
 	for action, do := range r.clusterCalls() {
-		r.group.Handle(clusterCall(action), func(ctx context.Context, _ string, body []byte) ([]byte, error) {
+		r.group.HandleAction(clusterCall(action), func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 			answer, err := do(ctx, body)
 			if err != nil {
 				return nil, err

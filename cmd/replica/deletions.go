@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
@@ -28,8 +29,16 @@ func (r *replica) held() []shard.Held {
 }
 
 // release releases deletions that this replica holds back, and returns how many.
-func (r *replica) release(q api.ReleaseRequest) int {
-	n := r.manager.Release(q.Cluster, q.IDs)
+func (r *replica) release(ctx context.Context, q api.ReleaseRequest) (n int) {
+	if group.IsDryRun(ctx) {
+		for _, h := range r.held() {
+			if h.Cluster == q.Cluster && slices.Contains(q.IDs, h.ID) {
+				n += h.Count
+			}
+		}
+		return n
+	}
+	n = r.manager.Release(q.Cluster, q.IDs)
 	if src, ok := r.Source(q.Cluster).(member.DeletionHolder); ok {
 		n += src.ReleaseHeld(func(objects []string) bool {
 			return slices.Contains(q.IDs,

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -25,7 +26,7 @@ func (r *replica) handleKeys() {
 	r.group.Handle(listKeysCall, func(ctx context.Context, _ string, _ []byte) ([]byte, error) {
 		return json.Marshal(r.listKeys(ctx))
 	})
-	r.group.Handle(rotateKeyCall, func(ctx context.Context, _ string, body []byte) ([]byte, error) {
+	r.group.HandleAction(rotateKeyCall, func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 		var q api.RotateKeyRequest
 		if err := json.Unmarshal(body, &q); err != nil {
 			return nil, fmt.Errorf("decoding a request to rotate a key: %w", err)
@@ -72,7 +73,7 @@ func (r *replica) beginRotation(ctx context.Context, q api.RotateKeyRequest) err
 		return nil
 	}
 	next, err := set.Begin(name, time.Now())
-	if err != nil {
+	if err != nil || group.IsDryRun(ctx) {
 		return err
 	}
 	if err := r.refreshKeys(ctx, next); err != nil {

@@ -28,6 +28,9 @@ func (r *replica) place(ctx context.Context, q api.PlaceRequest) error {
 		if i < 0 {
 			return unknownName{fmt.Errorf("there is no shard %d, it may have been split: see fleetgate shard list", q.Shard)}
 		}
+		if group.IsDryRun(ctx) {
+			return nil
+		}
 		shards[i].Placed = q.Replica
 		res, err := r.group.Propose(ctx, store.Command{Table: &store.TableCommand{Expect: version,
 			Shards: shards[i : i+1]}})
@@ -46,6 +49,9 @@ func (r *replica) place(ctx context.Context, q api.PlaceRequest) error {
 func (r *replica) drain(ctx context.Context, q api.DrainRequest) error {
 	if !r.knows(q.Replica) {
 		return unknownName{fmt.Errorf("there is no replica %q", q.Replica)}
+	}
+	if group.IsDryRun(ctx) {
+		return nil
 	}
 	res, err := r.group.Propose(ctx, store.Command{Drain: &store.DrainCommand{Replica: q.Replica, Drained: q.Drained}})
 	if err == nil && res.Code != "" {

@@ -544,17 +544,17 @@ func (r *replica) handle() {
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
 	r.handleKeys()
-	r.group.Handle(finishCall, r.handleFinish)
-	r.group.Handle("release", func(_ context.Context, _ string, body []byte) ([]byte, error) {
+	r.group.HandleAction(finishCall, r.handleFinish)
+	r.group.HandleAction("release", func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 		var q api.ReleaseRequest
 		if err := json.Unmarshal(body, &q); err != nil {
 			return nil, fmt.Errorf("decoding a request to release deletions: %w", err)
 		}
-		return json.Marshal(api.ReleaseAnswer{Released: r.release(q)})
+		return json.Marshal(api.ReleaseAnswer{Released: r.release(ctx, q)})
 	})
 	r.group.Handle(admin.ViewCall, r.views.Answer)
-	r.group.Handle(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
-	r.group.Handle(transferCall, admin.ForPeers(r.transfer))
+	r.group.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
+	r.group.HandleAction(transferCall, admin.ForPeers(r.transfer))
 }
 
 func (r *replica) handleHeartbeat(_ context.Context, _ string, body []byte) ([]byte, error) {

@@ -80,6 +80,10 @@ func (r *replica) restorer() func(context.Context, io.Reader) error {
 			restoring.Unlock()
 			return admin.Errorf(status, "%w", err)
 		}
+		if group.IsDryRun(ctx) {
+			restoring.Unlock()
+			return nil
+		}
 		r.log.Warn("this replica restarts to restore a backup")
 		return nil
 	}
@@ -105,7 +109,7 @@ func (r *replica) acceptBackup(ctx context.Context, archive io.Reader) (status i
 		}
 	}
 	marker, err := r.cfg.marker()
-	if err != nil {
+	if err != nil || group.IsDryRun(ctx) {
 		return http.StatusServiceUnavailable, err
 	}
 	_, existing, err := marker.Create(ctx, b.Summary.Group)

@@ -3,8 +3,8 @@ package replica
 import (
 	"context"
 	"errors"
-	"net/http"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
@@ -13,6 +13,9 @@ import (
 
 // requestRollback carries out an operator's request to begin or end a rollback.
 func (r *replica) requestRollback(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
+	if group.IsDryRun(ctx) { // a preview has the backends of the earlier version compiled, and drops them again
+		return r.previewRollback(group.WithDryRun(ctx, false), q)
+	}
 	return r.askVersions(ctx, q, (*converge.Versions).RollBack)
 }
 
@@ -26,9 +29,6 @@ type rollbackMethod func(*converge.Versions, context.Context, api.RollbackReques
 
 func (r *replica) askVersions(ctx context.Context, q api.RollbackRequest, do rollbackMethod) (answer api.RollbackAnswer,
 	err error) {
-	if len(q.Reason) > api.MaxReason {
-		return answer, admin.Errorf(http.StatusBadRequest, "the reason is longer than %d bytes", api.MaxReason)
-	}
 	if q.By = admin.User(ctx, q.By); r.db.Level() < format.Resolving {
 		q.By = ""
 	}

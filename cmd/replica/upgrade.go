@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/shard"
@@ -104,6 +105,10 @@ func (r *replica) handleFinish(ctx context.Context, _ string, body []byte) ([]by
 	}
 	if err := r.group.RaiseLevel(ctx); err != nil {
 		return nil, err
+	}
+	if group.IsDryRun(ctx) {
+		f.Level = f.Target
+		return json.Marshal(f)
 	}
 	f.Level = r.db.Level()
 	r.log.Info("the upgrade is finished: earlier releases can no longer join this group", "level", f.Level)

@@ -18,6 +18,7 @@ type Endpoint struct {
 	Needs      Permission
 	About      string // in Markdown
 	Parameters Parameters
+	Requires   []string // the fields of the body that must have a value
 	Handler    Handler
 	// Serial makes the requests of this endpoint wait for each other, because each can cost much.
 	Serial  bool
@@ -149,20 +150,31 @@ func Inquiry[Q, A any](read func(context.Context, Q) (A, error)) Handler {
 
 // Change returns the handler of a POST that changes something. If do succeeds, the history gets the action that
 // describe returns. do must limit its own time: it goes on if the client disconnects, so that no action is carried out
-// without being recorded.
+// without being recorded. If group.IsDryRun is true of its context, it must stop before it changes anything.
 func Change[Q, A any](do func(context.Context, Q) (A, error), describe func(Q) Action) Handler {
 	serve := func(c *call) error {
 		by, err := c.identify()
 		if err != nil {
 			return err
 		}
-		return Inquiry(func(ctx context.Context, q Q) (A, error) {
-			answer, err := do(context.WithValue(context.WithoutCancel(ctx), userKey{}, by), q)
-			if err == nil {
+		var q Q
+		if err := c.decode(&q); err != nil {
+			return err
+		}
+		var answer A
+		err = c.inTurn(func(ctx context.Context) (err error) {
+			if answer, err = do(c.actionContext(context.WithoutCancel(ctx), by), q); err == nil && !c.dryRun {
 				c.journal.record(ctx, c.entry(by, describe(q)))
 			}
-			return answer, err
-		}).serve(c)
+			return err
+		})
+		switch {
+		case err != nil:
+			return err
+		case c.dryRun:
+			return c.respondToDryRun(describe(q), answer)
+		}
+		return c.respond(answer)
 	}
 	return Handler{body: jsonOf[Q](), answer: jsonOf[A](), serve: serve, changes: true,
 		describe: func(q any) Action { return describe(q.(Q)) }}
@@ -196,6 +208,9 @@ func Download[Q any, A Archive](open func(context.Context, Q) (A, error), descri
 				return err
 			}
 			defer func() { _ = archive.Close() }()
+			if c.dryRun {
+				return c.respondToDryRun(describe(q), None{})
+			}
 			c.journal.record(ctx, c.entry(by, describe(q)))
 			_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(transferTimeout))
 			c.w.Header().Set("Content-Type", archiveType)
@@ -211,14 +226,18 @@ func Download[Q any, A Archive](open func(context.Context, Q) (A, error), descri
 
 // Upload returns the handler of a POST whose body is an archive that replaces the replica's state. If accept succeeds,
 // the handler answers and calls restart. The action is recorded after the restart, in the history of the new state.
+// accept must obey group.IsDryRun.
 func Upload(accept func(context.Context, io.Reader) error, action Action, restart func()) Handler {
 	serve := func(c *call) error {
 		by, err := c.identify()
 		if err == nil {
-			err = accept(c.req.Context(), c.req.Body)
+			err = accept(c.actionContext(c.req.Context(), by), c.req.Body)
 		}
 		if err != nil {
 			return err
+		}
+		if c.dryRun {
+			return c.respondToDryRun(action, None{})
 		}
 		c.journal.recordAfterRestart(c.entry(by, action))
 		c.w.WriteHeader(http.StatusNoContent)

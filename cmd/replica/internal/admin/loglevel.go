@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
@@ -36,13 +37,13 @@ func (l *LogLevel) Level() slog.Level { return l.current.Level() }
 // LogLevelCall is the name of the call between replicas that LogLevel.Apply answers.
 const LogLevelCall = "log-level"
 
-// Apply carries out a request on this replica. One without a level changes nothing.
-func (l *LogLevel) Apply(_ context.Context, q api.LogLevelRequest) (api.LogLevel, error) {
+// Apply carries out a request on this replica. A dry run, and one without a level, change nothing.
+func (l *LogLevel) Apply(ctx context.Context, q api.LogLevelRequest) (api.LogLevel, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch q.Level {
-	case "":
-	case api.ConfiguredLevel:
+	switch {
+	case q.Level == "" || group.IsDryRun(ctx):
+	case q.Level == api.ConfiguredLevel:
 		l.set(l.configured, 0)
 	default:
 		var level slog.Level

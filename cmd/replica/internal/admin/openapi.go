@@ -74,7 +74,7 @@ func parametersOf(e Endpoint) []Object {
 	for _, match := range wildcard.FindAllStringSubmatch(e.Path(), -1) {
 		out = append(out, Object{"name": match[1], "in": "path", "required": true, "schema": parameterSchemas[String]})
 	}
-	for _, p := range e.Parameters {
+	for _, p := range e.parameters() {
 		out = append(out, Object{"name": p.Name, "in": "query", "description": p.About, "required": p.Required,
 			"schema": parameterSchemas[p.Type]})
 	}

@@ -81,7 +81,8 @@ func TestPagesOfTheHistory(t *testing.T) {
 	create("other", "x")
 	create("shop", "d", "e", "f")
 	s := serverOf(nil, Endpoint{Route: "GET /v1/history",
-		Handler: Paged(api.ParseHistoryQuery, Inspector{Store: db}.History)})
+		Parameters: Parameters{{Name: "namespace"}, {Name: "limit"}, {Name: "continue"}},
+		Handler:    Paged(api.ParseHistoryQuery, Inspector{Store: db}.History)})
 	got := ""
 	for next := "/v1/history?namespace=shop&limit=2"; next != "" && len(got) < 100; got += "." {
 		w := ask(t.Context(), s, "GET "+next, "")

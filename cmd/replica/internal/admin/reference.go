@@ -27,7 +27,9 @@ func inputOf(e Endpoint) string {
 	var names []string
 	if body := e.Handler.body.of; body != nil && body.Kind() == reflect.Struct {
 		for _, f := range jsonFields(body) {
-			names = append(names, "`"+f.name+"`")
+			if names = append(names, "`"+f.name+"`"); slices.Contains(e.Requires, f.name) {
+				names[len(names)-1] = "**" + names[len(names)-1] + "**"
+			}
 		}
 		return body.Name() + ": " + strings.Join(names, ", ")
 	}

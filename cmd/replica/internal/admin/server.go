@@ -1,15 +1,14 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"mime"
 	"net/http"
 	"sync/atomic"
 
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/loopback"
 )
 
@@ -37,12 +36,19 @@ func (s *Server) Open(table []Endpoint, journal *Journal) {
 	mux := http.NewServeMux()
 	for _, e := range table {
 		turn := make(chan struct{}, 1)
-		mux.HandleFunc(e.Route, func(w http.ResponseWriter, req *http.Request) {
-			c := &call{w: w, req: req, endpoint: &e, turn: turn, users: s.users, journal: journal, log: s.log}
-			if err := e.Handler.serve(c); err != nil {
-				http.Error(w, err.Error(), statusOf(err))
+		handler := func(dryRun bool) http.HandlerFunc {
+			return func(w http.ResponseWriter, req *http.Request) {
+				c := &call{w: w, req: req, endpoint: &e, turn: turn, users: s.users, journal: journal, log: s.log,
+					dryRun: dryRun}
+				if err := c.serve(); err != nil {
+					http.Error(w, err.Error(), statusOf(err))
+				}
 			}
-		})
+		}
+		mux.Handle(e.Route, handler(false))
+		if e.Handler.changes {
+			mux.Handle(e.Method()+" "+api.DryRunPath(e.Path()), handler(true))
+		}
 	}
 	s.routes.Store(mux)
 }
@@ -86,19 +92,15 @@ type call struct {
 	users    Users
 	journal  *Journal
 	log      *slog.Logger
+	fields   fields // of the body, once it is decoded
+	dryRun   bool
 }
 
-// decode reads a body in JSON. A web page cannot send this content type to another site without a CORS preflight, which
-// this server does not allow.
-func (c *call) decode(into any) error {
-	if kind, _, err := mime.ParseMediaType(c.req.Header.Get("Content-Type")); err != nil || kind != jsonType {
-		return Errorf(http.StatusUnsupportedMediaType, "the request needs Content-Type: %s", jsonType)
+func (c *call) serve() error {
+	if err := c.checkParameters(); err != nil {
+		return err
 	}
-	body := http.MaxBytesReader(c.w, c.req.Body, cmp.Or(c.endpoint.MaxBody, 1<<20))
-	if err := json.NewDecoder(body).Decode(into); err != nil {
-		return Errorf(http.StatusBadRequest, "decoding the request body: %w", err)
-	}
-	return nil
+	return c.endpoint.Handler.serve(c)
 }
 
 // inTurn calls f. If the endpoint is Serial, it first waits until no other request of the endpoint runs.
@@ -121,7 +123,11 @@ func respondWith[A any](c *call, f func(context.Context) (A, error)) error {
 	if err := c.inTurn(func(ctx context.Context) (err error) { answer, err = f(ctx); return err }); err != nil {
 		return err
 	}
-	if _, none := any(answer).(None); none {
+	return c.respond(answer)
+}
+
+func (c *call) respond(answer any) error {
+	if _, none := answer.(None); none {
 		c.w.WriteHeader(http.StatusNoContent)
 		return nil
 	}

@@ -105,6 +105,7 @@ func (b *body) Read(p []byte) (int, error) {
 func (b *body) next(into any, limit int64) (bool, error) {
 	if b.limited = (io.LimitedReader{R: b, N: limit}); b.decoder == nil {
 		b.decoder = json.NewDecoder(&b.limited)
+		b.decoder.DisallowUnknownFields()
 	}
 	switch err := b.decoder.Decode(into); {
 	case err == nil:

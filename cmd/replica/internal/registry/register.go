@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/scope"
@@ -49,7 +50,7 @@ func (r *Registry) registerCluster(ctx context.Context, q api.RegisterRequest, o
 	if err := r.setAccess(&next, access); err != nil {
 		return answer, err
 	}
-	if !known.Registered() || known.Scope.Equal(next.Scope) {
+	if !known.Registered() || known.Scope.Equal(next.Scope) || group.IsDryRun(ctx) {
 		return answer, r.storeCluster(ctx, next)
 	}
 	answer.Notes, err = r.rescope(ctx, known.Scope, next)
@@ -176,6 +177,12 @@ func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
 		next.Created = time.Now().Unix()
 	}
 	command := &store.ClusterCommand{Cluster: next, Expect: next.Modified}
+	if group.IsDryRun(ctx) {
+		if why := r.Store.CheckCluster(*command); why != "" {
+			return errors.New(why)
+		}
+		return nil
+	}
 	res, err := r.group.Propose(ctx, store.Command{Cluster: command})
 	if err != nil {
 		return fmt.Errorf("member cluster %s: %w", next.Name, err)
@@ -245,6 +252,10 @@ func (r *Registry) Renew(ctx context.Context, cluster string) error {
 	if _, account := access.Account(); account != "" && entry.Expires == 0 {
 		return fmt.Errorf("the token of member cluster %s does not expire, and only a user can revoke it: replace it "+
 			"with fleetgate cluster add CONTEXT --name %[1]s", cluster)
+	}
+	if group.IsDryRun(ctx) { // a token that was issued cannot be taken back, so it only tries the present one
+		_, err := kubeclient.Identify(ctx, access.Config(r.cfg.Pod))
+		return err
 	}
 	access.Token, err = registration.RenewToken(ctx, access, r.cfg.Pod)
 	if err != nil {

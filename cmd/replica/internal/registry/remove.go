@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/status"
@@ -76,6 +77,9 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 		if err := r.Change(ctx, cluster, func(c *store.Cluster) { c.Removing = true }); err != nil {
 			return nil, err
 		}
+	}
+	if group.IsDryRun(ctx) {
+		return nil, nil
 	}
 	ctx = context.WithoutCancel(ctx) // a removal that has begun is completed, even if the client disconnects
 	r.Log.Warn("removing a member cluster: its Gateways are no longer served", "cluster", cluster)

@@ -1,0 +1,30 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+// actionContext returns the context in which an action runs.
+func (c *call) actionContext(ctx context.Context, by user) context.Context {
+	ctx = context.WithValue(context.WithValue(ctx, userKey{}, by), fieldsKey{}, c.fields)
+	return group.WithDryRun(ctx, c.dryRun)
+}
+
+// respondToDryRun reports an action that has passed its checks, with what it has answered so far.
+func (c *call) respondToDryRun(a Action, answer any) error {
+	out := api.DryRun{APIVersion: api.Version, Kind: "DryRun"}
+	if a.Note != "" {
+		out.Action = strings.TrimSpace(a.Kind+" "+a.Name) + ": " + a.Note
+	}
+	if text, err := json.Marshal(answer); err != nil {
+		return err
+	} else if string(text) != "{}" {
+		out.Answer = text
+	}
+	return c.respond(out)
+}

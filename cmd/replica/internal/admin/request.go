@@ -1,0 +1,190 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"mime"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Nothing unknown is obeyed: a request with a parameter or a field that its row of the table lacks is refused, because
+// its author meant something else than what would happen without it.
+
+// dryRunName is the name of the parameter and of the field that ask for a dry run.
+const dryRunName = "dryRun"
+
+var dryRunParameter = Parameter{Name: dryRunName, About: "`All` makes it a dry run"}
+
+// parameters returns all parameters of an endpoint.
+func (e Endpoint) parameters() Parameters {
+	if e.Handler.changes {
+		return append(slices.Clip(e.Parameters), dryRunParameter)
+	}
+	return e.Parameters
+}
+
+// checkParameters refuses a query that does not fit the table. Probes, metrics, profiles and the files of the console
+// are left alone: their clients are not ours, and they change nothing.
+func (c *call) checkParameters() error {
+	if !strings.HasPrefix(c.endpoint.Path(), "/v1/") && !c.endpoint.Handler.changes {
+		return nil
+	}
+	query, err := url.ParseQuery(c.req.URL.RawQuery)
+	if err != nil {
+		return Errorf(http.StatusBadRequest, "the parameters cannot be read: %w", err)
+	}
+	var names []string
+	for _, p := range c.endpoint.parameters() {
+		if err := p.check(query[p.Name]); err != nil {
+			return Errorf(http.StatusBadRequest, "parameter %s: %w", p.Name, err)
+		}
+		names = append(names, p.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		if !slices.Contains(names, name) {
+			return unknown("parameter", name, names)
+		}
+	}
+	if query.Has(dryRunName) && query.Get(dryRunName) != "All" {
+		return Errorf(http.StatusBadRequest, "parameter %s: want All", dryRunName)
+	}
+	c.dryRun = c.dryRun || query.Has(dryRunName)
+	return nil
+}
+
+func unknown(what, name string, known []string) error {
+	return Errorf(http.StatusBadRequest, "unknown %s %.80q; this route takes: %s", what, name,
+		cmp.Or(strings.Join(known, ", "), "none"))
+}
+
+// check checks the values of a parameter. An empty one counts as none.
+func (p Parameter) check(values []string) error {
+	if len(values) > 1 && p.Type != Strings {
+		return errors.New("it is given twice")
+	}
+	value := cmp.Or(values...)
+	switch {
+	case value == "" && p.Required:
+		return errors.New("it is required")
+	case value == "":
+	case p.Type == Integer && fails(strconv.ParseUint(value, 10, 63)):
+		return fmt.Errorf("%.80q: want a number from 0", value)
+	case p.Type == Boolean && fails(strconv.ParseBool(value)):
+		return fmt.Errorf("%.80q: want true or false", value)
+	case p.Type == Time && fails(time.Parse(time.RFC3339, value)):
+		return fmt.Errorf("%.80q: want a time such as 2026-12-24T18:00:00Z", value)
+	}
+	return nil
+}
+
+func fails[T any](_ T, err error) bool { return err != nil }
+
+// fields are those of a body, by their names in lower case.
+type fields map[string]jsontext.Value
+
+// has reports whether a field has a value.
+func (f fields) has(name string) bool {
+	value := string(f[strings.ToLower(name)])
+	return value != "" && value != "null" && value != `""`
+}
+
+type fieldsKey struct{}
+
+// Gives reports whether the body of a Change has a value for a field, for which the zero value is not the same as none.
+func Gives(ctx context.Context, field string) bool {
+	given, _ := ctx.Value(fieldsKey{}).(fields)
+	return given.has(field)
+}
+
+var strictly = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsonv2.RejectUnknownMembers(true),
+	jsontext.AllowDuplicateNames(false))
+
+// decode reads a body in JSON into a struct, and calls its method Validate if it has one.
+func (c *call) decode(into any) error {
+	if err := c.readFields(); err != nil {
+		return err
+	}
+	if err := c.checkFields(reflect.TypeOf(into).Elem()); err != nil {
+		return err
+	}
+	text, err := json.Marshal(c.fields)
+	if err == nil {
+		err = jsonv2.Unmarshal(text, into, strictly)
+	}
+	if q, ok := into.(interface{ Validate() error }); ok && err == nil {
+		err = q.Validate()
+	}
+	if err != nil {
+		return Errorf(http.StatusBadRequest, "%w", err)
+	}
+	return nil
+}
+
+// readFields reads the body. A web page cannot send its content type to another site without a CORS preflight, which
+// this server does not allow.
+func (c *call) readFields() error {
+	if kind, _, err := mime.ParseMediaType(c.req.Header.Get("Content-Type")); err != nil || kind != jsonType {
+		return Errorf(http.StatusUnsupportedMediaType, "the request needs Content-Type: %s", jsonType)
+	}
+	var written fields
+	text, err := io.ReadAll(http.MaxBytesReader(c.w, c.req.Body, cmp.Or(c.endpoint.MaxBody, 1<<20)))
+	if err == nil {
+		err = jsonv2.Unmarshal(text, &written, strictly)
+	}
+	if err == nil && written == nil {
+		err = errors.New("want an object")
+	}
+	if err != nil {
+		return Errorf(http.StatusBadRequest, "decoding the request body: %w", err)
+	}
+	c.fields = fields{}
+	for name, value := range written {
+		if c.fields[strings.ToLower(name)] != nil {
+			return Errorf(http.StatusBadRequest, "the field %.80q is given twice", name)
+		}
+		c.fields[strings.ToLower(name)] = value
+	}
+	return nil
+}
+
+// checkFields refuses unknown and missing fields. It takes the field dryRun of an action out of the body, unless the
+// type of the body has one of its own.
+func (c *call) checkFields(body reflect.Type) error {
+	var names []string
+	for _, f := range jsonFields(body) {
+		names = append(names, f.name)
+	}
+	if value, asked := c.fields[strings.ToLower(dryRunName)]; asked && c.endpoint.Handler.changes {
+		if string(value) != "true" && string(value) != "false" {
+			return Errorf(http.StatusBadRequest, "the field %s: want true or false", dryRunName)
+		}
+		if !slices.Contains(names, dryRunName) {
+			c.dryRun = c.dryRun || string(value) == "true"
+			delete(c.fields, strings.ToLower(dryRunName))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.fields)) {
+		if !slices.ContainsFunc(names, func(known string) bool { return strings.ToLower(known) == name }) {
+			return unknown("field", name, names)
+		}
+	}
+	for _, name := range c.endpoint.Requires {
+		if !c.fields.has(name) {
+			return Errorf(http.StatusBadRequest, "the field %s is required", name)
+		}
+	}
+	return nil
+}
