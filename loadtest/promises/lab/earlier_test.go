@@ -38,11 +38,16 @@ type upgrade struct {
 // imageInManifests matches the name of the image of replicas, and of their Envoys.
 var imageInManifests = regexp.MustCompile(`(?m)(image: |--fleet-image=|FLEET_IMAGE, value: )fleetgate\b`)
 
-// installsEarlier starts clusters, and installs a release in the first with its own manifests.
-func installsEarlier(t *testing.T, commit string, clusters int) *upgrade {
+// installsEarlier starts clusters with a channel of the Gateway API, and installs a release in the first with its own
+// manifests. With the channel "none", the clusters get the CRDs of that release.
+func installsEarlier(t *testing.T, commit, channel string, clusters int) *upgrade {
 	t.Helper()
 	u := &upgrade{earlier: "fleetgate:" + commit, dir: t.TempDir()}
 	b := startClusters(t, clusters, func(o *rig.Options) (err error) {
+		o.Channel = channel
+		if o.CRDs, err = build.CRDs(t.Context(), channel); err != nil {
+			return err
+		}
 		u.release, err = build.Earlier(t.Context(), commit, o.Images["fleetgate"], os.Stderr)
 		o.Images[u.earlier] = u.release.Image
 		return err
@@ -58,11 +63,22 @@ func installsEarlier(t *testing.T, commit string, clusters int) *upgrade {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(old), "name: httproutes.gateway.networking.k8s.io") {
-		u.kubectl("apply", "--server-side", "-f", filepath.Join(u.release.Source, "deploy/crds"))
+		u.getsCRDs(u.c)
 	}
 	u.kubectl("apply", "--server-side", "-f", previous)
 	u.kubectl("-n", install.Namespace, "rollout", "status", "statefulset/fleetgate", patience)
 	return u
+}
+
+// getsCRDs gives a cluster the CRDs of the earlier release, except those that it has from its channel.
+func (u *upgrade) getsCRDs(in rig.Cluster) {
+	pattern := "*.yaml"
+	if u.r.State().Channel != "none" {
+		pattern = "fleetgate.io_*.yaml"
+	}
+	files, err := filepath.Glob(filepath.Join(u.release.Source, "deploy/crds", pattern))
+	u.must(err)
+	bench{u.T, u.r, in}.kubectl("apply", "--server-side", "-f", strings.Join(files, ","))
 }
 
 func (u *upgrade) explainsFailure() {

@@ -17,20 +17,14 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // TestMeasureUpgrade installs 7663c32 with a second cluster and edge replicas, and upgrades it with the commands of the
 // manual, while requests flow and routes change. make measure also goes back, and forward again.
 func TestMeasureUpgrade(t *testing.T) {
 	t.Parallel()
-	u := installsEarlier(t, "7663c32", 2)
-	u.kubectl("apply", "-f", deploy+"examples/clusters/load-balancer.yaml")
-	away := u.r.Cluster(1)
-	u.hasGateway(u.c)
-	u.registers(away)
-	u.hasGateway(away)
-	u.getsEdge(away)
-	u.rollsBack()
+	u := installsEarlierForTwo(t, "7663c32", "none")
 	u.records("7663c32")
 	u.speaksWith(u.r.State().Images["fleetgate"])
 	stopTrying := u.triesVault()
@@ -54,13 +48,12 @@ func TestMeasureUpgrade(t *testing.T) {
 	}
 	u.says("you can still go back", "status")
 	u.whileRoutesChange("## Finish")
-	u.says("format level 5: no upgrade is left", "upgrade", "status")
+	u.says(upgradeFinished, "upgrade", "status")
 	u.until("the history says who has finished the upgrade", func() bool {
 		return regexp.MustCompile(`fleetgate-cli\)? +finished the`).MatchString(u.operator("history", "--actions"))
 	})
 	u.remembers(before)
 	u.vaultAnswers(http.StatusForbidden)
-	u.records("level-5")
 	u.speaksWith(u.release.Image)
 	stopTrying()
 	u.opensVault()
@@ -75,7 +68,7 @@ func TestMeasureUpgradeOfTheFirstRelease(t *testing.T) {
 	if !measuring {
 		t.Skip("builds another release, and takes two minutes: make measure runs it")
 	}
-	u := installsEarlier(t, "ff09fa4", 1)
+	u := installsEarlier(t, "ff09fa4", "none", 1)
 	u.hasGateway(u.c)
 	u.records("ff09fa4")
 	u.loads()
@@ -87,7 +80,22 @@ func TestMeasureUpgradeOfTheFirstRelease(t *testing.T) {
 	u.must(u.follows("## From ff09fa4"))
 	u.everythingRuns("fleetgate")
 	u.yards[0].serves("after")
-	u.says("format level 5: no upgrade is left", "upgrade", "status")
+	u.says(upgradeFinished, "upgrade", "status")
+}
+
+var upgradeFinished = fmt.Sprintf("format level %d: no upgrade is left", format.Newest)
+
+// installsEarlierForTwo installs a release that serves two clusters, the second with edge replicas, and has a rollback.
+func installsEarlierForTwo(t *testing.T, commit, channel string) *upgrade {
+	u := installsEarlier(t, commit, channel, 2)
+	u.kubectl("apply", "-f", deploy+"examples/clusters/load-balancer.yaml")
+	away := u.r.Cluster(1)
+	u.hasGateway(u.c)
+	u.registers(away)
+	u.hasGateway(away)
+	u.getsEdge(away)
+	u.rollsBack()
+	return u
 }
 
 // hasGateway installs the examples in a cluster, with an HTTPS listener.
@@ -117,7 +125,7 @@ func (u *upgrade) loads() {
 
 // registers adds a cluster with the command line of the earlier release.
 func (u *upgrade) registers(in rig.Cluster) {
-	bench{u.T, u.r, in}.kubectl("apply", "--server-side", "-f", filepath.Join(u.release.Source, "deploy/crds"))
+	u.getsCRDs(in)
 	u.kubectl("-n", install.Namespace, "wait", "service/fleetgate-elsewhere", patience,
 		"--for=jsonpath={.status.loadBalancer.ingress[0].ip}")
 	address := u.kubectl("-n", install.Namespace, "get", "service/fleetgate-elsewhere", "-o",
@@ -186,7 +194,7 @@ func (u *upgrade) allWellBut(word string) {
 		s = api.Status{}
 		return json.NewDecoder(strings.NewReader(out)).Decode(&s) == nil && s.Replicas.Good == 3 &&
 			!slices.ContainsFunc(s.Findings, func(f string) bool {
-				return !strings.Contains(f, word) && !strings.Contains(f, "vault")
+				return !strings.Contains(f, word) && !strings.Contains(f, "vault") && !strings.Contains(f, "format level")
 			})
 	})
 }

@@ -1,0 +1,159 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// TestMeasureUpgradeWithPolicies upgrades 796809f4, in two clusters, while each kind of protection admits some requests
+// and refuses others. Each request keeps its answer throughout. make measure also goes back, and forward again.
+func TestMeasureUpgradeWithPolicies(t *testing.T) {
+	t.Parallel()
+	u := installsEarlierForTwo(t, "796809f4", "experimental")
+	u.hasDoors()
+	u.records("796809f4")
+	stopKnocking := u.knocks()
+	defer stopKnocking()
+	before := u.memory()
+	u.loads()
+	defer u.end()
+	sections := []string{"## Upgrade"}
+	if measuring {
+		sections = []string{"## Upgrade", "## Go back", "## Upgrade"}
+	}
+	for _, section := range sections {
+		u.whileRoutesChange(section)
+		u.everythingRuns(map[string]string{"## Upgrade": "fleetgate", "## Go back": u.earlier}[section])
+		u.remembers(before)
+	}
+	u.says("HTTPRoute default/external-yes", "upgrade", "status")
+	u.whileRoutesChange("## Finish")
+	u.says(upgradeFinished, "upgrade", "status")
+	u.everythingRuns("fleetgate")
+	u.remembers(before)
+	for _, y := range u.yards {
+		y.eventually("the limit", y.address, "scarce.example", func(r *http.Response, _ string, err error) bool {
+			return err == nil && r.StatusCode == http.StatusTooManyRequests
+		})
+	}
+	stopKnocking()
+	u.records("level-6")
+	u.speaksWith(u.release.Image)
+}
+
+// door is a protected route, with a request and its answer.
+type door struct {
+	name           string
+	policy, filter string // the spec of its AccessPolicy, or else a filter of its rule
+	password       string
+	status         int // 0 = it gets no requests
+}
+
+// The server that decides is nginx, which has a page at / and none at /nobody.
+const (
+	needsPassword = "authentication: {basic: {secretRef: {name: users}}}"
+	asksForward   = "authentication: {forward: {backendRef: {name: nginx-service, port: 8080}, path: %s}}"
+	asksExternal  = "{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: nginx-service, port: 8080}, " +
+		"http: {%s}}}"
+)
+
+var doors = []door{
+	{name: "password-yes", policy: needsPassword, password: "wonderland", status: http.StatusOK},
+	{name: "password-no", policy: needsPassword, password: "guess", status: http.StatusUnauthorized},
+	{name: "address-yes", policy: "addresses: {deny: [192.0.2.0/24]}", status: http.StatusOK},
+	{name: "address-no", policy: "addresses: {allow: [192.0.2.0/24]}", status: http.StatusForbidden},
+	{name: "forward-yes", policy: fmt.Sprintf(asksForward, "/"), status: http.StatusOK},
+	{name: "forward-no", policy: fmt.Sprintf(asksForward, "/nobody"), status: http.StatusNotFound},
+	{name: "external-yes", filter: fmt.Sprintf(asksExternal, ""), status: http.StatusOK},
+	{name: "external-no", filter: fmt.Sprintf(asksExternal, "path: /nobody"), status: http.StatusNotFound},
+	{name: "plenty", policy: "rateLimits: [{requests: 1000, per: Second, by: {type: Address}}]", status: http.StatusOK},
+	{name: "scarce", policy: "rateLimits: [{requests: 1, per: Day}]"},
+}
+
+func (d door) manifests() string {
+	text := fmt.Sprintf(`
+---
+{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: %s}, spec: {
+  parentRefs: [{name: nginx-gateway}], hostnames: [%[1]s.example],
+  rules: [{backendRefs: [{name: nginx-service, port: 8080}], filters: [%s]}]}}`, d.name, d.filter)
+	if d.policy == "" {
+		return text
+	}
+	return text + fmt.Sprintf(`
+---
+{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: %s}, spec: {%s,
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: %[1]s}]}}`, d.name, d.policy)
+}
+
+// hasDoors creates the doors in each cluster, and waits until all Envoys have them.
+func (u *upgrade) hasDoors() {
+	manifests := `apiVersion: v1
+kind: Secret
+metadata: {name: users}
+stringData: {auth: "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ="}`
+	for _, d := range doors {
+		manifests += d.manifests()
+	}
+	u.appliesEverywhere(manifests)
+	for _, y := range u.yards {
+		y.kubectl("wait", "accesspolicies", "--all", patience,
+			`--for=jsonpath={.status.ancestors[0].conditions[?(@.type=="Programmed")].status}=True`)
+		y.allLive("external-")
+	}
+}
+
+// knocks sends the requests of the doors to each cluster, each on a new connection, until end is called.
+func (u *upgrade) knocks() (end func()) {
+	ctx, stop := context.WithCancel(u.Context())
+	var running sync.WaitGroup
+	for _, y := range u.yards {
+		running.Go(func() {
+			sent, wrong := 0, 0
+			for i, pace := 0, time.Tick(40*time.Millisecond); ctx.Err() == nil && wrong < 10; i++ {
+				if d := doors[i%len(doors)]; d.status != 0 {
+					<-pace
+					sent++
+					if err := y.knock(d); err != nil {
+						wrong++
+						u.Errorf("%s: %s of %s: %v", time.Now().Format(time.TimeOnly), d.name, y.c.Name, err)
+					}
+				}
+			}
+			u.Logf("| %s | %d requests to protected routes, %d with another answer |", y.c.Name, sent, wrong)
+		})
+	}
+	return func() { stop(); running.Wait() }
+}
+
+// knock returns an error if the request of a door gets another answer than it should.
+func (y yard) knock(d door) error {
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return y.r.Dial(ctx, network, y.address)
+		}}}
+	request, err := http.NewRequestWithContext(y.Context(), http.MethodGet, "http://"+d.name+".example/", nil)
+	if err != nil {
+		return err
+	}
+	if d.password != "" {
+		request.SetBasicAuth("alice", d.password)
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if admitted := strings.Contains(string(body), welcome); err == nil &&
+		(response.StatusCode != d.status || admitted != (d.status == http.StatusOK)) {
+		return fmt.Errorf("got %d %.80q, want %d", response.StatusCode, body, d.status)
+	}
+	return err
+}
