@@ -32,6 +32,7 @@ type action struct {
 
 	ofBackend bool             // it holds the filters of one backendRef
 	guards    []*feature.Guard // all must admit the request, before auths
+	forged    []string         // request headers to remove: see forgeable
 	effects   []feature.Effect // of TrafficPolicies
 }
 

@@ -149,6 +149,9 @@ func (a *action) perFilter(response headerOps) map[string]*anypb.Any {
 	if len(response.server) > 0 {
 		out[envoy.HeadersFilter] = envoy.ChangeResponses(response.server, cors)
 	}
+	if len(a.forged) > 0 {
+		out[envoy.HeadersFilter] = envoy.RemoveInRoute(out[envoy.HeadersFilter], a.forged)
+	}
 	for _, e := range a.effects {
 		if e.Filter != "" {
 			out[e.Filter] = e.Config

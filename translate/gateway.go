@@ -34,7 +34,7 @@ func compileGateway(v *view, k record.Key) compiled {
 		none := &record.Infrastructure{Invalid: true} // so that no fleet is created for it
 		return compiled{value: record.Gateway{Object: f.object, Class: class, Infrastructure: none, Problems: problems}}
 	}
-	out := record.Gateway{Object: f.object, Class: class}
+	out := record.Gateway{Object: f.object, Class: class, Level: v.c.cfg.assemblyLevel()}
 	out.Infrastructure, out.Problems = compileInfrastructure(v, f)
 	out.Policies = listenerPolicies(v, f.object, f)
 	out.Access, out.Listeners = v.access, compileListeners(v, f.object, f)
@@ -49,7 +49,9 @@ func compileGateway(v *view, k record.Key) compiled {
 		var from record.Allowed
 		from, problems = allowedNamespaces("allowedListeners", value(allowed.Namespaces.From),
 			allowed.Namespaces.Selector)
-		out.AllowedListeners = &from
+		if out.AllowedListeners = &from; len(problems) > 0 {
+			from = record.Allowed{From: string(gatewayv1.NamespacesFromSelector), Selector: record.BrokenSelector}
+		}
 		out.Problems = append(out.Problems, problems...)
 	}
 	if controller == "" {
@@ -112,7 +114,8 @@ func compileListenerSet(v *view, k record.Key) compiled {
 		return compiled{value: out}
 	}
 	out.Policies = listenerPolicies(v, f.object, f)
-	out.Access, out.Listeners = v.access, compileListeners(v, f.object, f)
+	out.Listeners = closeStrays(v, f.object, f, compileListeners(v, f.object, f))
+	out.Access = v.access
 	if controller == "" {
 		return compiled{value: out}
 	}

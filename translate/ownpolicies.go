@@ -129,14 +129,17 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 	sections := slices.Compact(slices.Sorted(slices.Values(append(sectionsOf(object), ""))))
 	target, versions := targetOfObject(owner), []string(nil)
 	for _, target.Section = range sections {
-		if p := access.Winner(target); p != nil {
+		for _, p := range access.All(target) {
 			versions = append(versions, target.Section, accessVersion(p))
 		}
 	}
 	v.setAccess(versions)
 	for _, target.Section = range sections {
-		if p := access.Winner(target); p != nil {
-			out = append(out, listenerGuard(v.guard(p), target.Section))
+		own := access.All(target)
+		for i, p := range own {
+			if out = append(out, listenerGuard(v.guard(p), target.Section)); i == 0 {
+				removeForged(out[len(out)-1].Guard, forgeable(access.All(target.Whole()), own))
+			}
 		}
 		if p := traffic.Winner(target); p != nil {
 			effects, _ := v.traffic(p)

@@ -92,6 +92,9 @@ func compilePolicy(v *view, k record.Key) compiled {
 	p, rules := fact[attach.Policy](v, kind, k.Namespace, name), policyKinds[kind]
 	outcomes := attach.Judge(p, func(t attach.Target) *record.Problem { return rules.refuse(v, p, t) },
 		func(t attach.Target) attach.Candidates {
+			if kind == kindAccess { // ignoring one of two would admit what it refuses
+				return nil
+			}
 			return set[attach.Policy](v, candidatesOf(kind, k.Namespace, t))
 		})
 	out := record.Policy{Object: p.Object, Problems: attach.Problems(outcomes), Overruled: map[string]record.Problem{}}

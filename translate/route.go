@@ -198,7 +198,8 @@ func (r *ruleCompiler) note(p *record.Problem) {
 	}
 }
 
-// compile compiles the rule. If any part of it is invalid, all matches that Envoy can express answer 500.
+// compile compiles the rule. If any part of it is invalid, all matches that Envoy can express answer 500. For the
+// others, see claim.
 func (r *ruleCompiler) compile() record.Rule {
 	out := record.Rule{}
 	if r.rule.Name != nil {
@@ -222,6 +223,9 @@ func (r *ruleCompiler) compile() record.Rule {
 	for i := range matches {
 		if valid[i] {
 			out.Matches = append(out.Matches, r.compileMatch(i, &matches[i], a, ok)...)
+		} else {
+			m := &matches[i]
+			out.Matches = append(out.Matches, r.claim(r.base(m, strconv.Itoa(i)), routeMatch(m, r.spec.grpc))...)
 		}
 	}
 	if a != nil {
@@ -267,7 +271,7 @@ func (b branch) narrow(m *routev3.RouteMatch) *routev3.RouteMatch {
 }
 
 // encodeMatch adds the encoded Envoy route and its variants to a match. If Envoy's validation rejects the route, the
-// match answers 500. If it rejects the match itself, the match is omitted.
+// match answers 500. If it rejects the match itself, see claim.
 func (r *ruleCompiler) encodeMatch(base record.Match, match *routev3.RouteMatch, a *action,
 	m *gatewayv1.HTTPRouteMatch) []record.Match {
 	r.matchGRPCWeb(match)
@@ -281,7 +285,7 @@ func (r *ruleCompiler) encodeMatch(base record.Match, match *routev3.RouteMatch,
 	b, err := envoy.Marshal(&routev3.Route{Name: base.Name, Match: match, Action: envoy.DirectResponse(500)})
 	if err != nil {
 		r.refuse("UnsupportedValue", fmt.Sprintf("%v: correct the match", err))
-		return nil
+		return r.claim(base, match)
 	}
 	base.Bytes = b
 	return []record.Match{base}

@@ -8,13 +8,16 @@ import (
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // routePolicies are the policies of one route.
 type routePolicies struct {
-	access   [][]applied // by rule
+	access   [][]applied       // by rule
+	stray    []*record.Problem // by rule: see strayPolicy
+	all      []*attach.Policy  // the AccessPolicies that target the route or a rule, or that a rule names
 	traffic  attach.Candidates
 	attached []record.Attached
 }
@@ -25,18 +28,22 @@ type applied struct {
 	section string
 }
 
-// targeted returns the policy that a rule has by the targets of policies, if there is one.
-func targeted(all attach.Candidates, route record.Object, rule string) []applied {
+// targeted returns the AccessPolicies that a rule has by their targets: its own, or else those of the whole route.
+func targeted(all attach.Candidates, route record.Object, rule string) (out []applied) {
+	target := ruleOf(route, rule)
+	if all.Winner(target) == nil {
+		target = target.Whole()
+	}
+	for _, p := range all.All(target) {
+		out = append(out, applied{p, target.Section})
+	}
+	return out
+}
+
+func ruleOf(route record.Object, rule string) attach.Target {
 	target := targetOfObject(route)
 	target.Section = rule
-	switch p := all.Effective(target); {
-	case p == nil:
-		return nil
-	case p == all.Winner(target):
-		return []applied{{p, rule}}
-	default:
-		return []applied{{p, ""}}
-	}
+	return target
 }
 
 // readPolicies finds the policies of a route, and sets view.access. If a rule has an AccessPolicy of its own, the
@@ -48,15 +55,22 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 	for _, p := range targeted(access, spec.object, "") {
 		versions = append(versions, accessVersion(p.Policy))
 	}
-	byRule := false
+	byRule, names := false, make([]string, len(spec.rules))
 	for i := range spec.rules {
-		all := targeted(access, spec.object, string(value(spec.rules[i].Name)))
-		byRule = byRule || len(all) > 0 && all[0].section != ""
+		names[i] = string(value(spec.rules[i].Name))
+	}
+	out.all = slices.Clone(access)
+	for i := range spec.rules {
+		all, stray := targeted(access, spec.object, names[i]), v.strayPolicy(access, ruleOf(spec.object, names[i]), names)
+		if out.stray = append(out.stray, stray); stray != nil {
+			versions = append(versions, stray.Message)
+		}
+		byRule = byRule || stray != nil || len(all) > 0 && all[0].section != ""
 		for _, name := range namedPolicies(&spec.rules[i]) {
 			byRule = true
 			p := fact[attach.Policy](v, kindAccess, spec.object.Namespace, name)
 			if p != nil && !slices.ContainsFunc(all, func(a applied) bool { return a.Object == p.Object }) {
-				all = append(all, applied{p, string(value(spec.rules[i].Name))})
+				all, out.all = append(all, applied{p, names[i]}), append(out.all, p)
 			}
 		}
 		out.access = append(out.access, all)
@@ -97,7 +111,11 @@ func (p *routePolicies) note(a record.Attached, rule int) {
 
 // guard adds the AccessPolicies of the rule to its action, and reports whether all can be enforced.
 func (r *ruleCompiler) guard(a *action) (ok bool) {
-	ok = true
+	stray := r.policies.stray[r.index]
+	if ok = stray == nil; !ok {
+		r.note(stray)
+	}
+	var own []*attach.Policy
 	for _, p := range r.policies.access[r.index] {
 		g := r.view.guard(p.Policy)
 		attached := attachGuard(g, p.section)
@@ -105,7 +123,10 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 			r.note(attached.Guard.Problem)
 			ok = false
 		}
-		a.guards = append(a.guards, g)
+		a.guards, own = append(a.guards, g), append(own, p.Policy)
+	}
+	if r.view.c.cfg.Allows(format.Policies) {
+		a.forged = forgeable(r.policies.all, own)
 	}
 	return ok
 }
@@ -127,19 +148,33 @@ func (r *ruleCompiler) ownPaths(a *action) (out []record.Match) {
 	return out
 }
 
-// guardStream lists the AccessPolicy of a TLSRoute, TCPRoute or UDPRoute in its record.
+// guardStream lists the AccessPolicies of a TLSRoute, TCPRoute or UDPRoute in its record.
 func guardStream(v *view, out *record.Route) {
 	if len(out.Rules) == 0 {
 		return
 	}
-	for _, p := range targeted(v.ownPolicies(kindAccess, out.Object), out.Object, out.Rules[0].Name) {
-		v.setAccess([]string{accessVersion(p.Policy)})
+	all, rule := v.ownPolicies(kindAccess, out.Object), out.Rules[0].Name
+	refuse := func(why *record.Problem) {
+		out.Problems, out.Rules[0] = append(out.Problems, *why), closeRule(out.Rules[0])
+	}
+	var versions []string
+	if why := v.strayPolicy(all, ruleOf(out.Object, rule), []string{rule}); why != nil {
+		versions = append(versions, why.Message)
+		refuse(why)
+	}
+	policies := targeted(all, out.Object, rule)
+	for _, p := range policies {
+		versions = append(versions, accessVersion(p.Policy))
+	}
+	v.setAccess(versions)
+	out.Access = v.access
+	for _, p := range policies {
 		attached := attachGuard(v.guard(p.Policy), p.section)
 		attached.Rules = []int{0}
-		out.Access, out.Policies = v.access, []record.Attached{attached}
+		out.Policies = append(out.Policies, attached)
 		if why := attached.RefusesStreams(out.Object.Kind == "UDPRoute"); why != nil {
 			attached.Guard.Problem, attached.Guard.Refs = why, nil
-			out.Problems, out.Rules[0] = append(out.Problems, *why), closeRule(out.Rules[0])
+			refuse(why)
 		}
 	}
 }

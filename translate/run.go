@@ -149,12 +149,12 @@ func tooLarge(value any, size int) any {
 	switch r := value.(type) {
 	case record.Route:
 		return record.Route{Object: r.Object, Created: r.Created, Hostnames: r.Hostnames, Parents: r.Parents,
-			Scope: r.Scope, Problems: []record.Problem{problem}}
+			Scope: r.Scope, Rules: claimsOf(r), Problems: []record.Problem{problem}}
 	case record.Gateway:
 		return record.Gateway{Object: r.Object, Class: r.Class, Scope: r.Scope, Problems: []record.Problem{problem}}
 	case record.ListenerSet:
 		return record.ListenerSet{Object: r.Object, Created: r.Created, Parent: r.Parent,
-			Problems: []record.Problem{problem}}
+			Listeners: hostnamesOnly(r.Listeners, problem), Problems: []record.Problem{problem}}
 	case record.Secret:
 		problem.Condition, problem.Reason = "ResolvedRefs", "InvalidCertificateRef"
 		return record.Secret{Name: r.Name, Problem: &problem}

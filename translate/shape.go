@@ -82,13 +82,13 @@ func (a *action) inherit(out *routev3.RouteAction) {
 	}
 }
 
-// matchGRPCWeb makes a match of a GRPCRoute take gRPC-Web too, if a policy of the route mentions that or restricts
-// access. It does so even where nothing translates these requests: otherwise a less specific rule could take and
-// translate them, past the AccessPolicy of this one.
+// matchGRPCWeb makes a match of a GRPCRoute take gRPC-Web too, if a policy of the route mentions that, or if
+// the route or the rule restricts access. It does so even where nothing translates these requests: otherwise a less
+// specific rule could take and translate them, past the restriction.
 func (r *ruleCompiler) matchGRPCWeb(m *routev3.RouteMatch) {
 	mentions := func(p *attach.Policy) bool { return specOf[policyv1.TrafficPolicySpec](p).GRPCWeb != nil }
 	if r.spec.grpc && r.view.c.cfg.Allows(format.Policies) &&
-		(r.view.access != "" || slices.ContainsFunc(r.policies.traffic, mentions)) {
+		(r.view.access != "" || r.restricts() || slices.ContainsFunc(r.policies.traffic, mentions)) {
 		envoy.MatchGRPCWeb(m)
 	}
 }

@@ -39,6 +39,9 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 		return out
 	}
 	l, guard := g.ports[name].owner(anyHost(host)), g.inherited
+	if l != nil && !l.served() {
+		l = nil
+	}
 	if l != nil {
 		guard = l.guard
 	}
@@ -59,13 +62,13 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 func (p listenerPolicies) of(owner record.Object, policies []record.Attached) (out []Applied) {
 	var guard *record.Attached
 	for i := range policies {
-		if a := &policies[i]; slices.Contains(p.access, a) {
+		if a := &policies[i]; guard == nil && slices.Contains(p.access, a) {
 			guard = a
 		}
 	}
 	for i := range policies { // they are sorted by section
 		switch a := &policies[i]; {
-		case a == guard || slices.Contains(p.traffic, a):
+		case slices.Contains(p.access, a) || slices.Contains(p.traffic, a):
 			out = append(out, Applied{Attached: *a, Owner: owner})
 		case guard != nil && a.Guard != nil && a.Section == "":
 			out = append(out, Applied{Attached: *a, Owner: owner, ReplacedBy: &guard.Policy})

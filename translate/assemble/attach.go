@@ -25,6 +25,7 @@ type binding struct {
 	listener *listener
 	domain   string
 	original string // most specific hostname of the route that yields the domain
+	claims   bool   // the route is not attached to the listener, and only its claims are served: see claimHostnames
 }
 
 // attachment is the result of attaching one version of a route to one Gateway.
@@ -83,8 +84,9 @@ func attach(k record.Key, r *record.Route, g *gateway, space map[string]string) 
 		a.attached = bound
 	}
 	for _, l := range bound {
-		a.bind(r, l)
+		a.bind(r, l, false)
 	}
+	a.claimHostnames(k, r, bound, space)
 	return a
 }
 
@@ -180,14 +182,14 @@ func domains(l *listener, r *record.Route) []pair {
 }
 
 // bind adds the domains for which a listener serves the route: those that no more specific listener owns.
-func (a *attachment) bind(r *record.Route, l *listener) {
+func (a *attachment) bind(r *record.Route, l *listener, claims bool) {
 	if !l.served() {
 		return
 	}
 	for _, p := range domains(l, r) {
 		if !l.ownedByOther(p.host) {
 			a.bindings = append(a.bindings,
-				binding{configsFor(l.configs, domain(p.host)), l, domain(p.host), p.original})
+				binding{configsFor(l.configs, domain(p.host)), l, domain(p.host), p.original, claims})
 		}
 	}
 }

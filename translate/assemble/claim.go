@@ -95,7 +95,10 @@ func (h *host) findWinners(first map[uint64]*item) (changed []record.Key) {
 			first[it.claim.sum] = it
 		}
 		before := it.overruledBy
-		if it.overruledBy = nil; winner != nil && winner.route.key != it.route.key {
+		if winner != it.winner && len(it.route.route.Policies) > 0 { // their statuses depend on the winner's
+			changed = append(changed, it.route.key)
+		}
+		if it.winner, it.overruledBy = winner, nil; winner != nil && winner.route.key != it.route.key {
 			it.overruledBy = winner.route
 		}
 		if (before == nil) != (it.overruledBy == nil) || before != nil && before.key != it.overruledBy.key {
@@ -112,6 +115,19 @@ const maxListedPlaces = 5
 type place struct {
 	name        string
 	overruledBy *served // the route that is served there instead, nil = none
+	rule        int     // of the route itself
+	winner      *item   // the match that takes its requests, of any route; nil = none, or it is a stream
+}
+
+// in reports whether a policy of the route applies to a place.
+func (p place) in(a record.Attached) bool { return slices.Contains(a.Rules, p.rule) }
+
+// takenBy returns the route and the rule that get the requests of a place instead, nil = none.
+func (p place) takenBy() (*served, int) {
+	if p.winner != nil {
+		return p.winner.route, p.winner.rule
+	}
+	return p.overruledBy, 0
 }
 
 // overruled describes the routes that are served instead of a route where it is bound, and reports whether it is
@@ -166,7 +182,8 @@ func (g *gateway) places(k record.Key, b binding) (out []place) {
 			continue
 		}
 		for _, it := range m.items[i] {
-			out = append(out, place{fmt.Sprintf("%s (rule %d)", b.place(), it.rule), it.overruledBy})
+			out = append(out, place{fmt.Sprintf("%s (rule %d)", b.place(), it.rule), it.overruledBy, it.rule,
+				it.winner})
 		}
 	}
 	return out

@@ -22,16 +22,20 @@ type clients struct {
 	notes  []record.Problem // references that do not resolve; the others are served all the same
 }
 
-// clientsOf returns the client validation of a port, or nil if it has none.
-func (s *State) clientsOf(g *gateway, port int32) *clients {
-	if g.record.Frontend == nil {
+// validationOf returns what a Gateway says about the clients of a port, nil = nothing.
+func validationOf(f *record.Frontend, port int32) *record.ClientValidation {
+	if f == nil {
 		return nil
 	}
-	v := g.record.Frontend.Default
-	if i := slices.IndexFunc(g.record.Frontend.PerPort,
-		func(p record.PortValidation) bool { return p.Port == port }); i >= 0 {
-		v = g.record.Frontend.PerPort[i].Clients
+	if i := slices.IndexFunc(f.PerPort, func(p record.PortValidation) bool { return p.Port == port }); i >= 0 {
+		return f.PerPort[i].Clients
 	}
+	return f.Default
+}
+
+// clientsOf returns the client validation of a port, or nil if it has none.
+func (s *State) clientsOf(g *gateway, port int32) *clients {
+	v := validationOf(g.record.Frontend, port)
 	if v == nil {
 		return nil
 	}

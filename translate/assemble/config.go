@@ -301,9 +301,12 @@ func (c *config) items(s *served, at binding) []*item {
 		matches := s.route.Rules[r].Matches
 		for m := range matches {
 			b, ok := c.bytes(s, &matches[m])
+			if at.claims || s.live.claims {
+				b, ok = claimOnly(&matches[m])
+			}
 			if ok {
 				sort := &matches[m].Sort
-				b = at.listener.guard.inherit(b, sort.GRPC)
+				b = c.gateway.redirectFirst(at.listener, s.route, r, at.listener.guard.inherit(b, sort.GRPC))
 				out = append(out, &item{route: s, original: at.original, rule: r, match: m, sort: sort,
 					key: keyOf(sort.PathKind, sort.Path), bytes: b, claim: claimOf(b)})
 			}

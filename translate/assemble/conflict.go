@@ -14,7 +14,7 @@ import (
 // different owners conflict, those of the Gateway win over those of its ListenerSets, and those of an older ListenerSet
 // over those of a newer one. So the listeners that precede these must have entered their ports. A listener that lost to
 // an earlier one no longer conflicts with others of its own ListenerSet. Listeners with unsupported protocols are
-// ignored.
+// ignored. A listener that claims its hostname counts for that hostname even if it is not valid.
 func findConflicts(own []*listener) {
 	for _, l := range own {
 		l.eligible = l.valid()
@@ -22,9 +22,11 @@ func findConflicts(own []*listener) {
 	}
 	standing := filter(own, (*listener).valid)
 	for _, l := range standing {
-		l.conflict = worstConflict(l, standing)
+		l.conflict = worstConflict(l, append(slices.Clip(standing),
+			filter(own, func(m *listener) bool { return !m.eligible && m.claimsHostOf(l) })...))
 	}
 	for _, l := range own {
+		l.obeyElection()
 		l.contends = l.valid()
 	}
 }
@@ -33,7 +35,7 @@ func findConflicts(own []*listener) {
 // of the port, which stands for the protocol of all.
 func (l *listener) rivals() []*listener {
 	return filter(append(slices.Clip(l.port.byHost[l.hostname]), l.port.first), func(m *listener) bool {
-		return m != nil && m.contends && comparePrecedence(m, l) < 0
+		return m != nil && (m.contends || m.claimsHostOf(l)) && comparePrecedence(m, l) < 0
 	})
 }
 

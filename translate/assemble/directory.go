@@ -19,7 +19,7 @@ import (
 // as many, so that proxies already run it when the first request is sent there.
 const listedUpTo = 16
 
-// directory holds the hostnames of a port's valid TLS and HTTPS listeners.
+// directory holds the hostnames of a port's TLS and HTTPS listeners, and those that others claim there.
 type directory struct {
 	name    string
 	domains []string // sorted

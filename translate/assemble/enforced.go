@@ -129,7 +129,8 @@ func (s *State) lapseOf(g *gateway, policy record.Object, u use, l live, entries
 	}
 	switch u.key.Kind {
 	case record.KindRoute:
-		return cmp.Or(lapseOfRules(l.route(), entries), s.lapseOfBackends(g, l, policy))
+		return cmp.Or(lapseOfRules(l.route(), entries), s.lapseOfBackends(g, l, policy),
+			s.lapseOfPlaces(g, u.key, entries))
 	case record.KindBackend:
 		return nil
 	}
@@ -223,15 +224,61 @@ func lapseOfRules(r *record.Route, entries []record.Attached) *lapse {
 	return nil
 }
 
+// lapseOfPlaces returns why requests that a route has a policy for do not reach the rules with that policy.
+func (s *State) lapseOfPlaces(g *gateway, route record.Key, entries []record.Attached) *lapse {
+	a := s.routes[route].attachments.to(g.key)
+	if a == nil || len(entries) == 0 {
+		return nil
+	}
+	access, idle, reached := entries[0].Guard != nil, (*lapse)(nil), false
+	for _, b := range a.bindings {
+		if b.claims {
+			idle = &lapse{record.ReasonNotEnforced, "a parent does not accept it; see its status", !access}
+		}
+		for _, p := range g.places(route, b) {
+			if b.claims || !slices.ContainsFunc(entries, func(a record.Attached) bool { return p.in(a) }) {
+				continue
+			}
+			by, rule := p.takenBy()
+			if by == nil || by.has(entries[0].Policy, rule) {
+				reached = true
+			} else if idle == nil || idle.idle {
+				o := by.route.Object
+				idle = &lapse{ReasonNotServed, fmt.Sprintf("%s %s/%s takes its requests at %s, without the policy; "+
+					"remove one of the two rules", o.Kind, o.Namespace, o.Name, p.name), !access}
+			}
+		}
+	}
+	if reached && !access { // one that does not restrict access need not reach all requests
+		return nil
+	}
+	return idle
+}
+
+// has reports whether a rule of a route has some version of a policy.
+func (s *served) has(policy record.Object, rule int) bool {
+	return slices.ContainsFunc(listed(s.live.decoded, policy), func(a record.Attached) bool {
+		return slices.Contains(a.Rules, rule)
+	})
+}
+
 // lapseOfListeners returns why the listeners that a policy of their owner targets do not run it.
 func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, section string) *lapse {
 	served := owner == nil && section == "" && g.withheld == "" // the policy applies to ListenerSets too
 	for _, l := range g.of(owner) {
-		if section != "" && section != l.Name || !l.served() {
+		has := func(a *record.Attached) bool { return a.Policy == policy }
+		if section != "" && section != l.Name {
+			continue
+		}
+		if rival := l.port.holder(l.hostname); !l.served() {
+			if rival != nil && rival.served() && slices.ContainsFunc(g.policiesFor(l).access, has) &&
+				!slices.ContainsFunc(g.policiesFor(rival).access, has) {
+				return &lapse{reason: ReasonNotServed, message: fmt.Sprintf("%s takes the requests of listener %q, "+
+					"without the policy; see its conditions", rival.nameFor(l), l.Name)}
+			}
 			continue
 		}
 		served = true
-		has := func(a *record.Attached) bool { return a.Policy == policy }
 		if l.barred() && (policy.Kind != record.AccessPolicy || slices.ContainsFunc(l.guard.policies.access, has)) {
 			return &lapse{reason: record.ReasonNotEnforced,
 				message: fmt.Sprintf("listener %q is closed: %s", l.Name, l.guard.problems[0].Message)}

@@ -103,7 +103,7 @@ func (g *gateway) guardOf(l *listener) func(domain string) *listenerFilters {
 			return l.guard
 		case l.Protocol == protocolHTTPS:
 			return nil
-		case owner == nil || owner.Protocol != protocolHTTP:
+		case owner == nil || !owner.served():
 			return g.inherited
 		}
 		return owner.guard
@@ -122,7 +122,7 @@ func (c *config) protect(l *listener) {
 		}
 	}
 	for _, m := range sharing {
-		if m == nil || m.guard == nil {
+		if m == nil || m.guard == nil || !m.served() {
 			continue
 		}
 		c.guard, c.guardOf = l.guard, c.gateway.guardOf(l)

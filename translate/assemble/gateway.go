@@ -37,6 +37,7 @@ type gateway struct {
 	acceptedSets int32
 	ports        map[string]*port   // by name
 	plaintext    map[*port]struct{} // the ports that serve HTTP
+	elected      map[string]string  // by port, only while the Gateway is built: see port.elected
 	budget       certificateBudget
 	crowded      map[*listenerSet]struct{} // owners with a certificate that the budget had no room for
 	managers     map[managerKey]managerSettings

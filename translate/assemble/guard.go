@@ -14,19 +14,17 @@ import (
 type listenerPolicies struct {
 	access  []*record.Attached // the Gateway's, then the ListenerSet's
 	traffic []*record.Attached // the most specific one last
-	behind  bool               // a newer version of its owner has another AccessPolicy, but is not live
+	behind  bool               // a newer version of its owner restricts access otherwise, but is not live
 }
 
 // add adds what the policies of one owner say about a listener, "" = about the listeners of others.
 func (p *listenerPolicies) add(owner live, listener string) {
 	policies := policiesOf(owner.decoded)
-	guard := record.GuardOf(policies, listener)
-	if guard != nil {
-		p.access = append(p.access, guard)
-	}
-	if newest := record.GuardOf(policiesOf(owner.stricter), listener); newest != nil {
-		p.behind = p.behind || guard == nil || guard.Guard.Digest != newest.Guard.Digest
-	} else if owner.stricter != nil && len(policiesOf(owner.stricter)) == 0 {
+	guards := record.GuardsOf(policies, listener)
+	p.access = append(p.access, guards...)
+	if access, newest := protectionOf(owner.stricter); record.GuardOf(newest, listener) != nil {
+		p.behind = p.behind || !sameGuards(guards, record.GuardsOf(newest, listener))
+	} else if access == record.ReasonNotEnforced {
 		p.behind = true // it is closed in place of its policies
 	}
 	for _, section := range slices.Compact([]string{"", listener}) {
@@ -36,6 +34,10 @@ func (p *listenerPolicies) add(owner live, listener string) {
 			}
 		}
 	}
+}
+
+func sameGuards(x, y []*record.Attached) bool {
+	return slices.EqualFunc(x, y, func(a, b *record.Attached) bool { return a.Guard.Digest == b.Guard.Digest })
 }
 
 func (p listenerPolicies) equal(q listenerPolicies) bool {
@@ -54,6 +56,7 @@ func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
 	default:
 		out.add(g.live, l.Name)
 	}
+	out.behind = out.behind || l != nil && g.lags(l)
 	return out
 }
 
@@ -99,7 +102,7 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	return out
 }
 
-const untilNewest = "nobody may enter until the newest version, which has another AccessPolicy, is served"
+const untilNewest = "nobody may enter until the newest version, which restricts access otherwise, is served"
 
 func notEnforced(message string) record.Problem {
 	return record.Problem{Condition: "ResolvedRefs", Reason: record.ReasonNotEnforced, Message: message, Rule: -1}

@@ -57,6 +57,8 @@ type verdict struct {
 	conflict *record.Problem  // conflict with another listener, nil = none
 	eligible bool             // its record has no problem that keeps it from being accepted
 	contends bool             // it is eligible and has no conflict: later listeners lose against it
+	claims   bool             // it keeps its hostname while it is not valid: see claims.go
+	outvoted bool             // its conflict is with the protocol that was elected for its port
 	blocked  string           // why it is not served, "" = it is
 	guard    *listenerFilters // its filters, nil = none
 	inherits bool             // guard is that of the Gateway as a whole
@@ -115,6 +117,7 @@ func (g *gateway) judge(s *State, set *listenerSet) []*listener {
 	}
 	for i, l := range *listeners {
 		l.read(&records[i], s.secretsOf(g.fleet), &g.budget)
+		l.claims = g.claims(l)
 		g.yieldToHTTP3(s, l)
 		if g.budget.refused {
 			g.budget.refused, g.crowded[set] = false, struct{}{}
@@ -301,8 +304,7 @@ func (l *listener) accepted() bool {
 	return l.valid() && !noted
 }
 
-// valid reports whether the listener owns its hostname. A listener without a certificate does, but not one that has a
-// conflict or cannot be accepted.
+// valid reports whether the listener can be accepted and has no conflict. It may still lack a certificate.
 func (l *listener) valid() bool {
 	return l.conflict == nil && !l.has(string(gatewayv1.ListenerConditionAccepted))
 }

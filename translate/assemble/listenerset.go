@@ -70,6 +70,11 @@ func (s *State) setOf(g *gateway, k record.Key) *listenerSet {
 	if l.record == nil || l.record.Parent.Namespace != g.key.Namespace || l.record.Parent.Name != g.key.Name {
 		return nil
 	}
+	if allowed := g.record.AllowedListeners; allowed != nil && allowed.Selector == record.BrokenSelector {
+		// It may be one that the selector is meant for, so its listeners keep their hostnames.
+		l.withheld = "allowedListeners of its Gateway is not valid; ask the Gateway's owner to correct it"
+		return l
+	}
 	l.refused = s.refuseSet(g.key, g.record, k)
 	return l
 }
@@ -149,11 +154,11 @@ func (g *gateway) of(s *listenerSet) []*listener {
 func (g *gateway) recordsOf(s *listenerSet) []record.Listener {
 	switch {
 	case s == nil:
-		return g.record.Listeners
+		return g.live.withClaims(g.record.Listeners)
 	case s.refused != nil:
 		return nil
 	}
-	return s.record.Listeners
+	return s.live.withClaims(s.record.Listeners)
 }
 
 // keyOf returns the record of an owner of listeners.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unique"
 
+	"github.com/fleetgate/fleetgate/translate/internal/restrict"
 	"github.com/fleetgate/fleetgate/translate/parallel"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -34,12 +35,13 @@ type live struct {
 	*decoded        // nil = none
 	form     string // ID in Resource.Parts: a hash, with a suffix if a pin requires a fallback form
 	degraded bool   // its matches answer 500
+	claims   bool   // it is degraded, and reduced to its claims: see restrict.Close
 	pending  string // why the newest content is not fully live, "" = it is
 	rejected bool   // proxies rejected the newest content, or it was rolled back
 	// rolledBack means that an operator rolled the newest content back.
 	rolledBack bool
-	// stricter is the newest content of a Gateway or ListenerSet, if it has other AccessPolicies than the one in
-	// effect.
+	// stricter is the newest content of a Gateway or ListenerSet, if it may restrict access otherwise than the one
+	// in effect.
 	stricter *decoded
 }
 
@@ -257,7 +259,7 @@ func choose(e *entry, pin Pin, exists func(record.Key) bool) live {
 		return live{pending: why}
 	}
 	rejected := pin.rejects(e.cur)
-	route, guarded := e.key.Kind == record.KindRoute, e.prev.weaker(e.cur)
+	route, guarded := e.key.Kind == record.KindRoute, e.prev.weaker(e.cur) || rejected && e.prev.lacksClaims(e.cur)
 	if e.prev != nil && !pin.rejectsPrevious(e.cur) && obstacle(e.prev, pin, exists) == "" && (!route || !guarded) {
 		out := live{decoded: e.prev, form: e.prev.Hash, rejected: rejected,
 			pending: why + "; the previous version is still served"}
@@ -269,13 +271,17 @@ func choose(e *entry, pin Pin, exists func(record.Key) bool) live {
 		}
 		return out
 	}
-	if route && e.cur.err == nil && (rejected || guarded) && pin.Form != e.cur.Hash+degradedSuffix {
+	if route && e.cur.err == nil && (rejected || guarded) && !pin.rejectsDegraded(e.cur) {
 		until := " until it is changed"
 		if !rejected {
 			until = " meanwhile, because it has an AccessPolicy"
 		}
 		return live{decoded: e.cur, form: e.cur.Hash + degradedSuffix, rejected: rejected, degraded: true,
 			pending: why + "; its requests are answered with 500" + until}
+	}
+	if route && e.cur.err == nil && pin.Form == e.cur.Hash+degradedSuffix && restrict.Any(e.cur.route()) {
+		return live{decoded: e.cur, form: e.cur.Hash + claimsSuffix, rejected: true, degraded: true, claims: true,
+			pending: why + "; it restricts access, so the requests that it may be meant for are answered with 500"}
 	}
 	return live{rejected: rejected, pending: why}
 }
@@ -288,7 +294,12 @@ func (p Pin) rejects(d *decoded) bool {
 
 // rejectsPrevious reports whether a pin keeps the previous content from being served too.
 func (p Pin) rejectsPrevious(cur *decoded) bool {
-	return p.Form == cur.Hash+previousSuffix || p.Form == cur.Hash+degradedSuffix
+	return p.Form == cur.Hash+previousSuffix || p.rejectsDegraded(cur)
+}
+
+// rejectsDegraded reports whether a pin keeps even the matches of a content from being served.
+func (p Pin) rejectsDegraded(cur *decoded) bool {
+	return p.Form == cur.Hash+degradedSuffix || p.Form == cur.Hash+claimsSuffix
 }
 
 // obstacle returns what keeps a content from being live, "" = nothing.

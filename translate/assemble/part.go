@@ -27,16 +27,19 @@ var unescape = strings.NewReplacer("%2F", "/", "%25", "%")
 // A record whose newest content is pinned is served in a fallback form. These suffixes of its hash mark the form in
 // Resource.Parts, and so in a pin that is made from it. A pin of a fallback form leads to the next one: if the previous
 // content is rejected too, the route answers 500; if even its matches are rejected (for instance a regex that this
-// Envoy refuses), the route is left out.
+// Envoy refuses), the route is left out, except for the claims of the matches that restrict access.
 const (
 	previousSuffix = "/previous"
 	degradedSuffix = "/500"
+	claimsSuffix   = "/claims"
 )
 
 // Rank orders the forms of one content, as Resource.Parts and pins name them. A pin of a form with a higher rank
 // excludes more.
 func Rank(form string) int {
 	switch {
+	case strings.HasSuffix(form, claimsSuffix):
+		return 3
 	case strings.HasSuffix(form, degradedSuffix):
 		return 2
 	case strings.HasSuffix(form, previousSuffix):

@@ -20,7 +20,12 @@ type port struct {
 	byHost map[string][]*listener         // all listeners
 	below  smallset.Index[string, string] // by wildcard or "": the other hostnames that it covers
 	first  *listener                      // the first one that contends, which decides the port's protocol
+	// elected is the kind of listener that the port is for, "" = that of the first one: see election.go.
+	elected  string
+	ballot   ballot
+	unserved map[*listener]struct{} // those that may hold a hostname, but are not served
 	// Numbers of listeners.
+	outvoted   int
 	kinds      map[string]int // that are eligible, by kind
 	serving    map[string]int // that are served, by protocol
 	forwarding int
@@ -39,7 +44,7 @@ func (g *gateway) portOf(s *State, l *listener) *port {
 	if p == nil {
 		p = &port{name: name, number: l.Port, udp: l.Protocol == protocolUDP, clients: s.clientsOf(g, l.Port),
 			byHost: map[string][]*listener{}, below: smallset.Index[string, string]{}, kinds: map[string]int{},
-			serving: map[string]int{}}
+			serving: map[string]int{}, unserved: map[*listener]struct{}{}, elected: g.elected[name]}
 		p.directory.name = resource.DirectoryName(name)
 		g.ports[name] = p
 	}
@@ -57,6 +62,9 @@ func (p *port) enter(l *listener) {
 	if l.contends && (p.first == nil || comparePrecedence(l, p.first) < 0) {
 		p.first = l
 	}
+	if !l.served() && l.holds() {
+		p.unserved[l] = struct{}{}
+	}
 	p.count(l, 1)
 }
 
@@ -72,10 +80,14 @@ func (p *port) leave(l *listener) {
 	if p.first == l {
 		p.first = nil
 	}
+	delete(p.unserved, l)
 	p.count(l, -1)
 }
 
 func (p *port) count(l *listener, more int) {
+	if p.ballot.count(l, more); l.outvoted {
+		p.outvoted += more
+	}
 	if l.eligible {
 		tally(p.kinds, l.kind(), more)
 	}
@@ -122,17 +134,21 @@ func wider(hostname string) iter.Seq[string] {
 	}
 }
 
-// holder returns the valid listener that has exactly this hostname, nil = none.
-func (p *port) holder(hostname string) *listener {
+// holder returns the listener that has exactly this hostname: the valid one, or else the first that claims it; nil =
+// none. A claim on all hosts is left out, because no wider listener could take them.
+func (p *port) holder(hostname string) (out *listener) {
 	for _, l := range p.byHost[hostname] {
 		if l.valid() {
 			return l
 		}
+		if l.claims && hostname != "" && (out == nil || comparePrecedence(l, out) < 0) {
+			out = l
+		}
 	}
-	return nil
+	return out
 }
 
-// owner returns the most specific valid listener that covers a host, nil = none.
+// owner returns the most specific holder that covers a host, nil = none.
 func (p *port) owner(host string) *listener {
 	if l := p.holder(host); l != nil {
 		return l
@@ -146,7 +162,7 @@ func (p *port) owner(host string) *listener {
 }
 
 // ownedByOther reports whether a host that a served listener covers belongs to a more specific listener of the same
-// port (listener isolation). Listeners without a certificate count, conflicted ones do not.
+// port (listener isolation). That one need not be served.
 func (l *listener) ownedByOther(host string) bool {
 	if l.port.below[l.hostname].Len() == 0 {
 		return false

@@ -17,6 +17,7 @@ type item struct {
 	key         string // common prefix of the paths that it matches
 	bytes       []byte
 	claim       claim
+	winner      *item   // the match that takes all of its requests, perhaps of the same route; nil = none
 	overruledBy *served // the route that takes all of its requests, nil = none; as of the host's last flush
 }
 

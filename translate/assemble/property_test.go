@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -420,6 +421,9 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 		v, refs := randomGateway(r, k)
 		g := v.(record.Gateway)
 		g.Infrastructure = &record.Infrastructure{}
+		if w.index%4 > 0 {
+			g.Level = format.Claims
+		}
 		if w.scoped {
 			g.Infrastructure.ScopedRoutes = pick(r, "", "", "On", "Off")
 		}

@@ -198,6 +198,7 @@ func (s *State) reattach(k record.Key, g *gateway, old, next *routeState, w *wor
 	touched, passed := g.place(k, use, before, bindings)
 	for _, r := range passed {
 		w.status[r] = struct{}{}
+		s.markPoliciesOf(r, w)
 	}
 	for _, b := range touched {
 		w.backend(g.key, b)

@@ -90,6 +90,7 @@ func (b *bucket) flush() {
 func (g *gateway) flushPorts() {
 	for p := range g.dirtyPorts {
 		all := p.chains.own == nil
+		p.flushUnserved()
 		g.flushDirectory(p, all)
 		if all {
 			g.flushTrust(p)

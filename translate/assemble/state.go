@@ -640,6 +640,7 @@ func (s *State) delta(w *work) Delta {
 		}
 		for _, r := range f.gateway.overruling {
 			w.status[r] = struct{}{}
+			s.markPoliciesOf(r, w)
 		}
 		f.gateway.overruling = nil
 	}

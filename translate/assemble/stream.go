@@ -131,7 +131,7 @@ func (g *gateway) placeStreams(k record.Key, s *served, old, bindings []binding)
 			if _, known := before[st]; !known {
 				before[st] = st.serves()
 			}
-			g.addContender(st, contender{s, b.original})
+			g.addContender(st, contender{s.through(b), b.original})
 			touched = append(touched, s.backends()...)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -45,6 +46,9 @@ func runTenants(t *testing.T, seed uint64) (directories int) {
 	gateway.AllowedListeners = &record.Allowed{From: "All"}
 	var refs []record.Key
 	gateway.Listeners, refs = tenantListeners(r)
+	if seed%4 > 0 {
+		gateway.Level = format.Claims
+	}
 	batch := slices.Concat(w.service(serviceKey("a", "s1")), []Change{w.put(classKey("one"), class("one", ours)),
 		w.put(gatewayKey("infra", "gw"), gateway, refs...)})
 	for i := range 6 {
@@ -82,7 +86,11 @@ func tenantSecret(i int) record.Key { return secretKey("a", fmt.Sprint("cert", i
 
 func tenantEdit(r *rand.Rand, w *world) Change {
 	name := func() string { return fmt.Sprint("set", r.IntN(8)) }
-	k := pick(r, setKey("a", name()), setKey("a", name()), routeKey("a", name()), tenantSecret(r.IntN(7)))
+	set := func() record.Key { // in four namespaces, which elect the protocols of ports
+		n := r.IntN(8)
+		return setKey(string("aaaaabcd"[n]), fmt.Sprint("set", n))
+	}
+	k := pick(r, set(), set(), routeKey("a", name()), tenantSecret(r.IntN(7)))
 	if k.Kind == record.KindRoute && r.IntN(4) == 0 {
 		k.Name = "TLSRoute/" + name()
 	}
@@ -96,13 +104,15 @@ func tenantEdit(r *rand.Rand, w *world) Change {
 		return w.put(k, secret)
 	case record.KindListenerSet:
 		listeners, refs := tenantListeners(r)
-		return w.put(k, record.ListenerSet{Object: record.Object{Kind: "ListenerSet", Namespace: "a", Name: k.Name},
+		return w.put(k, record.ListenerSet{Object: record.Object{Kind: "ListenerSet", Namespace: k.Namespace,
+			Name: k.Name},
 			Created: epoch.Add(time.Duration(r.IntN(4)) * time.Second), Parent: parentOf(gatewayKey("infra", "gw")),
 			Listeners: listeners}, refs...)
 	}
 	parent, backend := parentOf(gatewayKey("infra", "gw")), serviceKey("a", "s1")
 	if r.IntN(3) > 0 {
-		parent.Kind, parent.Namespace, parent.Name = "ListenerSet", "a", name()
+		owner := set()
+		parent.Kind, parent.Namespace, parent.Name = "ListenerSet", owner.Namespace, owner.Name
 	}
 	hosts := filter([]string{pick(r, tenantHosts...), pick(r, tenantHosts...)}[r.IntN(3):],
 		func(h string) bool { return h != "" })
@@ -126,6 +136,9 @@ func tenantListeners(r *rand.Rand) (out []record.Listener, refs []record.Key) {
 			second := tenantSecret(r.IntN(7))
 			l.SecretKeys, l.Secrets = append(l.SecretKeys, second), append(l.Secrets, secretName(second))
 		}
+		if r.IntN(4) == 0 {
+			l.Port = 7000 // it has no customary protocol
+		}
 		if l.Protocol != "TLS" && r.IntN(10) == 0 {
 			l.Filters, refs = filtersTo(serviceKey("a", "s1")), append(refs, refsOf(serviceKey("a", "s1"))...)
 		}
@@ -140,7 +153,9 @@ func tenantListeners(r *rand.Rand) (out []record.Listener, refs []record.Key) {
 func checkStrays(t *testing.T, s *State) (directories int) {
 	t.Helper()
 	f := s.fleet("c/infra/gw")
-	all := filter(slices.Collect(f.gateway.all()), func(l *listener) bool { return l.Port == 443 && l.valid() })
+	all := filter(slices.Collect(f.gateway.all()), func(l *listener) bool {
+		return l.Port == 443 && (l.valid() || l.claims && l.hostname != "")
+	})
 	for _, l := range all {
 		if l.Protocol != protocolHTTPS || !l.forwards() {
 			continue
@@ -189,6 +204,14 @@ func strayRoute(c *routev3.RouteConfiguration, host string) *routev3.Route {
 	return nil
 }
 
+// firstFilter returns nil for a chain that closes its connections.
+func firstFilter(c *listenerv3.FilterChain) *listenerv3.Filter {
+	if len(c.Filters) == 0 {
+		return nil
+	}
+	return c.Filters[0]
+}
+
 // soundChains checks that no two filter chains of a listener match alike, and that what they name is served.
 func soundChains(t *testing.T, l *listenerv3.Listener, r resource.Resource, names map[resourceKey]bool) {
 	t.Helper()
@@ -199,14 +222,14 @@ func soundChains(t *testing.T, l *listenerv3.Listener, r resource.Resource, name
 			t.Errorf("%s has two chains for %s", l.Name, match)
 		}
 		matches[match] = true
-		if f := chain.Filters[0]; f.GetConfigDiscovery() != nil && !names[resourceKey{resource.Extension, f.Name}] {
+		if f := firstFilter(chain); f.GetConfigDiscovery() != nil && !names[resourceKey{resource.Extension, f.Name}] {
 			t.Errorf("%s names the connection manager %s, which is not served", l.Name, f.Name)
 		}
 	}
 	contains := func(c *listenerv3.FilterChain) bool {
-		return c.Filters[0].GetTypedConfig().MessageIs(&hcmv3.HttpConnectionManager{})
+		return firstFilter(c).GetTypedConfig().MessageIs(&hcmv3.HttpConnectionManager{})
 	}
-	fetches := func(c *listenerv3.FilterChain) bool { return c.Filters[0].GetConfigDiscovery() != nil }
+	fetches := func(c *listenerv3.FilterChain) bool { return firstFilter(c).GetConfigDiscovery() != nil }
 	if slices.ContainsFunc(l.FilterChains, fetches) && !slices.ContainsFunc(l.FilterChains, contains) {
 		t.Errorf("Envoy would accept %s even if it rejects its connection managers", l.Name)
 	}

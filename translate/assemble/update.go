@@ -28,10 +28,10 @@ type update struct {
 }
 
 // shape is what the routes of a listener, and the RouteConfigurations of its neighbours, depend on.
-type shape struct{ served, forwards, valid, closed, barred bool }
+type shape struct{ served, forwards, valid, claims, closed, barred bool }
 
 func (l *listener) shape() shape {
-	return shape{l.served(), l.forwards(), l.valid(), l.guard != nil && l.guard.closed, l.barred()}
+	return shape{l.served(), l.forwards(), l.valid(), l.claims, l.guard != nil && l.guard.closed, l.barred()}
 }
 
 type portBefore struct {
@@ -69,10 +69,14 @@ func (g *gateway) update(s *State, w *work, own bool, sets set) bool {
 	}
 	owners := slices.SortedFunc(maps.Keys(u.owners), compareSets)
 	g.sortIn(filter(owners, func(set *listenerSet) bool { return set != nil && u.owners[set] == nil }))
+	if fresh {
+		g.elected = g.elect(owners)
+	}
 	var changed []*listener
 	for _, owner := range owners {
 		changed = append(changed, u.judge(owner)...)
 	}
+	g.elected = nil
 	if !u.settled() && !fresh {
 		return false
 	}
@@ -215,7 +219,7 @@ func (u *update) settled() bool {
 		if p.first != before.first {
 			p.first = u.g.firstOf(p)
 		}
-		ok = ok && (p.first == before.first || !before.mixed && !p.mixed())
+		ok = u.g.settleElection(p) && ok && (p.first == before.first || !before.mixed && !p.mixed())
 	}
 	for _, l := range u.retired { // the filters of a plaintext port are set all at once
 		ok = ok && (l.Protocol != protocolHTTP || !u.ports[l.port].guarded && l.port.guarded == 0)
@@ -279,7 +283,7 @@ func (u *update) refreshChains(owner *listenerSet) {
 func (u *update) updateNeighbours() {
 	for k := range u.hosts {
 		holder := k.port.holder(k.hostname)
-		k.port.directory.note(k.hostname, holder != nil && holder.tls())
+		k.port.directory.note(k.hostname, holder != nil && (holder.tls() || !holder.valid()))
 	}
 	for p, before := range u.ports {
 		if !slices.Equal(before.protocols, slices.Sorted(maps.Keys(p.serving))) {

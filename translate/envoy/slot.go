@@ -4,6 +4,7 @@ import (
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	actionv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/common/matcher/action/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -19,6 +20,22 @@ func InSlot(filters ...proto.Message) (*anypb.Any, error) {
 		return nil, err
 	}
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: always}})
+}
+
+// skip is the configuration of a slot that does nothing.
+var skip, _ = InSlot()
+
+// Skip makes a slot do nothing for the requests of a route.
+func Skip(r *routev3.Route, slot string) {
+	if r.TypedPerFilterConfig == nil {
+		r.TypedPerFilterConfig = map[string]*anypb.Any{}
+	}
+	r.TypedPerFilterConfig[slot] = skip
+}
+
+// Skips reports whether Skip was applied to a slot of a route.
+func Skips(r *routev3.Route, slot string) bool {
+	return proto.Equal(r.TypedPerFilterConfig[slot], skip)
 }
 
 // execute returns the action of a slot that runs filters.

@@ -132,7 +132,7 @@ func (t *trace) connect() {
 	}
 	chain := t.selectChain(covering(t, l, l.FilterChains, serverNames, t.serverName()))
 	switch {
-	case chain != nil:
+	case chain != nil && len(chain.Filters) > 0:
 		t.enter(chain)
 	case !t.secure():
 		t.refuse("the port expects TLS")

@@ -125,7 +125,7 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	}
 	_, cors := r.TypedPerFilterConfig[envoy.CORSFilter]
 	preflight := cors && r.GetRoute() != nil && isPreflight(q)
-	if host.Filters || !preflight {
+	if (host.Filters || !preflight) && !envoy.Skips(r, envoy.ListenerSlot(envoy.SlotsBeforeCORS)) {
 		if why := t.passHost(host); why != "" {
 			return &Outcome{Action: Respond, Status: 403, Reason: why}
 		}
@@ -135,6 +135,9 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	}
 	if len(r.TypedPerFilterConfig) == 0 { // an invalid rule runs none of its policies
 		all, own = host.Applied, nil
+	}
+	if envoy.Skips(r, envoy.RouteSlot(0)) {
+		own = nil
 	}
 	if why := tooLarge(all, q); why != "" {
 		return &Outcome{Action: Respond, Status: 413, Reason: why}

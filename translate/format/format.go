@@ -70,6 +70,9 @@ const (
 	SharedPorts = 6
 	// EarlierListeners lets the last good version of a Gateway or a ListenerSet lose what no grant allows any more.
 	EarlierListeners = 6
+	// Claims makes every listener keep its hostname while it is invalid, and closes what a policy or a protected route
+	// may be meant for if its reference to a section is broken.
+	Claims = 6
 	// Newest is the highest level that this build supports.
 	Newest = 6
 )

@@ -73,16 +73,33 @@ type Target struct {
 	Problem    *Problem `json:",omitempty"` // why the policy does not apply to it, nil = it does
 }
 
-// GuardOf returns the AccessPolicy that a listener has from its Gateway or ListenerSet: its own, or else that of the
-// whole object; nil = none.
-func GuardOf(policies []Attached, listener string) *Attached {
+// GuardsOf returns the AccessPolicies that a listener has from its Gateway or ListenerSet: its own, or else those of the
+// whole object.
+func GuardsOf(policies []Attached, listener string) (out []*Attached) {
 	for _, section := range []string{listener, ""} {
-		at := slices.IndexFunc(policies, func(a Attached) bool { return a.Guard != nil && a.Section == section })
-		if at >= 0 {
-			return &policies[at]
+		for i := range policies {
+			if a := &policies[i]; a.Guard != nil && a.Section == section {
+				out = append(out, a)
+			}
+		}
+		if out != nil {
+			break
 		}
 	}
+	return out
+}
+
+// GuardOf returns the first of GuardsOf, nil = none.
+func GuardOf(policies []Attached, listener string) *Attached {
+	if all := GuardsOf(policies, listener); all != nil {
+		return all[0]
+	}
 	return nil
+}
+
+// Restricts reports whether a policy is an AccessPolicy that may refuse requests, which a public one does not.
+func (a Attached) Restricts() bool {
+	return a.Guard != nil && (a.Guard.Steps > 0 || a.Guard.Quota || a.Guard.Addresses != nil || a.Guard.Problem != nil)
 }
 
 // ReasonNotEnforced is the reason of a problem for which an object is closed in place of its AccessPolicies.

@@ -138,6 +138,9 @@ type Gateway struct {
 	Access   string     `json:",omitempty" level:"4"`
 	// RateLimitService counts its requests for global rate limits, nil = none.
 	RateLimitService *RateLimitService `json:",omitempty" level:"4"`
+	// Level is the format level whose rules assembly applies to the Gateway, 0 = those of level 5. Assembly reads only
+	// records, so this is how its rules change with `upgrade finish`.
+	Level int `json:",omitempty" level:"6"`
 }
 
 // Tracing configures how the spans of a Gateway's requests are reported.
@@ -292,6 +295,9 @@ type Allowed struct {
 	// Selector selects nothing.
 	Selector string
 }
+
+// BrokenSelector stands for a selector that is invalid. It cannot be parsed, so it selects nothing.
+const BrokenSelector = "!"
 
 // Route is an HTTPRoute, a GRPCRoute (converted to the same form) or a stream route, compiled once, independently of
 // its parents.

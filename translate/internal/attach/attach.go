@@ -1,7 +1,8 @@
 // Package attach decides which policy applies to an object (GEP-713). It is the same for all kinds of policies.
 //
 // A policy targets objects of its own namespace, or sections of them: listeners, rules, ports. Of several policies of
-// one kind with the same target, the oldest wins. A policy for a section replaces the one for the whole object.
+// one kind with the same target, the oldest wins, unless the kind adds up. A policy for a section replaces those
+// for the whole object.
 package attach
 
 import (
@@ -61,6 +62,17 @@ func (c Candidates) Winner(t Target) (winner *Policy) {
 	return winner
 }
 
+// All returns the policies for exactly this target, the oldest first.
+func (c Candidates) All(t Target) (out []*Policy) {
+	for _, p := range c {
+		if slices.Contains(p.Targets, t) {
+			out = append(out, p)
+		}
+	}
+	slices.SortFunc(out, compareAge)
+	return out
+}
+
 // Effective returns the policy that applies to a section: its own, or else that of the whole object; nil = none.
 func (c Candidates) Effective(t Target) *Policy {
 	return cmp.Or(c.Winner(t), c.Winner(t.Whole()))
@@ -78,12 +90,12 @@ type Outcome struct {
 }
 
 // Judge returns the outcome for each target of a policy. refuse returns why a target cannot have such a policy at all,
-// nil = it can. rivals returns the candidates for a target.
+// nil = it can. rivals returns the candidates for a target, or none if policies of the kind add up.
 func Judge(p *Policy, refuse func(Target) *record.Problem, rivals func(Target) Candidates) (out []Outcome) {
 	for _, t := range p.Targets {
 		o := Outcome{Target: t, Problem: refuse(t)}
 		if o.Problem == nil {
-			if winner := rivals(t).Winner(t); winner.Object != p.Object {
+			if winner := rivals(t).Winner(t); winner != nil && winner.Object != p.Object {
 				o.Overruled, o.Problem = true, Refusal(gatewayv1.PolicyReasonConflicted,
 					"%s %s takes precedence for %s %s: remove one of the two", winner.Object.Kind, winner.Object.Name,
 					t.Kind, t.Name)

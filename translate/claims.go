@@ -1,0 +1,127 @@
+package translate
+
+import (
+	"fmt"
+	"slices"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/restrict"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Whatever restricts access claims its requests before its validity is judged. This file decides that from the spec
+// alone, and makes the claims of what cannot be compiled. Assembly has the other half: see assemble/claims.go.
+
+// harmlessFilters lists the filters that never restrict access. Any other may, including one that is unknown.
+var harmlessFilters = []gatewayv1.HTTPRouteFilterType{gatewayv1.HTTPRouteFilterRequestHeaderModifier,
+	gatewayv1.HTTPRouteFilterResponseHeaderModifier, gatewayv1.HTTPRouteFilterRequestRedirect,
+	gatewayv1.HTTPRouteFilterURLRewrite, gatewayv1.HTTPRouteFilterRequestMirror, gatewayv1.HTTPRouteFilterCORS}
+
+// restricts reports whether the rule is meant to keep some of its requests from the backends.
+func (r *ruleCompiler) restricts() bool {
+	filters := slices.Clone(r.rule.Filters)
+	leads := slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool { return f.RequestRedirect != nil })
+	for _, b := range r.rule.BackendRefs {
+		filters, leads = append(filters, b.Filters...), leads || weight(b.Weight) > 0
+	}
+	return !leads || r.policies.stray[r.index] != nil || slices.ContainsFunc(filters, r.mayRestrict) ||
+		slices.ContainsFunc(r.policies.access[r.index], func(a applied) bool { return !isPublic(a.Policy) })
+}
+
+// mayRestrict reports whether a filter may refuse requests. That of an ExtensionRef may, unless its object says
+// otherwise.
+func (r *ruleCompiler) mayRestrict(f gatewayv1.HTTPRouteFilter) bool {
+	if ref := value(f.ExtensionRef); ref.Group == policyv1.Group && ref.Kind == policyv1.KindRouteFilter {
+		p := fact[attach.Policy](r.view, policyv1.KindRouteFilter, r.spec.object.Namespace, string(ref.Name))
+		return p == nil || specOf[policyv1.RouteFilterSpec](p).DirectResponse != nil
+	}
+	return !slices.Contains(harmlessFilters, f.Type)
+}
+
+func isPublic(p *attach.Policy) bool { return specOf[policyv1.AccessPolicySpec](p).Public }
+
+// claim returns what is served in place of a match that Envoy cannot express: nothing, unless the rule restricts access.
+func (r *ruleCompiler) claim(base record.Match, match *routev3.RouteMatch) []record.Match {
+	if !r.restricts() {
+		return nil
+	}
+	r.refuse("UnsupportedValue", "the rule restricts access, so all requests that it may be meant for answer 500")
+	return []record.Match{restrict.Closed(base.Name, base.Sort, match)}
+}
+
+// claimsOf returns the rules of a route that is too large, with only the claims of its matches.
+func claimsOf(r record.Route) (out []record.Rule) {
+	if !restrict.Any(&r) {
+		return nil
+	}
+	for _, rule := range r.Rules {
+		closed := record.Rule{Name: rule.Name}
+		for i := range rule.Matches {
+			m := restrict.Close(&rule.Matches[i])
+			if !slices.ContainsFunc(closed.Matches, func(c record.Match) bool { return c.Sort == m.Sort }) {
+				closed.Matches = append(closed.Matches, m)
+			}
+		}
+		out = append(out, closed)
+	}
+	return out
+}
+
+// hostnamesOnly returns the listeners of a ListenerSet that is too large. They keep their hostnames, and serve nothing.
+func hostnamesOnly(listeners []record.Listener, why record.Problem) (out []record.Listener) {
+	for _, l := range listeners {
+		out = append(out, record.Listener{Name: l.Name, Hostname: l.Hostname, Port: l.Port, Protocol: l.Protocol,
+			Filters: &record.Filters{}, Problems: []record.Problem{why}})
+	}
+	return out
+}
+
+// strayPolicy returns why a section of a route or a ListenerSet is closed, nil = it is not: an AccessPolicy names a
+// section that does not exist, and this one has no policy of its own, so it may be the one that was renamed. The
+// listeners of a Gateway are exempt, because closing them would stop its tenants.
+func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections []string) *record.Problem {
+	if target.Kind == "Gateway" || !v.c.cfg.Allows(format.Claims) || target.Section != "" && all.Winner(target) != nil {
+		return nil
+	}
+	for _, p := range all {
+		for _, t := range p.Targets {
+			if t.Whole() == target.Whole() && t.Section != "" && !slices.Contains(sections, t.Section) && !isPublic(p) {
+				return new(unresolved(reasonInvalidPolicy, fmt.Sprintf("nobody may enter, because AccessPolicy %s is "+
+					"for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t)))
+			}
+		}
+	}
+	return nil
+}
+
+// closeStrays closes the listeners for which strayPolicy says so.
+func closeStrays(v *view, owner record.Object, object any, listeners []record.Listener) []record.Listener {
+	all, target := v.ownPolicies(kindAccess, owner), targetOfObject(owner)
+	for i := 0; len(all) > 0 && i < len(listeners); i++ {
+		target.Section = listeners[i].Name
+		why := v.strayPolicy(all, target, sectionsOf(object))
+		if why == nil {
+			continue
+		}
+		v.setAccess([]string{v.access, target.Section, why.Message})
+		if l := &listeners[i]; schemes[gatewayv1.ProtocolType(l.Protocol)] != "" {
+			l.Filters = &record.Filters{Problems: []record.Problem{*why}} // it keeps its connections
+		} else {
+			l.Problems = append(l.Problems, accepted(why.Reason, why.Message))
+		}
+	}
+	return listeners
+}
+
+// assemblyLevel returns the value of record.Gateway.Level.
+func (c Config) assemblyLevel() int {
+	if c.Allows(format.Claims) {
+		return format.Claims
+	}
+	return 0
+}

@@ -1,0 +1,28 @@
+package feature
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// IdentityHeaders returns the headers in which an AccessPolicy tells backends who the client is, in lower case. Backends
+// trust them, so where the policy does not run, the client's own must be removed.
+func IdentityHeaders(spec *v1alpha1.AccessPolicySpec) (out []string) {
+	a := valueOf(spec.Authentication)
+	names := append([]string{string(valueOf(a.Basic).UserHeader), string(valueOf(a.APIKey).ClientHeader)},
+		valueOf(a.Forward).ResponseHeaders...)
+	for _, h := range slices.Concat(valueOf(a.JWT).ClaimHeaders, valueOf(a.OIDC).ClaimHeaders) {
+		names = append(names, h.Header)
+	}
+	for _, name := range names {
+		name = strings.ToLower(name)
+		credentials := name == "authorization" || name == "cookie" // backends verify these themselves
+		if headerName.MatchString(name) && envoy.CheckHeader(name) == nil && !credentials {
+			out = append(out, name)
+		}
+	}
+	return out
+}
