@@ -57,6 +57,7 @@ type definition struct {
 	structural *structuralschema.Structural
 	validator  crdvalidation.SchemaValidator
 	rules      *cel.Validator
+	crd        *apiextensionsv1.CustomResourceDefinition
 }
 
 // channel is a release channel of the Gateway API: its CRDs by kind, together with Fleetgate's own.
@@ -178,7 +179,7 @@ func defineVersion(crd *apiextensionsv1.CustomResourceDefinition,
 		return nil, err
 	}
 	return &definition{kind: crd.Spec.Names.Kind, apiVersion: crd.Spec.Group + "/" + version.Name,
-		structural: structural, validator: validator,
+		structural: structural, validator: validator, crd: crd,
 		rules: cel.NewValidator(structural, true, celconfig.PerCallLimit)}, nil
 }
 
@@ -195,11 +196,23 @@ func (d *definition) version(apiVersion string) *definition {
 // admit processes an object as an API server does on creation: it sets defaults, and returns either an error or the
 // typed object.
 func (d *definition) admit(object map[string]any) (event.Object, error) {
+	if err := d.validate(object); err != nil {
+		return nil, err
+	}
+	out := typed[d.kind]()
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object, out); err != nil {
+		return nil, unreadable{err}
+	}
+	return out, nil
+}
+
+// validate sets the defaults of an object, and returns why an API server would not store it.
+func (d *definition) validate(object map[string]any) error {
 	object["apiVersion"], object["kind"] = d.apiVersion, d.kind
 	unknown := pruning.PruneWithOptions(object, d.structural, true,
 		structuralschema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true})
 	if len(unknown) > 0 {
-		return nil, fmt.Errorf("unknown field %s", unknown[0])
+		return fmt.Errorf("unknown field %s", unknown[0])
 	}
 	defaulting.PruneNonNullableNullsWithoutDefaults(object, d.structural)
 	defaulting.Default(object, d.structural)
@@ -208,14 +221,7 @@ func (d *definition) admit(object map[string]any) (event.Object, error) {
 	if len(errs) == 0 && d.rules != nil {
 		errs, _ = d.rules.Validate(context.Background(), nil, d.structural, object, nil, celconfig.RuntimeCELCostBudget)
 	}
-	if err := errs.ToAggregate(); err != nil {
-		return nil, err
-	}
-	out := typed[d.kind]()
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object, out); err != nil {
-		return nil, unreadable{err}
-	}
-	return out, nil
+	return errs.ToAggregate()
 }
 
 // unreadable means that an object is valid for an API server but cannot be decoded. A single such object would hide all

@@ -19,6 +19,8 @@ import (
 type generator struct {
 	*rand.Rand
 	tame bool // mostly choose the first candidate for a reference, which exists and fits the rest
+	// instead may return a value for a place before one is generated; nil = it is not set, or has none.
+	instead func(s *structuralschema.Structural, path string) any
 }
 
 func (g generator) chance(percent int) bool { return g.IntN(100) < percent }
@@ -148,6 +150,11 @@ func join(path, field string) string {
 
 // value generates a value for a schema. It is rarely invalid, except that CEL rules are left to the validation.
 func (g generator) value(s *structuralschema.Structural, path string) any {
+	if g.instead != nil {
+		if v := g.instead(s, path); v != nil {
+			return v
+		}
+	}
 	switch {
 	case s.XPreserveUnknownFields:
 		return runtime.DeepCopyJSONValue(pick(g, loose))

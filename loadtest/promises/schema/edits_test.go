@@ -1,0 +1,209 @@
+package schema
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	structuralschema "k8s.io/apiextensions-apiserver/pkg/apiserver/schema"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/fleetgate/fleetgate/translate/event"
+)
+
+// edit is one change of one object that the schema accepts. This file knows no field: it finds the places of an object
+// in its schema, and takes values from the schema and from the other objects of the installation.
+type edit struct {
+	event.Ref
+	what string    // for people
+	to   *manifest // nil = it is deleted
+}
+
+// place is a value in an object, or a field that it could have.
+type place struct {
+	schema *structuralschema.Structural
+	path   string // without indexes
+	value  any    // nil = it is absent
+	set    func(any)
+	remove func() // nil = it cannot be absent
+}
+
+// placesOf returns the places below one, and then that one.
+func placesOf(p place) (out []place) {
+	switch v := p.value.(type) {
+	case map[string]any:
+		for _, field := range slices.Sorted(maps.Keys(p.schema.Properties)) {
+			s := p.schema.Properties[field]
+			out = append(out, placesOf(place{&s, join(p.path, field), v[field],
+				func(x any) { v[field] = x; become(p.schema, v, field) }, func() { delete(v, field) }})...)
+		}
+	case []any:
+		for i := 0; i < len(v) && p.schema.Items != nil; i++ {
+			out = append(out, placesOf(place{p.schema.Items, p.path, v[i], func(x any) { v[i] = x },
+				func() { p.set(slices.Delete(slices.Clone(v), i, i+1)) }})...)
+		}
+	}
+	return append(out, p)
+}
+
+func (d *definition) places(fields map[string]any) []place {
+	s := d.structural.Properties["spec"]
+	return placesOf(place{schema: &s, path: "spec", value: fields["spec"], set: func(x any) { fields["spec"] = x }})
+}
+
+// editor makes the edits of an installation.
+type editor struct {
+	crds    channel
+	in      installation
+	objects []*manifest      // each as often as it should be edited
+	seen    map[string][]any // the values in the installation: see namesOf
+}
+
+// namesOf returns the keys under which values that may fit a place are kept, the closer one first.
+func namesOf(s *structuralschema.Structural, path string) []string {
+	parts := strings.Split(path, "/")
+	return []string{s.Type + " " + strings.Join(parts[max(len(parts)-2, 0):], "/"), s.Type + " " + parts[len(parts)-1]}
+}
+
+func newEditor(c channel, in installation) *editor {
+	e := &editor{crds: c, in: in, seen: map[string][]any{}}
+	for _, m := range in.sorted() {
+		if e.objects = append(e.objects, m); c[m.Kind] == nil || m.Kind == "GatewayClass" {
+			continue
+		}
+		places := c[m.Kind].places(m.copy())
+		e.objects = append(e.objects, slices.Repeat([]*manifest{m}, 3+len(places)/16)...)
+		for _, p := range places {
+			for _, name := range namesOf(p.schema, p.path) {
+				if p.value != nil {
+					e.seen[name] = append(e.seen[name], p.value)
+				}
+			}
+		}
+	}
+	return e
+}
+
+// next returns the edit of a seed.
+func (e *editor) next(g generator) edit {
+	g.instead = func(s *structuralschema.Structural, path string) any { return e.borrow(g, s, path) }
+	for {
+		m := pick(g, e.objects)
+		for try, how := 0, g.IntN(20); try < 20; try++ { // many values are invalid; the object should not matter
+			fields, what := e.change(g, m, how)
+			if fields == nil {
+				return edit{m.Ref, what, nil}
+			}
+			if to, err := e.crds.store(fields); err == nil && (e.in[to.Ref] == nil || to.text != m.text) {
+				if e.in[to.Ref] != nil { // as the API server counts
+					fields["metadata"].(map[string]any)["generation"] = int64(2)
+					to.setGeneration(2)
+				}
+				return edit{to.Ref, what, to}
+			}
+		}
+	}
+}
+
+func (m *manifest) setGeneration(n int64) {
+	if m.object != nil {
+		m.object.SetGeneration(n)
+	}
+}
+
+// borrow often returns a value that the installation has in a similar place, which makes references and conflicts, and
+// sometimes an integer that only the schema limits.
+func (e *editor) borrow(g generator, s *structuralschema.Structural, path string) any {
+	if s.Type == "integer" && deref(s.ValueValidation).Maximum == nil && g.chance(30) {
+		return pick(g, []int64{math.MaxUint32, math.MaxInt64, math.MinInt64})
+	}
+	names := namesOf(s, path)
+	if values := e.seen[usual(generator{Rand: g.Rand, tame: true}, names)]; len(values) > 0 && path != "spec" &&
+		g.chance(55) {
+		return runtime.DeepCopyJSONValue(pick(g, values))
+	}
+	return nil
+}
+
+// change returns the fields of an object after an edit, nil = it is deleted.
+func (e *editor) change(g generator, m *manifest, how int) (fields map[string]any, what string) {
+	d, u := e.crds[m.Kind], unstructured.Unstructured{Object: m.copy()}
+	switch {
+	case how == 0 || d == nil && g.chance(50):
+		return nil, "deleted"
+	case d == nil:
+		return u.Object, corrupt(g, u.Object)
+	case how == 1:
+		setCreated(u.Object, founded.AddDate(1, 0, 0))
+		return u.Object, "created again"
+	case how > 5 || m.Namespace == "":
+		return u.Object, mutate(g, d, u.Object)
+	}
+	u.SetName("other")
+	setCreated(u.Object, founded.Add(pick(g, []time.Duration{-time.Hour, 1000 * time.Hour, 1000 * time.Hour})))
+	if how > 3 {
+		return u.Object, "a copy, " + mutate(g, d, u.Object)
+	}
+	d = e.crds[pick(g, slices.DeleteFunc(slices.Sorted(maps.Keys(e.crds)),
+		func(kind string) bool { return kind == "GatewayClass" }))]
+	spec := d.structural.Properties["spec"]
+	u.SetKind(d.kind)
+	u.Object["spec"] = g.object(&spec, "spec")
+	return u.Object, "new"
+}
+
+// corrupt damages an object without a CRD.
+func corrupt(g generator, fields map[string]any) string {
+	for _, path := range [][]string{{"data"}, {"metadata", "labels"}} {
+		values, _, _ := unstructured.NestedStringMap(fields, path...)
+		if len(values) > 0 {
+			key := pick(g, slices.Sorted(maps.Keys(values)))
+			if values[key] = pick(g, []string{"", "anVuaw=="}); g.chance(30) {
+				delete(values, key)
+			}
+			_ = unstructured.SetNestedStringMap(fields, values, path...) // the path exists
+			return "damaged " + key
+		}
+	}
+	delete(fields, "spec")
+	return "emptied"
+}
+
+// mutate changes one place of an object.
+func mutate(g generator, d *definition, fields map[string]any) string {
+	p := pick(g, d.places(fields))
+	switch v := p.value.(type) {
+	case nil:
+	case string:
+		if g.chance(40) {
+			p.set(mistype(g, v))
+			return "mistyped " + p.path
+		}
+	case []any:
+		if g.chance(70) {
+			p.set(slices.Insert(v, g.IntN(len(v)+1), g.value(p.schema.Items, p.path)))
+			return "extended " + p.path
+		}
+	}
+	if p.value != nil && p.remove != nil && g.chance(20) {
+		p.remove()
+		return "removed " + p.path
+	}
+	p.set(g.value(p.schema, p.path))
+	return fmt.Sprint("set ", p.path)
+}
+
+func mistype(g generator, text string) string {
+	at := g.IntN(len(text) + 1)
+	switch g.IntN(4) {
+	case 0:
+		return strings.ToLower(text[:at]) + strings.ToUpper(text[at:])
+	case 1:
+		return text[:at] + text[min(at+1, len(text)):]
+	}
+	return strings.ToValidUTF8(text[:at]+pick(g, odd)+text[at:], "")
+}

@@ -1,0 +1,306 @@
+package schema
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+var (
+	firstMistake = flag.Uint64("mistakes.first", 0, "the number of the first mistake, which is its seed")
+	mistakeCount = flag.Int("mistakes.count", 0, "how many mistakes to make (default: by -short and FLEETGATE_MEASURE)")
+)
+
+// mistake is an edit, and what becomes of the records that it changes.
+type mistake struct {
+	edit
+	rejections int  // how many forms of each record the proxies reject in a row
+	rolledBack bool // an operator takes it back
+}
+
+func (m mistake) String() string {
+	return fmt.Sprintf("%v: %s; rejected %d times, rolled back: %t", m.Ref, m.what, m.rejections, m.rolledBack)
+}
+
+func (e *editor) mistake(seed uint64) mistake {
+	g := generatorOf(seed, 38)
+	m := mistake{edit: e.next(g)}
+	switch n := g.IntN(16); {
+	case n < 3:
+		m.rejections = n + 1
+	case n == 3:
+		m.rolledBack = true
+	}
+	return m
+}
+
+func (m mistake) unreadable() bool { return m.to != nil && m.to.object == nil }
+
+// make applies the mistake to a replica of an installation.
+func (m mistake) make(r *replica, in installation) error {
+	changes, err := r.apply(in.with(m.Ref, m.to).eventFor(m.Ref))
+	for _, c := range changes {
+		if err == nil && c.Cur != nil && slices.Contains([]record.Kind{record.KindRoute, record.KindGateway,
+			record.KindListenerSet}, c.Key.Kind) {
+			err = errors.Join(m.reject(r, c), m.rollBack(r, c))
+		}
+	}
+	return err
+}
+
+// reject pins the forms in which a record is served, one after the other, as the leader does.
+func (m mistake) reject(r *replica, c assemble.Change) (err error) {
+	for range m.rejections {
+		form := ""
+		for _, served := range r.state.Resources(edgeFleet) {
+			form = max(form, served.Parts.All()[assemble.PartID(c.Key)])
+		}
+		if assemble.Rank(form) < 3 && strings.HasPrefix(form, c.Cur.Hash) { // claims have nothing to reject
+			c.Pins = []assemble.Pin{{Form: form, Reason: "a fault"}}
+			err = errors.Join(err, r.commit([]assemble.Change{c}))
+		}
+	}
+	return err
+}
+
+func (m mistake) rollBack(r *replica, c assemble.Change) error {
+	if !m.rolledBack || c.Key.Kind != record.KindRoute || c.Prev == nil || !strings.HasSuffix(m.Kind, "Route") {
+		return nil
+	}
+	c.Rollback = &assemble.Rollback{Content: c.Prev, Replaces: record.ObjectIn(c.Cur.Payload).Version(), Reason: "back"}
+	return r.commit([]assemble.Change{c})
+}
+
+// harm is a broken promise.
+type harm struct {
+	promise string
+	request int
+	detail  string
+}
+
+func (h *harm) Error() string {
+	return fmt.Sprintf("%s: %v: %s", h.promise, requests[h.request], h.detail)
+}
+
+// judge holds the answers after a mistake to both promises. It also counts what it checked.
+func (m mistake) judge(in installation, before, after []answer, n *checks) error {
+	meant := meaningOf(in.with(m.Ref, m.to))
+	for i, q := range requests {
+		if m.spares(q) {
+			if n.spared++; before[i] != after[i] {
+				return &harm{"one tenant harms another", i, fmt.Sprintf("was %q, is %q", before[i].text, after[i].text)}
+			}
+			continue
+		}
+		// A version that is not served need not close what was open.
+		if before[i].open && (m.rejections > 0 || m.rolledBack) {
+			continue
+		}
+		switch why := meant.restriction(q); {
+		case why != "" && after[i].open:
+			return &harm{"a route opens", i, fmt.Sprintf("%q, in spite of %s", after[i].text, why)}
+		case why != "" && before[i] != after[i]:
+			n.closed++
+		case after[i].open && !before[i].open:
+			n.allowed[m.Kind+": "+m.what]++
+		}
+	}
+	return nil
+}
+
+// spares reports whether a request is one of another tenant than the one who made the mistake. A tenant that names the
+// other's very hostname competes for it by the rules of the Gateway API.
+func (m mistake) spares(q request) bool {
+	return slices.Contains(tenants, m.Namespace) && slices.Contains(tenants, q.owner) && q.owner != m.Namespace &&
+		(m.to == nil || !strings.Contains(m.to.text, `"`+q.URL.Hostname()+`"`))
+}
+
+// checks counts requests, to show that the mistakes come near the promises.
+type checks struct {
+	spared  int            // of the other tenant
+	closed  int            // restricted ones whose answer a mistake has changed, and that are refused
+	allowed map[string]int // that were refused, and that the manifests no longer restrict; by edit
+}
+
+func newChecks() *checks { return &checks{allowed: map[string]int{}} }
+
+// start returns a new replica of an installation, with its answers.
+func start(in installation) (*replica, []answer, error) {
+	r := newReplica()
+	if _, err := r.apply(eventsOf(in.sorted()...)...); err != nil {
+		return nil, nil, err
+	}
+	before, err := r.explain()
+	return r, before, err
+}
+
+// try makes a mistake on a replica, and judges it.
+func (m mistake) try(r *replica, in installation, before []answer, n *checks) error {
+	if err := m.make(r, in); err != nil {
+		return err
+	}
+	after, err := r.explain()
+	if err != nil {
+		return err
+	}
+	return m.judge(in, before, after, n)
+}
+
+// undo takes a mistake back, with its pins and its rollback.
+func (m mistake) undo(r *replica, in installation) error {
+	_, err := r.apply(in.eventFor(m.Ref))
+	return err
+}
+
+// TestMeasureMistakes: whatever single edit is made in a working installation, no request reaches a backend that the
+// manifests are still meant to restrict, and nothing changes for the other tenant. meaning_test.go says what they mean.
+func TestMeasureMistakes(t *testing.T) {
+	want := amount(300, 3_000, 100_000)
+	if *mistakeCount > 0 {
+		want = *mistakeCount
+	}
+	c := must(t, allCRDs)
+	in := must(t, func() (installation, error) { return install(c, 9000) })
+	checkInstallation(t, in)
+	e, all := newEditor(c, in), newChecks()
+	var next, made, unreadable atomic.Int64
+	var mu sync.Mutex // guards all
+	var wg sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		wg.Go(func() {
+			n := newChecks()
+			r, before, err := start(in)
+			for err == nil && !t.Failed() && made.Load() < int64(want) {
+				seed := *firstMistake + uint64(next.Add(1)-1)
+				m := e.mistake(seed)
+				if m.unreadable() { // it never comes as far as the compiler: see TestMeasureRealMistakes
+					unreadable.Add(1)
+					continue
+				}
+				if err = m.try(r, in, before, n); err != nil {
+					err = fmt.Errorf("-mistakes.first %d: %v\n%w\n%s", seed, m, err, e.shrink(m, err))
+				} else {
+					err = m.undo(r, in)
+				}
+				made.Add(1)
+			}
+			if after, _ := r.explain(); err != nil || !slices.Equal(before, after) {
+				t.Errorf("%v\n(or else the answers differ after all mistakes were taken back)", err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all.add(n)
+		})
+	}
+	wg.Wait()
+	all.report(t, int(made.Load()), int(unreadable.Load()))
+}
+
+func (n *checks) add(more *checks) {
+	n.spared, n.closed = n.spared+more.spared, n.closed+more.closed
+	for what, count := range more.allowed {
+		n.allowed[what] += count
+	}
+}
+
+func (n *checks) report(t *testing.T, made, unreadable int) {
+	allowed := 0
+	for _, what := range slices.Sorted(maps.Keys(n.allowed)) {
+		allowed += n.allowed[what]
+		t.Logf("no longer restricted: %6d requests: %s", n.allowed[what], what)
+	}
+	if !t.Failed() && made >= 300 && (n.closed < made/5 || n.spared < made) {
+		t.Errorf("%d mistakes touched only %d restricted requests, and %d of another tenant", made, n.closed, n.spared)
+	}
+	t.Logf("| %-34s | %d edits (and %d that cannot be decoded): %d restricted requests answered otherwise and still "+
+		"refused, %d no longer restricted, %d of the other tenant unchanged |", "mistakes through explain", made, unreadable,
+		n.closed, allowed, n.spared)
+}
+
+// checkInstallation checks that the installation works: exactly those requests are refused that it restricts.
+func checkInstallation(t *testing.T, in installation) {
+	t.Helper()
+	_, answers, err := start(in)
+	if err != nil {
+		t.Fatal(err)
+	}
+	meant := meaningOf(in)
+	for i, q := range requests {
+		if why := meant.restriction(q); answers[i].open != (why == "") && !strings.Contains(answers[i].text, "redirects") {
+			t.Fatalf("without a mistake, %v is restricted by %q, and gets %q", q, why, answers[i].text)
+		}
+	}
+}
+
+// shrink returns the smallest manifests that it finds with which a mistake does the same harm.
+func (e *editor) shrink(m mistake, cause error) string {
+	want, _ := errors.AsType[*harm](cause)
+	harms := func(in installation) bool {
+		r, before, err := start(in)
+		if err != nil {
+			return false
+		}
+		err = m.try(r, in, before, newChecks())
+		got, _ := errors.AsType[*harm](err)
+		return err != nil && (want == nil || got != nil && got.promise == want.promise && got.request == want.request)
+	}
+	in := e.in
+	if !harms(in) {
+		return "It does no harm on a new replica, so earlier mistakes have left something behind."
+	}
+	for range 2 {
+		for _, o := range slices.Backward(in.sorted()) {
+			if smaller := in.with(o.Ref, nil); harms(smaller) {
+				in = smaller
+				continue
+			}
+			e.reduce(o, func(less *manifest) bool {
+				ok := harms(in.with(o.Ref, less))
+				if ok {
+					in = in.with(o.Ref, less)
+				}
+				return ok
+			})
+		}
+		e.reduce(m.to, func(less *manifest) bool {
+			was := m.to
+			if m.to = less; !harms(in) {
+				m.to = was
+			}
+			return m.to == less
+		})
+	}
+	if m.to == nil {
+		return in.String() + "--- # then " + m.Ref.String() + " is deleted"
+	}
+	return in.String() + "--- # then this is applied\n" + toYAML(m.to.fields)
+}
+
+// reduce removes the fields and list items of an object for which accept agrees.
+func (e *editor) reduce(m *manifest, accept func(*manifest) bool) {
+	if m == nil || e.crds[m.Kind] == nil {
+		return
+	}
+	d := e.crds[m.Kind]
+	for i := len(d.places(m.copy())) - 1; i >= 0; i-- { // a place follows those below it
+		fields := m.copy()
+		places := d.places(fields)
+		if i >= len(places) || places[i].value == nil || places[i].remove == nil {
+			continue
+		}
+		places[i].remove()
+		if less, err := e.crds.store(fields); err == nil && less.object != nil && less.text != m.text && accept(less) {
+			m = less
+		}
+	}
+}
