@@ -313,7 +313,7 @@ func (s *stream) report(now time.Time) {
 	s.advance(now)
 	next := Report{Fleet: s.fleet.name, Proxy: s.id.Proxy, Replica: s.srv.cfg.Replica, Connected: true, Acked: s.acked,
 		Waiting: s.waiting(now), Rejected: s.rejections(), SinceUnix: s.reporter.start.Unix(), Level: s.level,
-		Pod: s.pod, Node: s.node, Zone: s.zone}
+		Pod: s.pod, Node: s.node, Zone: s.zone, Envoy: s.envoy}
 	last := s.reporter.last
 	if s.reporter.reported && sameReport(last, next) {
 		return
@@ -419,7 +419,7 @@ func (s *stream) rejections() (out []Rejection) {
 				continue // reported when the search has ended
 			}
 			out = append(out, Rejection{Type: resource.URLs[t], Name: s.table(resource.Type(t)).items[id].name,
-				Version: r.version, Message: r.message, Parts: r.parts})
+				Version: r.version, Message: s.explained(r.message), Parts: r.parts})
 		}
 	}
 	slices.SortFunc(out, func(a, b Rejection) int { return compareNames(a.Type, a.Name, b.Type, b.Name) })

@@ -155,7 +155,7 @@ func printable(s string) string {
 
 // Size returns the approximate length of the report as JSON.
 func (r Report) Size() int {
-	n := 256 + len(r.Fleet) + len(r.Proxy) + len(r.Pod) + len(r.Replica) + len(r.Node) + len(r.Zone)
+	n := 256 + len(r.Fleet) + len(r.Proxy) + len(r.Pod) + len(r.Replica) + len(r.Node) + len(r.Zone) + len(r.Envoy)
 	for _, w := range r.Waiting {
 		n += 64 + len(w.Type) + len(w.Name) + len(w.Why)
 	}

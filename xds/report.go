@@ -18,6 +18,8 @@ type Report struct {
 	// Node and Zone are where the proxy says that it runs, "" = unknown. They are only for people to read.
 	Node string `json:"node,omitempty"`
 	Zone string `json:"zone,omitempty"`
+	// Envoy is the version that the proxy says it is, such as "1.40.2"; "" = unknown.
+	Envoy string `json:"envoy,omitempty"`
 }
 
 // Name returns what people know the proxy by.

@@ -306,7 +306,7 @@ func (s *Server) leave(st *stream) {
 	if newest {
 		s.report(Report{Fleet: key.fleet, Proxy: key.proxy, Replica: s.cfg.Replica, Acked: st.acked,
 			Rejected: st.rejections(), SinceUnix: time.Now().Unix(), Level: st.level, Pod: st.pod,
-			Node: st.node, Zone: st.zone})
+			Node: st.node, Zone: st.zone, Envoy: st.envoy})
 	}
 }
 

@@ -31,6 +31,7 @@ type stream struct {
 	level int    // see Report.Level
 	pod   string // see Report.Pod
 	node  string // see Report.Node
+	envoy string // see Report.Envoy
 	zone  string // see Report.Zone
 	grpc  grpc.ServerStream
 	log   *slog.Logger
@@ -376,6 +377,9 @@ func (s *stream) nextNonce() string {
 func (s *stream) handle(r *request, now time.Time) error {
 	if s.pod == "" {
 		s.pod = printable(r.node[:min(len(r.node), 253)]) // the longest name of a pod
+	}
+	if s.envoy == "" {
+		s.envoy = r.envoy
 	}
 	t, ok := resource.TypeOf(r.typeURL)
 	if !ok || s.agentOf != nil && t != resource.Secret {

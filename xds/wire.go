@@ -104,6 +104,7 @@ func tail(typeURL, nonce, systemVersion, replica string, removed []string) mem.B
 // cannot choose its identity.
 type request struct {
 	node        string
+	envoy       string // the version in the node
 	typeURL     string
 	subscribe   []string
 	unsubscribe []string
@@ -133,6 +134,7 @@ func parseRequest(b string) (request, error) {
 		switch n {
 		case requestNode:
 			r.node, _, _ = parsePair(v) // a node that cannot be read has no name
+			r.envoy = versionOf(v)
 		case requestType:
 			r.typeURL = v
 		case requestSubscribe:

@@ -160,6 +160,11 @@ func prepare(o Options, out io.Writer) (*installation, error) {
 	if err != nil && o.Envoys > 0 {
 		return nil, err
 	}
+	if o.Envoys > 0 {
+		if err := checkEnvoy(envoy); err != nil {
+			in.say("%s: %v, and rejects most policies: get a newer one with %s", envoy, err, installEnvoy)
+		}
+	}
 	if in.Executable == "" {
 		if in.Executable, err = os.Executable(); err != nil {
 			return nil, fmt.Errorf("finding this program: %w", err)

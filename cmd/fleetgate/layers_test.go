@@ -35,7 +35,7 @@ var internal = map[string][]string{
 		"translate/login", "xds", "xds/resource"},
 	"cmd/dev": {"cluster/atomicfile", "cluster/fleet/v1alpha1", "cluster/member", "cluster/member/directory",
 		"cluster/pki", "cluster/seal", "cluster/store", "cmd/api", "cmd/client", "cmd/internal/agent",
-		"cmd/internal/escape", "cmd/supervisor", "cmd/table", "deploy", "translate/record", "xds"},
+		"cmd/internal/escape", "cmd/supervisor", "cmd/table", "deploy", "translate/record", "xds", "xds/resource"},
 	"cmd/translation": {"cluster/member", "cluster/suggest", "cmd/api", "cmd/internal/gitops", "translate",
 		"translate/assemble", "translate/event", "translate/record", "xds/resource"},
 	"cmd/internal/gitops": {"cluster/member", "cluster/member/directory", "cluster/member/manifest"},

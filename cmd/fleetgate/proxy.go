@@ -49,11 +49,11 @@ func selectedProxies(v api.View) []xds.Report {
 // proxyTable shows for each proxy whether it runs the newest configuration of its fleet.
 func proxyTable(items []xds.Report, now time.Time) *table.Table {
 	t := &table.Table{Head: []string{"FLEET", "PROXY", "STATE", "ACKED", "REPLICA", "AGE"},
-		WideHead: []string{"NODE", "ZONE", "WHY"}}
+		WideHead: []string{"NODE", "ZONE", "ENVOY", "WHY"}}
 	for _, p := range items {
 		state, why := api.ProxyState(p)
 		t.Add([]string{p.Fleet, p.Name(), state, fmt.Sprint(p.Acked), orNone(p.Replica), table.Age(now, p.SinceUnix)},
-			orUnknownPlace(p.Node), orUnknownPlace(p.Zone), orNone(why))
+			orUnknownPlace(p.Node), orUnknownPlace(p.Zone), orUnknownPlace(p.Envoy), orNone(why))
 	}
 	return t
 }

@@ -77,6 +77,7 @@ func describeProxy(p xds.Report, now time.Time) *table.Table {
 		{"Pod", orUnknownPlace(p.Pod)}, {"Node", orUnknownPlace(p.Node)}, {"Zone", orUnknownPlace(p.Zone)},
 		{"Identity", p.Proxy}, {"State", state}, {"Connected", connection},
 		{"Acknowledged", fmt.Sprint("all up to index ", p.Acked)}, {"Format level", fmt.Sprint(max(p.Level, 1))},
+		{"Envoy", orUnknownPlace(p.Envoy)},
 	} {
 		t.Add(row)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/restrict"
 	"github.com/fleetgate/fleetgate/translate/parallel"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // decoded is a content whose payload has been replaced by the decoded value.
@@ -309,6 +310,9 @@ func obstacle(d *decoded, pin Pin, exists func(record.Key) bool) string {
 	}
 	if d.err != nil {
 		return fmt.Sprintf("its record cannot be read (%v); save the object again", d.err)
+	}
+	if pin.rejects(d) && resource.BlamesEnvoy(pin.Reason) {
+		return fmt.Sprintf("proxies rejected it: %s; upgrade Envoy", pin.Reason)
 	}
 	if pin.rejects(d) {
 		return fmt.Sprintf("proxies rejected it: %s; change the object", pin.Reason)
