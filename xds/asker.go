@@ -21,5 +21,5 @@ func askerListener() object {
 	ask := object{"match": object{"prefix": ""},
 		"route":                     object{"cluster_header": resource.AskerCluster, "timeout": "0s"}, // ext_authz has one
 		"request_headers_to_remove": []any{resource.AskerCluster, resource.AskerHost, resource.AskerSignIn}}
-	return ownListener(resource.Asker, filters, []any{ask})
+	return ownListener(resource.Asker, exclusive, filters, []any{ask})
 }

@@ -96,7 +96,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	if c.Agent != "" {
 		clusters = append(clusters, agentCluster(c))
 	}
-	own := []any{ownCluster(resource.Limiter), ownCluster(resource.Asker)}
+	own := []any{ownCluster(resource.Limiter, multiplexed), ownCluster(resource.Asker, exclusive)}
 	out := object{
 		"layered_runtime": object{"layers": []any{object{"name": "fleetgate",
 			"static_layer": object{"re2.max_program_size.error_level": c.RE2Program, resource.DirectoryKey: 100}}}},

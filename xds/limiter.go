@@ -35,7 +35,7 @@ func limiterListener() object {
 				"@type": "type.googleapis.com/envoy.config.route.v3.FilterConfig", "config": object{}}}},
 		object{"direct_response": admit, "match": object{"prefix": ""}},
 	}
-	return ownListener(resource.Limiter, filters, routes)
+	return ownListener(resource.Limiter, multiplexed, filters, routes)
 }
 
 // bucketFilter holds the buckets of one class. One filter for all classes would charge the longest period first.

@@ -65,7 +65,8 @@ func Start(c Config) (*Agent, error) {
 		return nil, fmt.Errorf("socket of the agent: %w", err)
 	}
 	a.server = &http.Server{Handler: a.handler(), Protocols: &http.Protocols{}, ReadHeaderTimeout: 10 * time.Second,
-		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 1024},
+		// The server counts the handlers of abandoned requests too, and closes a connection with too many of them.
+		HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: 1 << 30},
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelWarn)}
 	a.server.Protocols.SetUnencryptedHTTP2(true)
 	go func() { _ = a.server.Serve(lis) }()
