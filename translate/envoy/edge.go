@@ -198,6 +198,9 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 			RemoveOnMatch: &mutationv3.HeaderMutation_RemoveOnMatch{KeyMatcher: regexMatch(remove)},
 		},
 	}}}
+	if len(e.TrustedRanges) > 0 || e.TrustedHops > 0 {
+		config.Mutations = append(config.Mutations, respellForwarded(e.TrustedHops))
+	}
 	m.EarlyHeaderMutationExtensions, err = extensions("envoy.http.early_header_mutation.header_mutation", config)
 	return err
 }
