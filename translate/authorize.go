@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/types/known/anypb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -39,14 +41,13 @@ func resolveAuthorization(v *view, from record.Object, in *gatewayv1.HTTPExterna
 		return refuse(errors.New("externalAuth is empty: fill it in or remove the filter"))
 	}
 	auth, err := authorization(in)
+	if err == nil && v.c.cfg.Allows(format.NamedAuthHeaders) {
+		auth.OnlyNamed, err = true, CheckCopiedHeaders(auth.Copied)
+	}
 	if err != nil {
 		return refuse(err)
 	}
-	consumer := consumerOwnRetry
-	if auth.GRPC {
-		consumer = consumerH2
-	}
-	if server, problem = resolveBackend(v, from, in.BackendRef, consumer); problem != nil {
+	if server, problem = resolveServer(v, from, in.BackendRef, record.RoleServer, auth.GRPC); problem != nil {
 		return auth, server, problem
 	}
 	auth.Cluster, auth.Authority = record.ClusterName(server), authority(v, server)
@@ -88,6 +89,20 @@ func authorization(in *gatewayv1.HTTPExternalAuthFilter) (out envoy.Authorizatio
 		}
 	}
 	return out, nil
+}
+
+// controlHeaders are the headers that the API forbids in allowedResponseHeaders, besides those that no filter may set.
+var controlHeaders = []string{"authority", "proxy-authenticate", "proxy-authorization"}
+
+// CheckCopiedHeaders returns an error if allowedResponseHeaders of an ExternalAuth filter has one of controlHeaders.
+func CheckCopiedHeaders(names []string) error {
+	for _, name := range names {
+		if slices.Contains(controlHeaders, strings.ToLower(name)) {
+			return fmt.Errorf("http.allowedResponseHeaders: header %s controls proxies, and is never copied: remove it",
+				name)
+		}
+	}
+	return nil
 }
 
 // checkAuths returns an error if a request would need more authorization servers than there are slots. A request passes

@@ -81,7 +81,7 @@ metadata: {namespace: shop, name: r}
 spec:
   parentRefs: [{name: gw}]
   rules:
-  - {matches: [{path: {value: /all}}], filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: http, port: 80}, http: {}}}], backendRefs: [{name: web, port: 80}]}
+  - {matches: [{path: {value: /all}}], filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: http, port: 80}, http: {allowedResponseHeaders: [x-saw, x-user, x-group]}}}], backendRefs: [{name: web, port: 80}]}
   - {matches: [{path: {value: /some}}], filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: http, port: 80}, http: {path: /check, allowedHeaders: [X-Want], allowedResponseHeaders: [X-User]}, forwardBody: {maxSize: 8}}}], backendRefs: [{name: web, port: 80}]}
   - {matches: [{path: {value: /grpc}}], filters: [{type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: grpc, port: 80}, grpc: {}, forwardBody: {maxSize: 8}}}], backendRefs: [{name: web, port: 80}]}
   - {matches: [{path: {value: /few}}], filters: [{type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: grpc, port: 80}, grpc: {allowedHeaders: [X-Token]}}}], backendRefs: [{name: web, port: 80}]}
@@ -98,7 +98,7 @@ spec:
     - {type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: grpc, port: 80}, grpc: {}}}
     backendRefs: [{name: web, port: 80}]
   - {matches: [{path: {value: /moved}}], filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: http, port: 80}, http: {}}}, {type: RequestRedirect, requestRedirect: {hostname: to.example}}]}
-  - {matches: [{path: {value: /backend}}], backendRefs: [{name: web, port: 80, filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: http, port: 80}, http: {}}}]}]}
+  - {matches: [{path: {value: /backend}}], backendRefs: [{name: web, port: 80, filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: http, port: 80}, http: {allowedResponseHeaders: [x-user]}}}]}]}
   - {matches: [{path: {value: /idle}}], filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: none, port: 80}, http: {}}}], backendRefs: [{name: web, port: 80}]}
   - {matches: [{path: {value: /open}}], backendRefs: [{name: web, port: 80}]}
 ---

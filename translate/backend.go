@@ -72,8 +72,8 @@ func backendName(service string, port int32, consumer string) string {
 	return record.Join(service, strconv.Itoa(int(port)), consumer)
 }
 
-// splitBackend parses a name made by backendName or ruleCompiler.variant. ok is false if another version wrote the name
-// in a different format.
+// splitBackend parses a name made by backendName, withRole or ruleCompiler.variant. ok is false if another version
+// wrote the name in a different format.
 func splitBackend(name string) (service string, port int32, consumer string, ok bool) {
 	parts := strings.Split(name, "/")
 	if len(parts) < 3 {
@@ -166,6 +166,8 @@ func compileBackend(v *view, k record.Key) compiled {
 	out := compileCluster(v, k)
 	b := out.value.(record.Backend)
 	b.Policies = backendPolicies(v, k)
+	_, _, consumer, _ := splitBackend(k.Name)
+	b.Strict = k.Role() != "" && consumer != consumerH2 && v.c.cfg.Allows(format.Servers)
 	return compiled{value: b, refs: out.refs}
 }
 

@@ -62,7 +62,7 @@ func backendPolicies(v *view, k record.Key) (out []record.Attached) {
 		}
 	}
 	parts := strings.Split(k.Name, "/")
-	for i := 2; i < len(parts)-1; i++ {
+	for i := 2; i < len(parts)-1 && k.Role() == ""; i++ {
 		namespace, rest, _ := strings.Cut(parts[i], ":")
 		name, rule, _ := strings.Cut(rest, ":")
 		add(fact[attach.Policy](v, kindTrafficPolicy, namespace, name), rule)

@@ -192,11 +192,7 @@ func (o objectsOf) Data(kind, name string) (map[string][]byte, error) {
 }
 
 func (o objectsOf) Server(ref gatewayv1.BackendObjectReference, grpc bool) (feature.Server, error) {
-	consumer := consumerOwnRetry
-	if grpc {
-		consumer = consumerH2
-	}
-	k, problem := resolveBackend(o.v, o.owner, ref, consumer)
+	k, problem := resolveServer(o.v, o.owner, ref, record.RoleForward, grpc)
 	if problem != nil {
 		return feature.Server{}, &feature.Unresolved{Reason: problem.Reason, Message: problem.Message}
 	}

@@ -322,7 +322,7 @@ func compileXBackendPolicy(v *view, namespace, name string) record.Policy {
 	x := readXBackend(v, f)
 	out.Problems, out.Pods = x.problems, x.pods
 	if x.pods != nil {
-		x.pods.Backends = append(x.pods.Backends, v.mirrorNames(name)...)
+		x.pods.Backends = slices.Concat(x.pods.Backends, v.mirrorNames(name), v.serverNames(name))
 	}
 	if x.tls != nil {
 		out.Secret = x.tls.ClientKey

@@ -20,6 +20,7 @@ type fleet struct {
 	resources map[resourceKey]resource.Resource
 	backends  map[record.Key]*record.Key   // that the Gateway refers to, each with its client certificate or nil
 	imports   set                          // those of backends that are imports
+	servers   set                          // those of backends that Envoy calls by itself
 	secrets   map[record.Key]int           // number of backends that have each client certificate
 	exported  map[record.Key][]resourceKey // by backend: what serves it to other clusters
 	announced bool                         // it has been part of a Delta
@@ -27,7 +28,7 @@ type fleet struct {
 
 func newFleet(g *gateway) *fleet {
 	return &fleet{key: g.key, name: g.fleet, gateway: g, resources: map[resourceKey]resource.Resource{},
-		backends: map[record.Key]*record.Key{}, imports: set{}, secrets: map[record.Key]int{}}
+		backends: map[record.Key]*record.Key{}, imports: set{}, servers: set{}, secrets: map[record.Key]int{}}
 }
 
 type resourceKey struct {
@@ -39,6 +40,7 @@ type resourceKey struct {
 type changeSet struct {
 	all      bool // the Gateway was rebuilt
 	backends map[record.Key]bool
+	servers  bool // one of backends is or was a server
 }
 
 // refresh updates the resources of a fleet and returns those that changed, sorted.

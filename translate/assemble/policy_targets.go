@@ -173,6 +173,7 @@ func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncesto
 	for _, key := range slices.SortedFunc(maps.Keys(on), record.Key.Compare) {
 		g := s.fleets[key].gateway
 		here := problemsOn(p, on[key], served)
+		here.Problems = append(here.Problems, s.withheldSettings(s.fleets[key], p.Object, on[key])...)
 		a := PolicyAncestor{Gateway: key, Controller: g.class.ControllerName, Conditions: policyConditions(here)}
 		why := whyRefused(here)
 		if why == nil {

@@ -25,37 +25,61 @@ func (p patches) sorted() (out [][]byte) {
 	return out
 }
 
-// patchesFor returns the most specific setting of each field for a backend, and reports whether one is the Gateway's.
-// A stream does not get the Gateway's health check, whose protocol it is unlikely to speak.
-func (g *gateway) patchesFor(k record.Key, b *record.Backend, stream bool) (out patches, inherits bool) {
-	if len(g.record.Policies)+len(b.Policies) == 0 {
-		return nil, false
-	}
-	out = patches{}
-	for _, a := range b.Policies {
-		for _, s := range a.Settings {
-			out[s.Field] = s.Cluster
-		}
-	}
-	for _, a := range g.record.Policies {
-		for _, s := range a.Settings {
-			_, own := out[s.Field]
-			if !own && len(s.Cluster) > 0 && k.Takes(s.Field) && !(stream && s.Field == record.FieldHealthCheck) {
-				out[s.Field], inherits = s.Cluster, true
+// chosenSetting is the most specific setting of one field.
+type chosenSetting struct {
+	*record.Setting
+	policy    record.Object
+	inherited bool // from the Gateway
+}
+
+// chosenSettings returns the setting of each field for a backend. A stream does not get the Gateway's health check,
+// whose protocol it is unlikely to speak.
+func (g *gateway) chosenSettings(k record.Key, b *record.Backend, stream bool) (out []chosenSetting) {
+	choose := func(a *record.Attached, inherited bool) {
+		for i := range a.Settings {
+			s := &a.Settings[i]
+			if inherited && (len(s.Cluster) == 0 || !k.Takes(s.Field) || stream && s.Field == record.FieldHealthCheck) {
+				continue
+			}
+			if !slices.ContainsFunc(out, func(c chosenSetting) bool { return c.Field == s.Field }) {
+				out = append(out, chosenSetting{s, a.Policy, inherited})
 			}
 		}
 	}
-	maps.DeleteFunc(out, func(_ string, patch []byte) bool { return len(patch) == 0 })
+	for i := range slices.Backward(b.Policies) {
+		choose(&b.Policies[i], false)
+	}
+	for i := range g.record.Policies {
+		choose(&g.record.Policies[i], true)
+	}
+	return out
+}
+
+// patchesFor returns the patches that a backend gets, and reports whether one is the Gateway's.
+func (g *gateway) patchesFor(k record.Key, b *record.Backend, stream bool) (out patches, inherits bool) {
+	for _, c := range g.chosenSettings(k, b, stream) {
+		if len(c.Cluster) == 0 || g.withholds(k, b.Strict, c.Setting) {
+			continue
+		}
+		if out == nil {
+			out = patches{}
+		}
+		out[c.Field], inherits = c.Cluster, inherits || c.inherited
+	}
 	return out, inherits
 }
 
 // tuned returns the cluster of a backend with the settings of its TrafficPolicies.
 func (g *gateway) tuned(r resource.Resource, k record.Key, b *record.Backend) (resource.Resource, bool) {
-	all, inherits := g.patchesFor(k, b, false)
+	ofPolicies, inherits := g.patchesFor(k, b, false)
+	all := ofPolicies.sorted()
+	if b.Strict {
+		all = append(all, envoy.WithoutHopHeaders)
+	}
 	if len(all) == 0 {
 		return r, true
 	}
-	made, err := envoy.TuneBytes(slices.Concat(r.Bytes...), checkedHost(k, b), all.sorted())
+	made, err := envoy.TuneBytes(slices.Concat(r.Bytes...), checkedHost(k, b), all)
 	r.Bytes, r.Version = [][]byte{made}, record.Hash(made)
 	if inherits {
 		r.Index, r.Parts = max(r.Index, g.live.Index), slices.Concat(r.Parts, g.parts)

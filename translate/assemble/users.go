@@ -35,7 +35,7 @@ func (g *gateway) countNamed(backends []record.Key, more int) {
 	}
 }
 
-// noteBackends updates the backends of a fleet, its imports, and the client certificates of these backends.
+// noteBackends updates the backends of a fleet, its imports and servers, and the client certificates of these backends.
 func (f *fleet) noteBackends(d *changeSet, s *State) {
 	if d.all {
 		for _, k := range slices.AppendSeq(f.gateway.allBackends(), maps.Keys(f.backends)) {
@@ -46,6 +46,10 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 		f.countClient(f.backends[k], -1)
 		delete(f.backends, k)
 		delete(f.imports, k)
+		if _, was := f.servers[k]; was {
+			delete(f.servers, k)
+			d.servers = true
+		}
 		if !f.gateway.refersTo(k) {
 			continue
 		}
@@ -53,6 +57,9 @@ func (f *fleet) noteBackends(d *changeSet, s *State) {
 		f.countClient(f.backends[k], 1)
 		if isImport(k) {
 			f.imports[k] = struct{}{}
+		}
+		if f.gateway.roleOf(k) != "" {
+			f.servers[k], d.servers = struct{}{}, true
 		}
 	}
 }
@@ -70,6 +77,9 @@ func (s *State) indexUsers(f *fleet, d *changeSet, w *work) {
 		if _, now := f.backends[k]; now != s.users[k].Has(f.key) {
 			s.setUser(k, f.key, now, w)
 		}
+	}
+	if d.servers { // see withheldSettings
+		s.markPoliciesOf(f.key, w)
 	}
 }
 

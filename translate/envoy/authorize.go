@@ -36,9 +36,10 @@ type Authorization struct {
 	// HTTP server only those that Envoy always sends.
 	Allowed []string
 	// Copied lists the headers of an HTTP server's response that the backend gets, in lower case; none = all but those
-	// that describe the response itself.
-	Copied  []string
-	MaxBody uint32 // bytes; 0 = the body is not sent. A request with a larger body is answered with 413
+	// that describe the response itself, unless OnlyNamed is set.
+	Copied    []string
+	OnlyNamed bool
+	MaxBody   uint32 // bytes; 0 = the body is not sent. A request with a larger body is answered with 413
 
 	// BeforeRouting means that the check runs before a route is chosen: its changes influence the choice, and it cannot
 	// change Host (GEP-5224).
@@ -145,7 +146,7 @@ func (a Authorization) filter() *authzv3.ExtAuthz {
 		return out
 	}
 	out.Services = &authzv3.ExtAuthz_HttpService{HttpService: a.httpService()}
-	if out.DecoderHeaderMutationRules = mutationRules(); len(a.Copied) == 0 {
+	if out.DecoderHeaderMutationRules = mutationRules(); a.copiesAll() {
 		// Headers that describe the content of the response (RFC 9110, section 8) would be wrong for the content of the
 		// request.
 		out.DecoderHeaderMutationRules = mutationRules("content-.*")
@@ -154,10 +155,14 @@ func (a Authorization) filter() *authzv3.ExtAuthz {
 	return out
 }
 
+func (a Authorization) copiesAll() bool { return len(a.Copied) == 0 && !a.OnlyNamed }
+
 // httpService sends the client's method, host and path; the cluster contains the address.
 func (a Authorization) httpService() *authzv3.HttpService {
-	copied := &matcherv3.ListStringMatcher{Patterns: []*matcherv3.StringMatcher{regexMatch(".*")}}
-	if len(a.Copied) > 0 {
+	var copied *matcherv3.ListStringMatcher
+	if a.copiesAll() {
+		copied = &matcherv3.ListStringMatcher{Patterns: []*matcherv3.StringMatcher{regexMatch(".*")}}
+	} else if len(a.Copied) > 0 {
 		copied = anyOf(a.Copied)
 	}
 	return &authzv3.HttpService{

@@ -55,6 +55,9 @@ func ForMirror(c *clusterv3.Cluster, protocol Protocol) error {
 var shortBodies = []*hcmv3.HttpFilter{
 	{Name: "envoy.filters.http.body_size_limit", ConfigType: &hcmv3.HttpFilter_TypedConfig{
 		TypedConfig: mustAny(&bodyv3.BodySizeLimit{MaxRequestBytes: wrapperspb.UInt64(MirrorBuffer)})}},
-	{Name: "envoy.filters.http.upstream_codec", ConfigType: &hcmv3.HttpFilter_TypedConfig{
-		TypedConfig: mustAny(&codecv3.UpstreamCodec{})}},
+	upstreamCodec,
 }
+
+// upstreamCodec is the last of a cluster's filters.
+var upstreamCodec = &hcmv3.HttpFilter{Name: "envoy.filters.http.upstream_codec",
+	ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: mustAny(&codecv3.UpstreamCodec{})}}

@@ -36,7 +36,7 @@ func MarshalPatch(patch *clusterv3.Cluster) ([]byte, error) {
 	return b, err
 }
 
-// PatchOptions makes a patch set the idle timeout or the hash policy of HTTP. Tune validates them.
+// PatchOptions makes a patch set the idle timeout, the hash policy or the filters of HTTP. Tune validates them.
 func PatchOptions(patch *clusterv3.Cluster, http *httpv3.HttpProtocolOptions) error {
 	options := &anypb.Any{}
 	patch.TypedExtensionProtocolOptions = map[string]*anypb.Any{httpOptionsName: options}
@@ -97,6 +97,9 @@ func applyPatch(c *clusterv3.Cluster, http *httpv3.HttpProtocolOptions, p *clust
 	}
 	if hash := more.GetHashPolicy(); hash != nil {
 		http.HashPolicy = hash
+	}
+	if filters := more.GetHttpFilters(); filters != nil {
+		http.HttpFilters = filters
 	}
 	if common := more.GetCommonHttpProtocolOptions(); common != nil {
 		http.CommonHttpProtocolOptions.IdleTimeout = common.IdleTimeout

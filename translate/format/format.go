@@ -62,7 +62,7 @@ const (
 	Timing = 5
 	// NamedAuthHeaders makes ExternalAuth copy only the headers that allowedResponseHeaders names.
 	NamedAuthHeaders = 6
-	// Servers gives the servers that Envoy calls by itself backends of their own.
+	// Servers makes the backends of authorization servers strict: see record.Backend.
 	Servers = 6
 	// RedirectFirst lets a redirect to HTTPS answer before a login.
 	RedirectFirst = 6

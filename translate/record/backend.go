@@ -2,13 +2,35 @@ package record
 
 import "strings"
 
-// The fields of a TrafficPolicy that apply only to some kinds of backends.
+// The backend fields of a TrafficPolicy.
 const (
-	FieldIdleTimeout   = "connectionIdleTimeout"
-	FieldHealthCheck   = "healthCheck"
-	FieldOutliers      = "outlierDetection"
-	FieldProxyProtocol = "proxyProtocol"
+	FieldConnectTimeout = "connectTimeout"
+	FieldKeepalive      = "tcpKeepalive"
+	FieldCircuitBreaker = "circuitBreaker"
+	FieldLoadBalancing  = "loadBalancing"
+	FieldIdleTimeout    = "connectionIdleTimeout"
+	FieldHealthCheck    = "healthCheck"
+	FieldOutliers       = "outlierDetection"
+	FieldProxyProtocol  = "proxyProtocol"
 )
+
+// Role says how Envoy calls a server by itself.
+type Role string
+
+// The roles.
+const (
+	RoleServer  Role = "server"  // directly, as for ExternalAuth
+	RoleForward Role = "forward" // through the asker, for forward authentication
+)
+
+// Role returns the role in the name of a backend, where it precedes the consumer; "" = the name has none.
+func (k Key) Role() Role {
+	rest := k.Name[:max(strings.LastIndexByte(k.Name, '/'), 0)]
+	if role := Role(rest[strings.LastIndexByte(rest, '/')+1:]); role == RoleServer || role == RoleForward {
+		return role
+	}
+	return ""
+}
 
 // Takes reports whether a backend field of a TrafficPolicy applies to the backend with this key.
 func (k Key) Takes(field string) bool {

@@ -390,6 +390,9 @@ type Backend struct {
 	// Policies are the TrafficPolicies of its route, rule, Service and port, in this order: for each field, the last
 	// one wins. Assembly applies them to the cluster, with those of the Gateway for the remaining fields.
 	Policies []Attached `json:",omitempty" level:"4"`
+	// Strict is set for an authorization server that speaks HTTP. The headers that its Connection names are dropped,
+	// and it gets no hash that needs a client's connection, even where Envoy would survive that.
+	Strict bool `json:",omitempty" level:"6"`
 }
 
 // ClientKey returns the record of the certificate that proxies present because the backend itself asks for it. It

@@ -72,7 +72,8 @@ type options struct {
 	compiler  func(*translate.Config)
 	bootstrap func(*rig, *xds.BootstrapConfig)
 	edit      func(bootstrap []byte) []byte
-	flags     []string // of Envoy
+	flags     []string                 // of Envoy
+	events    func(*rig) []event.Event // of further objects
 }
 
 // start runs a rig with manifests, and returns when its Envoy serves them.
@@ -94,7 +95,11 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	r.state = assemble.New(assemble.Config{ControllerNames: config.ControllerNames, ListenAddress: "127.0.0.1",
 		AccessLog: o.accessLog})
 	r.serveXDS()
-	r.commit(r.compiler.Apply(r.parse(base + r.service("web", http.HandlerFunc(echo)) + "---\n" + manifests)))
+	events := r.parse(base + r.service("web", http.HandlerFunc(echo)) + "---\n" + manifests)
+	if o.events != nil {
+		events = append(events, o.events(r)...)
+	}
+	r.commit(r.compiler.Apply(events))
 
 	bootstrap := xds.BootstrapConfig{ProxyID: "envoy", FleetCluster: r.fleet(), XDSAddresses: []string{r.xds},
 		AdminPort: r.admin}
@@ -317,6 +322,18 @@ func (r *rig) conditions(kind, name string) (out string) {
 		Name: record.Join(kind, name)})
 	for _, c := range status.Conditions {
 		out += fmt.Sprintf("%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
+	}
+	return out
+}
+
+// ancestorConditions is like conditions, with those that the policy has on each Gateway.
+func (r *rig) ancestorConditions(kind, name string) (out string) {
+	status, _ := r.state.PolicyStatus(record.Key{Cluster: r.cluster, Namespace: "shop", Kind: record.KindPolicy,
+		Name: record.Join(kind, name)})
+	for _, a := range status.Ancestors {
+		for _, c := range a.Conditions {
+			out += fmt.Sprintf("%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
+		}
 	}
 	return out
 }

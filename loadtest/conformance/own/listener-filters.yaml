@@ -39,7 +39,7 @@ spec:
           protocol: HTTP
           backendRef: {name: infra-backend-v3, port: 8080}
           http: {allowedHeaders: [X-Echo-Set-Header], allowedResponseHeaders: [X-Echo-Set-Header]}
-  # The server is in another namespace, and may set any header.
+  # The server is in another namespace.
   - name: granted
     port: 80
     protocol: HTTP
@@ -50,7 +50,7 @@ spec:
         externalAuth:
           protocol: HTTP
           backendRef: {namespace: gateway-conformance-app-backend, name: app-backend-v1, port: 8080}
-          http: {allowedHeaders: [X-Echo-Set-Header]}
+          http: {allowedHeaders: [X-Echo-Set-Header], allowedResponseHeaders: [X-User]}
   - name: unfiltered
     port: 80
     protocol: HTTP

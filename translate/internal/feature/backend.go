@@ -24,13 +24,13 @@ var backendFields = []struct {
 	name string
 	read func(*v1alpha1.BackendSettings, *backendField) *clusterv3.Cluster
 }{
-	{"connectTimeout", connectTimeout},
+	{record.FieldConnectTimeout, connectTimeout},
 	{record.FieldIdleTimeout, connectionIdleTimeout},
-	{"tcpKeepalive", tcpKeepalive},
+	{record.FieldKeepalive, tcpKeepalive},
 	{record.FieldHealthCheck, healthCheck},
 	{record.FieldOutliers, outlierDetection},
-	{"circuitBreaker", circuitBreaker},
-	{"loadBalancing", loadBalancing},
+	{record.FieldCircuitBreaker, circuitBreaker},
+	{record.FieldLoadBalancing, loadBalancing},
 	{record.FieldProxyProtocol, proxyProtocol},
 }
 

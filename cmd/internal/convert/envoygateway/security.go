@@ -138,9 +138,6 @@ func (c *converter) extAuth(s *security, f field) Map {
 		delete(s.externalAuth, "grpc")
 		s.externalAuth["protocol"], s.externalAuth["http"] = "HTTP", compact(Map{"path": service.at("path").text(),
 			"allowedHeaders": headers, "allowedResponseHeaders": service.at("headersToBackend").texts()})
-		if !service.at("headersToBackend").isSet() {
-			service.different("without headersToBackend, the backend gets all headers of the server's answer")
-		}
 	}
 	f.different("each rule gets the filter ExternalAuth. A rule that is added later is open without it")
 	return nil

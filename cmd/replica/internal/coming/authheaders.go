@@ -2,6 +2,7 @@ package coming
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -13,37 +14,44 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// copiesAllAuthHeaders reports whether an object has an ExternalAuth filter of the protocol HTTP that names no response
-// headers.
-func copiesAllAuthHeaders(_ stored, _ record.Key, value any) bool {
+// copiedTest is a test of the response headers that an ExternalAuth filter of the protocol HTTP names.
+type copiedTest func(names []string) bool
+
+func namesNone(names []string) bool { return len(names) == 0 }
+
+func namesControlHeader(names []string) bool { return translate.CheckCopiedHeaders(names) != nil }
+
+// inObject reports whether an object has a filter that passes the test.
+func (test copiedTest) inObject(_ stored, _ record.Key, value any) bool {
 	switch r := value.(type) {
 	case *record.Gateway:
-		return slices.ContainsFunc(r.Listeners, listenerCopiesAll)
+		return slices.ContainsFunc(r.Listeners, test.inListener)
 	case *record.ListenerSet:
-		return slices.ContainsFunc(r.Listeners, listenerCopiesAll)
+		return slices.ContainsFunc(r.Listeners, test.inListener)
 	case *record.Route:
 		if r.Spec != nil { // it also shows the filters whose server is missing at the moment
-			return specCopiesAll(r.Spec)
+			return test.inSpec(r.Spec)
 		}
 		return slices.ContainsFunc(r.Rules, func(rule record.Rule) bool {
 			return slices.ContainsFunc(rule.Matches, func(m record.Match) bool {
-				return configCopiesAll(m.Bytes, &routev3.Route{})
+				return test.inConfig(m.Bytes, &routev3.Route{})
 			})
 		})
 	}
 	return false
 }
 
-func listenerCopiesAll(l record.Listener) bool {
+func (test copiedTest) inListener(l record.Listener) bool {
 	return l.Filters != nil && slices.ContainsFunc(l.Filters.Run, func(f record.Filter) bool {
-		return configCopiesAll(f.Config, &anypb.Any{})
+		return test.inConfig(f.Config, &anypb.Any{})
 	})
 }
 
-func specCopiesAll(text []byte) bool {
+func (test copiedTest) inSpec(text []byte) bool {
 	var spec gatewayv1.HTTPRouteSpec
 	if !bytes.Contains(text, []byte(`"externalAuth"`)) || json.Unmarshal(text, &spec) != nil {
 		return false
@@ -58,13 +66,13 @@ func specCopiesAll(text []byte) bool {
 	return slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool {
 		auth := f.ExternalAuth
 		return auth != nil && auth.ExternalAuthProtocol == gatewayv1.HTTPRouteExternalAuthHTTPProtocol &&
-			(auth.HTTPAuthConfig == nil || len(auth.HTTPAuthConfig.AllowedResponseHeaders) == 0)
+			test(cmp.Or(auth.HTTPAuthConfig, &gatewayv1.HTTPAuthConfig{}).AllowedResponseHeaders)
 	})
 }
 
-// configCopiesAll reports whether a marshalled Envoy message selects the headers of an authorization server's answer by
-// an expression. Headers that a filter names are matched exactly.
-func configCopiesAll(config []byte, into proto.Message) (found bool) {
+// inConfig is like inObject, for a marshalled Envoy message. Headers that a filter names are matched exactly there, and
+// a filter that names none has an expression.
+func (test copiedTest) inConfig(config []byte, into proto.Message) (found bool) {
 	if !bytes.Contains(config, []byte("ext_authz")) || proto.Unmarshal(config, into) != nil {
 		return false
 	}
@@ -74,9 +82,13 @@ func configCopiesAll(config []byte, into proto.Message) (found bool) {
 			return nil
 		}
 		answer, _ := m.Interface().(*authzv3.AuthorizationResponse)
+		var names []string
 		for _, pattern := range answer.GetAllowedUpstreamHeaders().GetPatterns() {
-			found = found || pattern.GetSafeRegex() != nil
+			if pattern.GetSafeRegex() == nil {
+				names = append(names, pattern.GetExact())
+			}
 		}
+		found = found || answer.GetAllowedUpstreamHeaders() != nil && test(names)
 		return nil
 	})
 	return found

@@ -117,6 +117,35 @@ func TestFiltersThatCopyAllHeadersAreNamed(t *testing.T) {
 	}
 }
 
+func TestFiltersThatCopyControlHeadersAreNamed(t *testing.T) {
+	copying := func(name string) string {
+		return route(strings.ToLower(name), "backendRefs: [{name: web, port: 80}], filters: "+
+			auth("protocol: HTTP, http: {allowedResponseHeaders: ["+name+"]}"))
+	}
+	for _, keepSpecs := range []bool{true, false} {
+		g := compiled(t, format.NamedAuthHeaders-1, keepSpecs,
+			replicatest.GatewayWith("80")+replicatest.OneBackend+copying("Authority")+copying("X-User"), "a")
+		if got := names(g.find(t, "Proxy-Authorization")); !slices.Equal(got, []string{"a/authority"}) {
+			t.Errorf("with specs %t: named %q", keepSpecs, got)
+		}
+	}
+}
+
+func TestHashesThatForwardServersLoseAreNamed(t *testing.T) {
+	policy := func(kind, spec string) string {
+		return "\n---\napiVersion: fleetgate.io/v1alpha1\nkind: " + kind + "\nmetadata: {name: p}\nspec: {targetRefs: " +
+			"[{group: gateway.networking.k8s.io, kind: Gateway, name: gw}], " + spec + "}\n"
+	}
+	for by, want := range map[string]int{"type: Address": 1, "type: Header, name: a": 0} {
+		g := compiled(t, format.Servers-1, true, replicatest.GatewayWith("80")+replicatest.OneBackend+
+			policy("AccessPolicy", "authentication: {forward: {backendRef: {name: web, port: 80}}}")+
+			policy("TrafficPolicy", "loadBalancing: {type: ConsistentHash, by: {"+by+"}}"), "a")
+		if got := g.find(t, "hash by Address"); got.Total != want {
+			t.Errorf("%s: named %q", by, names(got))
+		}
+	}
+}
+
 func TestManyObjectsAreCounted(t *testing.T) {
 	var manifests strings.Builder
 	for i := range maxObjects + 1 {

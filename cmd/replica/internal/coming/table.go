@@ -22,5 +22,12 @@ var table = []change{
 	{format.NamedAuthHeaders, "An ExternalAuth filter of the protocol HTTP whose allowedResponseHeaders is empty " +
 		"copies no header of the server's answer any more. If a client sends a header of such a name, such as " +
 		"X-User, its own value then reaches the backend. List the headers that the backend relies on in " +
-		"http.allowedResponseHeaders first.", copiesAllAuthHeaders},
+		"http.allowedResponseHeaders first.", copiedTest(namesNone).inObject},
+	{format.NamedAuthHeaders, "An ExternalAuth filter that copies Authority, Proxy-Authenticate or " +
+		"Proxy-Authorization is refused, and its requests get 500. Remove these names from the filter first.",
+		copiedTest(namesControlHeader).inObject},
+	{format.Servers, "A TrafficPolicy's hash by Address, or by a cookie with a lifetime, no longer applies to servers " +
+		"of forward authentication. It sent all clients to one endpoint, and they now use all. If such a server keeps " +
+		"sessions in memory, give it a hash by its own cookie first.",
+		func(all stored, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
 }

@@ -1,0 +1,59 @@
+package envoy
+
+import (
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	luav3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/lua/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	httpv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/upstreams/http/v3"
+	"google.golang.org/protobuf/proto"
+)
+
+// This file is about the clusters of servers that Envoy calls by itself.
+
+// BalancesByRequest reports whether a patch chooses endpoints by nothing but the headers of a request. A hash of the
+// address needs the client's connection, and so does one that sets a cookie.
+func BalancesByRequest(patch []byte) bool {
+	var p clusterv3.Cluster
+	if proto.Unmarshal(patch, &p) != nil {
+		return false
+	}
+	http, err := optionsOf(&p)
+	for _, hash := range http.GetHashPolicy() {
+		readsCookie := hash.GetCookie() != nil && hash.GetCookie().GetTtl() == nil
+		if hash.GetHeader() == nil && hash.GetQueryParameter() == nil && !readsCookie {
+			return false
+		}
+	}
+	return err == nil
+}
+
+// dropHopHeaders removes the headers that a response's Connection names (RFC 9110, section 7.6.1), which ext_authz
+// would copy. It has ext_authz remove them from the request too: the backend expects the server's value there, and
+// must not get the client's instead.
+const dropHopHeaders = `function envoy_on_response(response)
+  local headers = response:headers()
+  for name in (headers:get("connection") or ""):lower():gmatch("[^,%s]+") do
+    if name:match("^%w") and name ~= "connection" and name ~= "keep-alive" and name ~= "content-length"
+        and name ~= "transfer-encoding" and headers:get(name) then
+      headers:remove(name)
+      headers:add("x-envoy-auth-headers-to-remove", name)
+    end
+  end
+end
+`
+
+// WithoutHopHeaders is a patch for the cluster of an authorization server that speaks HTTP.
+var WithoutHopHeaders = func() []byte {
+	script := &hcmv3.HttpFilter{Name: "envoy.filters.http.lua", ConfigType: &hcmv3.HttpFilter_TypedConfig{
+		TypedConfig: mustAny(&luav3.Lua{DefaultSourceCode: inline([]byte(dropHopHeaders))})}}
+	patch := &clusterv3.Cluster{}
+	err := PatchOptions(patch, &httpv3.HttpProtocolOptions{HttpFilters: []*hcmv3.HttpFilter{script, upstreamCodec}})
+	if err != nil {
+		panic(err)
+	}
+	out, err := marshalPartial(patch)
+	if err != nil {
+		panic(err)
+	}
+	return out
+}()

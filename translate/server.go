@@ -1,0 +1,45 @@
+package translate
+
+import (
+	"slices"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A server that Envoy calls by itself has a backend of its own, so that assembly can withhold settings from it that
+// routes to the same Service keep. The role stands in the backend's name where a variant has its policies, as in
+// "auth/80/forward/own-retry". Every release that knows policies understands such a name, so it needs no newer level.
+
+// resolveServer is like resolveBackend, for a server that decides about requests.
+func resolveServer(v *view, from record.Object, ref gatewayv1.BackendObjectReference, role record.Role,
+	grpc bool) (record.Key, *record.Problem) {
+	consumer := consumerOwnRetry
+	if grpc {
+		consumer = consumerH2
+	}
+	k, problem := resolveBackend(v, from, ref, consumer)
+	if problem == nil && v.c.cfg.Allows(format.Policies) {
+		k.Name = withRole(k.Name, role)
+	}
+	return k, problem
+}
+
+func withRole(backend string, role record.Role) string {
+	return strings.Join(slices.Insert(strings.Split(backend, "/"), 2, string(role)), "/")
+}
+
+// serverNames returns the names that the backends of an XBackend have as servers.
+func (v *view) serverNames(xbackend string) (out []string) {
+	if !v.c.cfg.Allows(format.Policies) {
+		return nil
+	}
+	for _, consumer := range []string{consumerOwnRetry, consumerH2} {
+		name := backendName(xbackendPrefix+xbackend, 0, consumer)
+		out = append(out, withRole(name, record.RoleServer), withRole(name, record.RoleForward))
+	}
+	return out
+}
