@@ -24,6 +24,7 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/fixtures"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // TestVolumesOfReleasesOpenWhole reads what a replica and an edge replica of each release wrote on Kubernetes.
@@ -102,8 +103,9 @@ func (v releasedVolume) hasReadableRecords() {
 			if s, ok := value.(*record.Secret); ok && err == nil {
 				var plain []byte
 				plain, err = v.key.Open(s.Sealed, translate.SecretContext(r.Key))
-				if !bytes.Contains(plain, []byte("PRIVATE KEY")) {
-					v.Errorf("%s has no key", r.Key)
+				want := map[bool]string{false: "PRIVATE KEY", true: "alice"}[resource.IsCredentials(s.Name)]
+				if !bytes.Contains(plain, []byte(want)) {
+					v.Errorf("%s lacks %q", r.Key, want)
 				}
 			}
 			if err != nil || value == nil {
