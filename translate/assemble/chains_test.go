@@ -13,6 +13,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -35,10 +36,10 @@ func TestOthersKeepTheirChains(t *testing.T) {
 func runSizes(t *testing.T, seed uint64, outlived map[resource.Type]int) {
 	r, w := rand.New(rand.NewPCG(seed, 4)), newWorld(t)
 	var proxies []*runningProxy
-	s := New(Config{ControllerNames: []string{ours}, KeepsScopes: func(string) bool {
+	s := withLowThresholds(nil)
+	s.config.KeepsScopes = func(string) bool {
 		return slices.ContainsFunc(proxies, func(p *runningProxy) bool { return p.form != resource.Listener })
-	}})
-	s.scopedFrom, s.listedUpTo = 16, 4
+	}
 	s.Apply(steadyTenants(w, seed%2 == 0))
 	for step := range 48 {
 		var batch []Change
@@ -53,9 +54,7 @@ func runSizes(t *testing.T, seed uint64, outlived map[resource.Type]int) {
 			p.follow(t, s)
 		}
 		s.Reform("c/infra/gw")
-		fresh := New(testConfig)
-		fresh.scopedFrom = s.scopedFrom
-		if fresh.Apply(w.all()); fresh.fleet("c/infra/gw").gateway.forms == onlyPlain {
+		if withLowThresholds(w.all()).fleet("c/infra/gw").gateway.forms == onlyPlain {
 			for _, p := range proxies {
 				outlived[p.form]++
 			}
@@ -63,18 +62,23 @@ func runSizes(t *testing.T, seed uint64, outlived map[resource.Type]int) {
 	}
 	proxies = nil
 	s.Reform("c/infra/gw")
-	full := New(testConfig)
-	full.scopedFrom, full.listedUpTo = s.scopedFrom, s.listedUpTo
-	full.Apply(w.all())
-	sameState(t, s, full)
+	sameState(t, s, withLowThresholds(w.all()))
+}
+
+func withLowThresholds(records []Change) *State {
+	s := New(testConfig)
+	s.scopedFrom, s.listedUpTo, s.http3UpTo = 16, 4, 5
+	s.Apply(records)
+	return s
 }
 
 // steadyTenants writes a Gateway, and tenants of each protocol that never change.
 func steadyTenants(w *world, behindProxies bool) []Change {
 	gw, secret := gatewayKey("infra", "gw"), tenantSecret(0)
 	g := gatewayRecord(gw, "one", httpListener("steady-http", "", 80), httpsListener("steady-all", "*.org", 443, secret))
-	if g.AllowedListeners = (&record.Allowed{From: "All"}); behindProxies {
-		g.Infrastructure = &record.Infrastructure{Edge: &record.Edge{TrustedRanges: halfOfAll}}
+	g.AllowedListeners, g.Level = &record.Allowed{From: "All"}, format.Newest
+	if g.Infrastructure = (&record.Infrastructure{Edge: &record.Edge{HTTP3: &record.HTTP3{}}}); behindProxies {
+		g.Infrastructure.Edge.TrustedRanges = halfOfAll
 	}
 	return append(w.service(serviceKey("a", "s1")), w.put(classKey("one"), class("one", ours)),
 		w.put(secret, secretOK(secret)), w.put(gw, g, secret),
@@ -152,7 +156,7 @@ func (p *runningProxy) follow(t *testing.T, s *State) {
 			t.Errorf("a proxy with listeners of type %d drains %s", p.form, name)
 		}
 	}
-	if p.has = now; len(now) < 7 {
+	if p.has = now; len(now) < 11 {
 		t.Errorf("only %d parts are compared", len(now))
 	}
 }

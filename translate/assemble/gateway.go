@@ -18,6 +18,7 @@ type gateway struct {
 	fleet      string
 	config     Config
 	listedUpTo int // see the constant
+	http3UpTo  int // likewise
 	live       live
 	record     *record.Gateway
 	parts      resource.Parts   // of what is built from its record alone
@@ -47,7 +48,8 @@ type gateway struct {
 	backends       map[record.Key][]*config // those that use each
 	streams        map[string]*stream       // by name
 	streamBackends map[record.Key][]*stream // those that depend on each, as of the last flush
-	named          map[record.Key]int       // by backend: number of listener filters and routes of streams that name it
+	ranges         rangeBudgets
+	named          map[record.Key]int // by backend: number of listener filters and routes of streams that name it
 
 	// made holds the resources that are not those of a single record.
 	made map[resourceKey]resource.Resource
@@ -69,7 +71,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 	g := &gateway{
 		key: k, fleet: record.FleetName(k.Cluster, k.Namespace, k.Name), config: s.config, listedUpTo: s.listedUpTo,
 		live: l, record: r, parts: resource.Parts{{PartID(k): l.form}}, withheld: withheld,
-		problems: slices.Clone(r.Problems), class: class,
+		problems: slices.Clone(r.Problems), class: class, http3UpTo: s.http3UpTo,
 
 		setsByKey: map[record.Key]*listenerSet{}, ports: map[string]*port{}, crowded: map[*listenerSet]struct{}{},
 		budget:   certificateBudget{max: s.config.MaxCertificates, taken: map[record.Key]int{}},

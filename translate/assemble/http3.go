@@ -8,6 +8,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -17,8 +18,11 @@ import (
 // the same address.
 
 // http3UpTo is the number of a port's HTTPS listeners up to which those of ListenerSets have HTTP/3. A QUIC chain must
-// contain its connection manager (see envoy.DiscoveredChain for the cost).
+// contain its connection manager (see envoy.DiscoveredChain for the cost). With more, the first ones keep their chains,
+// and so their connections, but no longer advertise them.
 const http3UpTo = 200
+
+const reasonTooMany = "TooManyListeners"
 
 // transport is what carries the connections of a filter chain.
 type transport int
@@ -53,15 +57,26 @@ func (g *gateway) http3Of(p *port) http3Verdict {
 		return v
 	case udp != nil && udp.served():
 		return http3Verdict{reason: "PortInUse", message: "a UDP listener has the same port; give it another one"}
-	case p.serving[protocolTLS] > 0:
+	case g.yieldsToTLS(p):
 		return http3Verdict{reason: "TLSListener",
 			message: "QUIC cannot reach the TLS listeners of this port; give them another one"}
-	case p.serving[protocolHTTPS] > http3UpTo:
-		return http3Verdict{own: true, reason: "TooManyListeners", message: fmt.Sprintf(
-			"the port has more than %d HTTPS listeners, so only those of the Gateway itself have HTTP/3", http3UpTo)}
+	case p.serving[protocolHTTPS] > g.http3UpTo:
+		return http3Verdict{own: true, reason: reasonTooMany, message: fmt.Sprintf(
+			"the port has more than %d HTTPS listeners, so only those of the Gateway itself have HTTP/3", g.http3UpTo)}
 	default:
 		return v
 	}
+}
+
+// yieldsToTLS reports whether a port has a TLS listener for whose sake it has no HTTP/3. That of a ListenerSet does not
+// count, or one tenant could close the QUIC connections of all.
+func (g *gateway) yieldsToTLS(p *port) bool {
+	if !g.applies(format.SharedPorts) {
+		return p.serving[protocolTLS] > 0
+	}
+	return slices.ContainsFunc(g.listeners, func(l *listener) bool {
+		return l.port == p && l.Protocol == protocolTLS && l.served()
+	})
 }
 
 // http3Settings is the part of http3Of that depends on the Gateway's record alone.
@@ -159,9 +174,37 @@ func (g *gateway) ownQUIC(p *port, own []*listener) map[resource.Type]block {
 // serveQUIC puts the QUIC chains of a ListenerSet's listener into its port.
 func (g *gateway) serveQUIC(l *listener) {
 	if l.hasHTTP3() {
-		b := block{index: l.block.index, parts: l.block.parts}
-		_ = g.addInline(&b, l, resource.Listener, overQUIC) // as in ownQUIC
-		l.port.quic.put(l.id, b)
+		g.putQUIC(l)
+	}
+}
+
+func (g *gateway) putQUIC(l *listener) {
+	b := block{index: l.block.index, parts: l.block.parts}
+	_ = g.addInline(&b, l, resource.Listener, overQUIC) // as in ownQUIC
+	l.port.quic.put(l.id, b)
+}
+
+// keepFirstQUIC gives a port with too many HTTPS listeners the QUIC chains of the first ones, and of no others.
+func (g *gateway) keepFirstQUIC(p *port) {
+	missing := map[string]*listener{}
+	for l := range g.all() {
+		if len(missing) == g.http3UpTo {
+			break
+		}
+		if l.port == p && l.set != nil && l.Protocol == protocolHTTPS && l.served() {
+			missing[l.id] = l
+		}
+	}
+	for _, b := range p.quic.buckets {
+		for id := range b.blocks {
+			if missing[id] == nil {
+				p.quic.remove(id)
+			}
+			delete(missing, id)
+		}
+	}
+	for _, l := range missing {
+		g.putQUIC(l)
 	}
 }
 
@@ -176,6 +219,9 @@ func (g *gateway) flushQUIC(p *port) {
 	}
 	for _, t := range listenerForms {
 		g.withdraw(t, name)
+	}
+	if p.http3.reason == reasonTooMany {
+		g.keepFirstQUIC(p)
 	}
 	if !p.hasQUIC() {
 		return

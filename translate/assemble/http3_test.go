@@ -60,14 +60,14 @@ func TestTooManyTenantsLoseHTTP3(t *testing.T) {
 		l := g.sets[0].listeners[0]
 		got := meta.FindStatusCondition(listenerConditions(l, 1), record.ConditionHTTP3)
 		advertised := bytes.Contains(slices.Concat(l.configs[0].resource.Bytes...), []byte("alt-svc"))
-		if r := quicListener(s); r.Chains != chains || got.Reason != reason || advertised != (chains > 1) {
+		if r := quicListener(s); r.Chains != chains || got.Reason != reason || advertised != (reason == "Offered") {
 			t.Errorf("%d chains, advertised: %t, %+v", r.Chains, advertised, got)
 		}
 		t.Logf("%d chains have %d bytes", chains, len(slices.Concat(quicListener(s).Bytes...)))
 	}
 	check(http3UpTo, "Offered")
 	s.Apply(w.tenant(http3UpTo))
-	check(1, "TooManyListeners")
+	check(http3UpTo+1, "TooManyListeners") // the chains stay for open connections
 	s.Apply([]Change{w.remove(setKey("t7", "web"))})
 	check(http3UpTo, "Offered")
 }

@@ -29,7 +29,7 @@ type Config struct {
 type State struct {
 	config Config
 	// See the constants; tests change them.
-	scopedFrom, listedUpTo int
+	scopedFrom, listedUpTo, http3UpTo int
 
 	mu sync.RWMutex
 	tables
@@ -108,8 +108,8 @@ func newWork() *work {
 // New returns a State without records.
 func New(c Config) *State {
 	c.MaxCertificates = cmp.Or(c.MaxCertificates, DefaultCertificates)
-	return &State{config: c, scopedFrom: scopedFrom, listedUpTo: listedUpTo, unusable: map[version]string{},
-		tables: newTables()}
+	return &State{config: c, scopedFrom: scopedFrom, listedUpTo: listedUpTo, http3UpTo: http3UpTo,
+		unusable: map[version]string{}, tables: newTables()}
 }
 
 func newTables() tables {

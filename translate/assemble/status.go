@@ -1,6 +1,7 @@
 package assemble
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -424,7 +425,7 @@ func parentStatus(k record.Key, r *record.Route, o outcome, a *attachment, l liv
 	if len(bindings) == 0 || o.reason != gatewayv1.RouteReasonAccepted {
 		return out
 	}
-	out.Closed = closedBy(bindings)
+	out.Closed = cmp.Or(closedBy(bindings), a.gateway.closedForRanges(bindings))
 	everywhere := false
 	if l.decoded == newest {
 		out.Overruled, everywhere = a.gateway.overruled(k, bindings)

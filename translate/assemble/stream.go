@@ -25,6 +25,8 @@ type stream struct {
 	routes   map[record.Key]contender
 	best     contender    // the first of routes; see winner
 	sends    []record.Key // its backends, as of the last flush
+	payer    payer        // of its address ranges, if it has any
+	excess   bool         // they exceed the budget; see ranges.go
 }
 
 // contender is a route that a stream could serve.
@@ -81,6 +83,7 @@ func (g *gateway) streamOf(b binding) *stream {
 func (g *gateway) dropStream(st *stream) {
 	delete(g.streams, st.name)
 	delete(g.dirtyStreams, st)
+	g.ranges.release(st)
 	delete(st.listener.flows, st.domain)
 	for _, r := range st.routes {
 		g.countNamed(r.backends(), -1)
@@ -203,6 +206,7 @@ func (st *stream) winner() *served { return st.best.served }
 
 // flushStreams rebuilds the cluster, the endpoints and the filter chain of each stream that changed.
 func (g *gateway) flushStreams(s *State) {
+	g.settleRanges()
 	for st := range g.dirtyStreams {
 		g.setSends(st, st.backends())
 		g.withdraw(resource.Cluster, st.name)
@@ -324,7 +328,7 @@ func (st *stream) endpoints(g *gateway, s *State, of endpointsOf) resource.Resou
 		Parts: []map[string]string{{PartID(g.key): g.live.form}}}
 	var parts []envoy.StreamPart
 	out.After = st.after(g)
-	if winner := st.winner(); winner != nil && !st.closed() {
+	if winner := st.winner(); winner != nil && !st.closed() && !g.overBudget(st) {
 		out.Index = max(out.Index, winner.index)
 		out.Parts[0][winner.part] = winner.live.form
 		for _, share := range winner.shares() {
@@ -413,7 +417,7 @@ func (g *gateway) streamBlock(st *stream) (block, error) {
 		err = g.edge().ConfigureTLS(chain)
 	}
 	if err = b.add([]*listenerv3.FilterChain{chain}, err); err == nil {
-		err = st.addRefusal(&b, chain)
+		err = st.addRefusal(g, &b, chain)
 	}
 	return b, err
 }

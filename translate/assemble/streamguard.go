@@ -1,6 +1,8 @@
 package assemble
 
 import (
+	"net/netip"
+
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -29,28 +31,30 @@ func (p listenerPolicies) forStreams(protocol string) *listenerFilters {
 }
 
 // guards returns the AccessPolicies of a stream's listener and of the route that it serves.
-func (st *stream) guards() (out []*record.Guard) {
+func (st *stream) guards() (out []*record.Attached) {
 	if st.listener.guard != nil {
-		for _, a := range st.listener.guard.policies.access {
-			out = append(out, a.Guard)
-		}
+		out = append(out, st.listener.guard.policies.access...)
 	}
 	if w := st.winner(); w != nil {
-		for _, a := range w.route.Policies {
+		for i, a := range w.route.Policies {
 			if a.Guard != nil {
-				out = append(out, a.Guard)
+				out = append(out, &w.route.Policies[i])
 			}
 		}
 	}
 	return out
 }
 
+var everybody = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+
 // addRefusal adds the filter chain of the clients that a stream refuses, if there are any.
-func (st *stream) addRefusal(b *block, chain *listenerv3.FilterChain) error {
+func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain) error {
 	var refused envoy.Refused
-	for _, g := range st.guards() {
-		if g.Addresses != nil {
-			refused.Add(g.Addresses.Allow, g.Addresses.Deny)
+	for _, a := range st.guards() {
+		if g.overBudget(st) {
+			refused.Add(nil, everybody)
+		} else if ranges := a.Guard.Addresses; ranges != nil {
+			refused.Add(ranges.Allow, ranges.Deny)
 		}
 	}
 	refusal := refused.Chain(chain.GetName()+"#refused", chain.GetFilterChainMatch().GetServerNames())
@@ -67,6 +71,7 @@ func (st *stream) addRefusal(b *block, chain *listenerv3.FilterChain) error {
 		b.parts[w.part] = w.live.form
 	}
 	b.index = max(b.index, st.guardedSince())
+	b.chains += len(refusal.FilterChainMatch.SourcePrefixRanges) / rangesPerChain
 	return b.add([]*listenerv3.FilterChain{refusal}, nil)
 }
 

@@ -105,7 +105,7 @@ type Resource struct {
 	// Initial means that proxies without listeners are served this ScopedListener, not the Listener of the same name.
 	Initial bool
 	// Chains is the number of filter chains of a listener. Envoy's time to replace the listener, and the memory that the
-	// replaced one keeps while it drains, grow with it.
+	// replaced one keeps while it drains, grow with it. A long list of addresses counts as several chains.
 	Chains int
 	// After is set for the cluster and the endpoints of a stream that only some clients may reach.
 	After *After

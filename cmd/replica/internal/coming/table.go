@@ -30,4 +30,9 @@ var table = []change{
 		"of forward authentication. It sent all clients to one endpoint, and they now use all. If such a server keeps " +
 		"sessions in memory, give it a hash by its own cookie first.",
 		func(all stored, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
+	{format.SharedPorts, "The address lists of a namespace's TLSRoutes may count as 10,000 ranges on one port of " +
+		"another namespace's Gateway, and the routes beyond that admit nobody. An allowed range counts as its " +
+		"prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsRanges},
+	{format.SharedPorts, "A TLS listener of a ListenerSet no longer switches HTTP/3 off for the HTTPS listeners of " +
+		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", withholdsHTTP3},
 }

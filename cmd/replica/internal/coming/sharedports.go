@@ -1,0 +1,22 @@
+package coming
+
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// exceedsRanges reports whether a route has more address ranges on a shared port than its namespace may have.
+func exceedsRanges(all stored, k record.Key, _ any) bool { return all.assembled.ExceedsRanges(k) }
+
+// withholdsHTTP3 reports whether a ListenerSet has a TLS listener on a Gateway that asks for HTTP/3.
+func withholdsHTTP3(all stored, k record.Key, value any) bool {
+	set, ok := value.(*record.ListenerSet)
+	if !ok || !slices.ContainsFunc(set.Listeners, func(l record.Listener) bool { return l.Protocol == "TLS" }) {
+		return false
+	}
+	parent, _ := all.assembled.InEffect("", record.Key{Cluster: k.Cluster, Namespace: set.Parent.Namespace,
+		Kind: record.KindGateway, Name: set.Parent.Name})
+	g, ok := parent.Value.(*record.Gateway)
+	return ok && g.Infrastructure != nil && g.Infrastructure.Edge != nil && g.Infrastructure.Edge.HTTP3 != nil
+}
