@@ -2085,7 +2085,7 @@ spec:
                       - message: must not be negative
                         rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: limits are the most that the container may use.
-                    maxProperties: 64
+                    maxProperties: 16
                     type: object
                   requests:
                     additionalProperties:
@@ -2095,7 +2095,7 @@ spec:
                       - message: must not be negative
                         rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: requests are what the node reserves for the container.
-                    maxProperties: 64
+                    maxProperties: 16
                     type: object
                 type: object
               routeMetrics:

@@ -470,7 +470,7 @@ spec:
                       - message: must not be negative
                         rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: limits are the most that the container may use.
-                    maxProperties: 64
+                    maxProperties: 16
                     type: object
                   requests:
                     additionalProperties:
@@ -480,7 +480,7 @@ spec:
                       - message: must not be negative
                         rule: type(self) == string || self >= 0 && self <= 9223372036854775807
                     description: requests are what the node reserves for the container.
-                    maxProperties: 64
+                    maxProperties: 16
                     type: object
                 type: object
               routeMetrics:

@@ -49,10 +49,10 @@ type (
 
 	Resources struct {
 		// limits are the most that the container may use.
-		// +kubebuilder:validation:MaxProperties=64
+		// +kubebuilder:validation:MaxProperties=16
 		Limits map[string]Quantity `json:"limits,omitempty"`
 		// requests are what the node reserves for the container.
-		// +kubebuilder:validation:MaxProperties=64
+		// +kubebuilder:validation:MaxProperties=16
 		Requests map[string]Quantity `json:"requests,omitempty"`
 	}
 
