@@ -77,7 +77,11 @@ func refuseAccessTarget(v *view, p *attach.Policy, t attach.Target) *record.Prob
 	if t.Group != gatewayv1.GroupName {
 		return attach.NotFound("target %s is no Gateway, ListenerSet or route: name one of these", t)
 	}
-	return absentSection(v, p.Object.Namespace, t)
+	problem := absentSection(v, p.Object.Namespace, t)
+	if problem != nil && v.closesStrays(t) && !isPublic(p) && absentTarget(v, p.Object.Namespace, t) == nil {
+		problem.Message += "; until then, its parts without an AccessPolicy of their own admit nobody"
+	}
+	return problem
 }
 
 // credentialsOf returns the AccessPolicy that a secret record is compiled from; ok is false for a TLS secret.

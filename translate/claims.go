@@ -82,10 +82,9 @@ func hostnamesOnly(listeners []record.Listener, why record.Problem) (out []recor
 }
 
 // strayPolicy returns why a section of a route or a ListenerSet is closed, nil = it is not: an AccessPolicy names a
-// section that does not exist, and this one has no policy of its own, so it may be the one that was renamed. The
-// listeners of a Gateway are exempt, because closing them would stop its tenants.
+// section that does not exist, and this one has no policy of its own, so it may be the one that was renamed.
 func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections []string) *record.Problem {
-	if target.Kind == "Gateway" || !v.c.cfg.Allows(format.Claims) || target.Section != "" && all.Winner(target) != nil {
+	if !v.closesStrays(target) || target.Section != "" && all.Winner(target) != nil {
 		return nil
 	}
 	for _, p := range all {
@@ -97,6 +96,12 @@ func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections
 		}
 	}
 	return nil
+}
+
+// closesStrays reports whether strayPolicy concerns an object. A Gateway is exempt, because closing its listeners would
+// stop its tenants.
+func (v *view) closesStrays(t attach.Target) bool {
+	return t.Kind != "Gateway" && v.c.cfg.Allows(format.Claims)
 }
 
 // closeStrays closes the listeners for which strayPolicy says so.

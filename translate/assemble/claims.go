@@ -169,21 +169,12 @@ func (p *port) fallsToStream(hostname string) bool {
 	return false
 }
 
-// claimHostnames binds a route that restricts access where a parent does not accept it, as after a listener was
-// renamed: to all listeners of that parent that would accept it without its sectionName and port. Only its claims are
-// served there. A route without hostnames says too little about the listener that it was meant for.
+// claimHostnames binds the claims of a route where a parent does not accept it. bound has the listeners that do.
 func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*listener, space map[string]string) {
-	g := a.gateway
-	for i, o := range a.outcomes {
-		if len(o.taken) > 0 || len(r.Hostnames) == 0 || !g.applies(format.Claims) || !restrict.Any(r) {
-			continue
-		}
-		p := *o.parent
-		p.SectionName, p.Port = "", 0
-		set, _ := g.owner(k.Cluster, p)
-		all, _, _ := matchParent(k, r, p, set, g, space)
+	for i := 0; a.gateway.applies(format.Claims) && i < len(a.outcomes); i++ {
+		all := a.gateway.astray(k, r, a.outcomes[i], space)
 		if len(all) > 0 {
-			a.outcomes[i].message += "; until then, the requests that it restricts are refused on all listeners"
+			a.outcomes[i].message += "; until then, the requests that it restricts are refused on the other listeners"
 		}
 		for _, l := range all {
 			if !slices.Contains(bound, l) {
@@ -192,6 +183,20 @@ func (a *attachment) claimHostnames(k record.Key, r *record.Route, bound []*list
 			}
 		}
 	}
+}
+
+// astray returns the listeners that a parentRef may be meant for if it leads to none, as after a listener was renamed:
+// those that would accept the route without its sectionName and port. It returns none for a route that does not
+// restrict access, or that has no hostnames and so says too little about its listener.
+func (g *gateway) astray(k record.Key, r *record.Route, o outcome, space map[string]string) []*listener {
+	if len(o.taken) > 0 || len(r.Hostnames) == 0 || !restrict.Any(r) {
+		return nil
+	}
+	p := *o.parent
+	p.SectionName, p.Port = "", 0
+	set, _ := g.owner(k.Cluster, p)
+	all, _, _ := matchParent(k, r, p, set, g, space)
+	return all
 }
 
 // claimOnly returns the Envoy route of a match's claim, and false if it has none.

@@ -18,14 +18,8 @@ const routeRedirect = 3
 // to the same path over HTTPS, it skips the AccessPolicies that would ask for credentials in clear text. Those of a
 // listener with filters of its own stay, because a filter may choose another route after them.
 func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte) []byte {
-	if l.Protocol != protocolHTTP || !g.applies(format.RedirectFirst) {
-		return b
-	}
-	ofListener := l.guard != nil && !l.guard.reroutes && slices.ContainsFunc(l.guard.policies.access, authenticates)
-	ofRule := slices.ContainsFunc(r.Policies, func(a record.Attached) bool {
-		return authenticates(&a) && slices.Contains(a.Rules, rule)
-	})
-	if !ofListener && !ofRule {
+	ofListener, ofRule := l.loginsInClear(r, rule)
+	if !ofListener && !ofRule || !g.applies(format.RedirectFirst) {
 		return b
 	}
 	route := upgradeToHTTPS(b)
@@ -45,6 +39,17 @@ func (g *gateway) redirectFirst(l *listener, r *record.Route, rule int, b []byte
 		return changed
 	}
 	return b
+}
+
+// loginsInClear reports whether a plaintext listener has a login that a route can skip, and whether a rule has one.
+func (l *listener) loginsInClear(r *record.Route, rule int) (ofListener, ofRule bool) {
+	if l.Protocol != protocolHTTP {
+		return false, false
+	}
+	return l.guard != nil && !l.guard.reroutes && slices.ContainsFunc(l.guard.policies.access, authenticates),
+		slices.ContainsFunc(r.Policies, func(a record.Attached) bool {
+			return authenticates(&a) && slices.Contains(a.Rules, rule)
+		})
 }
 
 func authenticates(a *record.Attached) bool { return a.Guard != nil && a.Guard.Authenticates }

@@ -165,7 +165,8 @@ func checkStrays(t *testing.T, s *State) (directories int) {
 			"e.example.com", "x.foo.example.com", "y.foo.example.com"} {
 			var owner *listener
 			for _, m := range all {
-				if covers(m.hostname, host) && (owner == nil || moreSpecific(m.hostname, owner.hostname)) {
+				if covers(m.hostname, host) && (owner == nil || moreSpecific(m.hostname, owner.hostname) ||
+					m.hostname == owner.hostname && m.valid()) {
 					owner = m
 				}
 			}

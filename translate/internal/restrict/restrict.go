@@ -120,7 +120,7 @@ func literalPrefix(expr string) string {
 	switch {
 	case end < 0:
 		return expr
-	case strings.ContainsRune("*?{", rune(expr[end])): // the last character is optional
+	case optional.MatchString(expr[end:]):
 		end--
 	}
 	return expr[:max(end, 1)]
@@ -141,6 +141,8 @@ func branches(expr string) bool {
 }
 
 var (
+	// optional matches what lets the preceding character be absent. Flags and empty quotations may stand between them.
+	optional    = regexp.MustCompile(`^(\(\?[-a-zA-Z]*\)|\\Q\\E|\+)*[*?{]`)
 	literals    = regexp.MustCompile(`(?s)\\Q.*?\\E|\\.|\[\^?\]?(?:\\.|\[:\w+:\]|[^\]\\])*\]`)
 	innerGroups = regexp.MustCompile(`\([^()]*\)`)
 )

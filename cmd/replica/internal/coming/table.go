@@ -4,6 +4,7 @@
 package coming
 
 import (
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -35,4 +36,18 @@ var table = []change{
 		"prefix length, for each hostname. Use fewer or wider ranges, or fewer hostnames first.", exceedsRanges},
 	{format.SharedPorts, "A TLS listener of a ListenerSet no longer switches HTTP/3 off for the HTTPS listeners of " +
 		"its port. If they are to stay without it, set http3.disabled in the EnvoyFleet first.", withholdsHTTP3},
+	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
+		"AccessPolicy with a login, and before that policy's other checks. Nothing needs to be prepared.",
+		foreseen(func(f assemble.Foreseen) bool { return f.RedirectsFirst })},
+	{format.SharedPorts, "A port that only ListenerSets use, with different protocols, goes to its customary " +
+		"protocol, or to that of most namespaces. These ListenerSets then lose it. Give them another port, or give " +
+		"the Gateway a listener of its own there.", foreseen(func(f assemble.Foreseen) bool { return f.LosesPort })},
+	{format.Claims, "A listener that is not accepted keeps its hostname, which another listener serves today. Correct " +
+		"or remove it first.", foreseen(func(f assemble.Foreseen) bool { return f.KeepsHostname })},
+	{format.Claims, "If a parentRef of a route leads to no listener, the requests that the route restricts are " +
+		"refused on the other listeners of that parent. Correct or remove the parentRef first.",
+		foreseen(func(f assemble.Foreseen) bool { return f.ClaimsRequests })},
+	{format.Claims, "If an AccessPolicy names a rule or a ListenerSet's listener that does not exist, the other " +
+		"parts of that object admit nobody, unless they have a policy of their own. Correct its sectionName, or " +
+		"remove that target first.", namesAbsentSection},
 }

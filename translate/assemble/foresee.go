@@ -1,0 +1,52 @@
+package assemble
+
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Foreseen says what the rules of format level 6 would change for an object that is assembled without them.
+type Foreseen struct {
+	KeepsHostname  bool // a listener is not valid, and would keep its hostname from one that serves it
+	LosesPort      bool // a listener would lose its port to another protocol
+	ClaimsRequests bool // the route's claims would be served where a parent does not accept it
+	RedirectsFirst bool // a rule of the route would redirect to HTTPS before a login
+}
+
+// Foresee returns what format level 6 would change for a Gateway, a ListenerSet or a route.
+func (s *State) Foresee(k record.Key) (out Foreseen) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if r := s.routes[k]; r != nil {
+		for _, a := range r.attachments {
+			a.foresee(k, r, &out)
+		}
+		return out
+	}
+	for _, key := range s.serving(k) {
+		g := s.fleets[key].gateway
+		for _, l := range g.of(g.setsByKey[k]) {
+			elected, owner := l.port.ballot.winner(l.Port), l.port.owner(l.hostname)
+			out.LosesPort = out.LosesPort || l.valid() && elected != "" && elected != l.kind()
+			out.KeepsHostname = out.KeepsHostname || !l.holds() && elected != l.kind() &&
+				owner != nil && owner.served() &&
+				(owner.hostname != l.hostname || owner.set == l.set || comparePrecedence(l, owner) < 0)
+		}
+	}
+	return out
+}
+
+func (a *attachment) foresee(k record.Key, state *routeState, out *Foreseen) {
+	r := state.in(a.gateway.fleet).route()
+	for _, o := range a.outcomes {
+		out.ClaimsRequests = out.ClaimsRequests || len(a.gateway.astray(k, r, o, state.labels)) > 0
+	}
+	upgrades := func(m record.Match) bool { return upgradeToHTTPS(m.Bytes) != nil }
+	for _, b := range a.bindings {
+		for i, rule := range r.Rules {
+			ofListener, ofRule := b.listener.loginsInClear(r, i)
+			out.RedirectsFirst = out.RedirectsFirst || (ofListener || ofRule) && slices.ContainsFunc(rule.Matches, upgrades)
+		}
+	}
+}
