@@ -1,0 +1,37 @@
+package schema
+
+import (
+	"os/exec"
+	"regexp"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/seeded"
+)
+
+// TestMeasureMistakesFindFaults: with one mechanism taken out at a time, the generator finds a mistake that does harm.
+func TestMeasureMistakesFindFaults(t *testing.T) {
+	if !full {
+		t.Skip("make measure runs it: each fault needs a build of its own")
+	}
+	found := regexp.MustCompile(`-mistakes.first (\d+): (.*)\n\s*(a route opens|one tenant harms another)`)
+	for _, f := range []seeded.Fault{
+		{Name: "an invalid listener loses its hostname", File: "translate/assemble/listener.go",
+			Right: "l.claims = g.claims(l)", Wrong: ""},
+		{Name: "an invalid match is left out", File: "translate/claims.go",
+			Right: "if !r.restricts() {", Wrong: "if true {"},
+		{Name: "the oldest tenant decides a port's protocol", File: "translate/assemble/election.go",
+			Right: "if b.own > 0 || len(b.votes) < 2 {", Wrong: "if true {"},
+		{Name: "a fixed refusal does not match gRPC-Web", File: "translate/shape.go",
+			Right: "r.restricts() || ", Wrong: ""},
+	} {
+		t.Run(f.Name, func(t *testing.T) {
+			out, _ := exec.CommandContext(t.Context(), "go", "test", "-overlay", seeded.Overlay(t, f), "-vet=off",
+				"-count=1", "-timeout=1h", "-run=^TestMeasureMistakes$", ".").CombinedOutput() // it must fail
+			harm := found.FindSubmatch(out)
+			if harm == nil {
+				t.Fatalf("the generator finds no harm:\n%s", out)
+			}
+			t.Logf("| %-34s | mistake %s: %s: %s |", f.Name, harm[1], harm[2], harm[3])
+		})
+	}
+}
