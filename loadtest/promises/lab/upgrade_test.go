@@ -222,7 +222,7 @@ func (u *upgrade) memory() (m memory) {
 		if isNew {
 			m.new++
 		}
-		return isNew || c.Name == "vault" || c.Operation == "upgrade/finish"
+		return isNew || c.Name == "vault" || c.Operation != ""
 	})
 	for _, c := range clusters.Items {
 		if c.Registration != nil {
