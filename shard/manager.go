@@ -220,6 +220,9 @@ func (m *Manager) Run(ctx context.Context) {
 	events, cancel := m.cfg.Store.Subscribe()
 	defer cancel()
 	defer m.stopAll()
+	m.mu.Lock()
+	clear(m.running) // a Run that has panicked has stopped them
+	m.mu.Unlock()
 	m.reconcile(ctx)
 	for {
 		select {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -142,7 +143,7 @@ func (s *session) run(ctx context.Context) error {
 	listening := make(chan struct{})
 	go func() {
 		defer close(listening)
-		cancel(s.listen(ctx))
+		cancel(contain.Call(nil, "reading the reports of an edge replica", func() error { return s.listen(ctx) }))
 	}()
 	err := s.feed(ctx, first.Have)
 	cancel(err)

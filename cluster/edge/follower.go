@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -113,7 +114,9 @@ func (f *Follower) follow(ctx context.Context) error {
 	}
 	f.setLink(l)
 	begun := make(chan struct{})
-	sending.Go(func() { cancel(f.sendReports(ctx, l, begun)) })
+	sending.Go(func() {
+		cancel(contain.Call(nil, "reporting to the group", func() error { return f.sendReports(ctx, l, begun) }))
+	})
 	next := incoming{names: names, gone: map[store.Key]bool{}}
 	for {
 		var a feedMessage

@@ -10,6 +10,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
+
+	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
 // ListWatch returns a ListerWatcher that passes the outcome of every request to report, and whose lists count against
@@ -63,7 +65,9 @@ func (l *Link) Reflect(ctx context.Context, kind string, listWatch cache.ListerW
 		cache.ReflectorOptions{Name: kind, TypeDescription: kind, Logger: &quiet,
 			Clock: pacedClock{wait: func() { pace.wait(ctx) }}})
 	for ctx.Err() == nil {
-		_ = r.ListAndWatchWithContext(klog.NewContext(ctx, quiet)) // reported by ListWatch
+		contain.Keep(ctx, nil, "following "+kind, func(ctx context.Context) {
+			_ = r.ListAndWatchWithContext(klog.NewContext(ctx, quiet)) // reported by ListWatch
+		})
 		pace.wait(ctx)
 	}
 }

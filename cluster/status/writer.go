@@ -18,6 +18,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -155,8 +156,12 @@ func (w *Writer) Run(ctx context.Context) {
 		for cluster, l := range w.lanes {
 			if !running[cluster] {
 				running[cluster] = true
-				wg.Go(func() { w.run(ctx, l) })
-				wg.Go(func() { w.runReviews(ctx, l) })
+				wg.Go(func() {
+					contain.Keep(ctx, w.Logger, "writing statuses", func(ctx context.Context) { w.run(ctx, l) })
+				})
+				wg.Go(func() {
+					contain.Keep(ctx, w.Logger, "reviewing statuses", func(ctx context.Context) { w.runReviews(ctx, l) })
+				})
 			}
 		}
 		w.mu.Unlock()

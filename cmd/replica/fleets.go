@@ -9,6 +9,7 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -24,7 +25,7 @@ func (r *replica) provision(ctx context.Context, authority []byte) {
 	rollout := &envoyRollout{r: r, wake: make(chan struct{}, 1)}
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { rollout.run(ctx) })
+	running.Go(func() { contain.Keep(ctx, r.log, "rolling out Envoys", rollout.run) })
 	r.registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
 			r.forgetFleets(ctx, c.Name)

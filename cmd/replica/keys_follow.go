@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/pki"
@@ -200,7 +201,9 @@ func (r *replica) withFleetBundle(ctx context.Context, f func(context.Context, [
 		bundle := r.keys.set.Load().FleetBundle()
 		turn, end := context.WithCancel(ctx)
 		var running sync.WaitGroup
-		running.Go(func() { f(turn, bundle) })
+		running.Go(func() {
+			contain.Keep(turn, r.log, "using the authorities of fleets", func(ctx context.Context) { f(ctx, bundle) })
+		})
 		for ctx.Err() == nil && bytes.Equal(bundle, r.keys.set.Load().FleetBundle()) {
 			select {
 			case <-ctx.Done():

@@ -1,21 +1,32 @@
 package replica
 
-import "time"
+import (
+	"cmp"
+	"log/slog"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/contain"
+)
 
 // lastKnown reads a value that may take long to read, and falls back to the previous one. It is not safe for concurrent
 // use.
 type lastKnown[T any] struct {
 	read    func() T
+	log     *slog.Logger
 	last    *T     // nil before the first value
 	pending chan T // result of the read in progress, nil if there is none
 }
 
-// get returns a new value, or the previous one if reading takes longer than timeout. The first call waits for a value.
+// get returns a new value, or the previous one if reading takes longer than timeout or panics. The first call waits
+// for a value.
 func (k *lastKnown[T]) get(timeout time.Duration) T {
 	if k.pending == nil {
-		c := make(chan T, 1)
+		c, value := make(chan T, 1), *cmp.Or(k.last, new(T))
 		k.pending = c
-		go func() { c <- k.read() }()
+		go func() {
+			contain.Do(k.log, "reading the state of this replica", func() { value = k.read() })
+			c <- value
+		}()
 	}
 	var expired <-chan time.Time
 	if k.last != nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,4 +28,13 @@ func TestHeartbeatsAreNotLate(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 	})
+}
+
+func TestPanicLeavesTheLastKnownValue(t *testing.T) {
+	k := lastKnown[int]{read: func() int { return 7 }, log: slog.New(slog.DiscardHandler)}
+	k.get(time.Hour)
+	k.read = func() int { panic("injected") }
+	if got := k.get(time.Hour); got != 7 {
+		t.Errorf("got %d", got)
+	}
 }

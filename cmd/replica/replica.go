@@ -24,6 +24,7 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
@@ -166,9 +167,11 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 	var running sync.WaitGroup
 	run := func(what string, f func(context.Context) error) {
 		running.Go(func() {
-			if err := f(work); err != nil && work.Err() == nil {
-				fail(fmt.Errorf("%s: %w", what, err))
-			}
+			contain.Keep(work, r.log, what, func(ctx context.Context) {
+				if err := f(ctx); err != nil && work.Err() == nil {
+					fail(fmt.Errorf("%s: %w", what, err))
+				}
+			})
 		})
 	}
 	run("serving committed state", r.pipe.Run)
@@ -498,17 +501,20 @@ func (r *replica) lead(ctx context.Context) {
 	r.tracker.Begin(r.pipe.LastChanges)
 	r.leading.Store(true)
 	var wg sync.WaitGroup
-	wg.Go(func() { r.leader.Run(ctx) })
-	wg.Go(func() { r.progress.Watch(ctx, r.leader) })
-	wg.Go(func() { r.versions.Maintain(ctx) })
-	wg.Go(func() { r.reviewStatus(r.pipe.Objects()); r.writeStatus(ctx) })
-	wg.Go(func() { r.withFleetBundle(ctx, r.provision) })
-	wg.Go(func() { r.rotateKeys(ctx) })
-	wg.Go(func() { r.followCertificates(ctx) })
-	wg.Go(func() { r.selectPods(ctx) })
-	wg.Go(func() { r.maintainHold(ctx) })
-	wg.Go(func() { r.registry.Lead(ctx) })
-	wg.Go(func() { loop.Every(ctx, time.Second, func() { r.removeNonMembers(ctx) }) })
+	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
+	run("assigning shards", r.leader.Run)
+	run("watching the progress of replicas", func(ctx context.Context) { r.progress.Watch(ctx, r.leader) })
+	run("maintaining pins and rollbacks", r.versions.Maintain)
+	run("writing statuses", func(ctx context.Context) { r.reviewStatus(r.pipe.Objects()); r.writeStatus(ctx) })
+	run("provisioning fleets", func(ctx context.Context) { r.withFleetBundle(ctx, r.provision) })
+	run("rotating keys", r.rotateKeys)
+	run("following certificates", r.followCertificates)
+	run("selecting the pods of XBackends", r.selectPods)
+	run("holding the installation", r.maintainHold)
+	run("leading member clusters", r.registry.Lead)
+	run("removing former members", func(ctx context.Context) {
+		loop.Every(ctx, time.Second, func() { r.removeNonMembers(ctx) })
+	})
 	wg.Wait()
 	r.leading.Store(false)
 	r.status.Forget()
@@ -521,7 +527,7 @@ func (r *replica) lead(ctx context.Context) {
 func (r *replica) writeStatus(ctx context.Context) {
 	if r.progress.AwaitReports(ctx, r.leader) {
 		var wg sync.WaitGroup
-		wg.Go(func() { r.tracker.Run(ctx) })
+		wg.Go(func() { contain.Keep(ctx, r.log, "timing changes", r.tracker.Run) })
 		r.status.Run(ctx)
 		wg.Wait()
 	}
@@ -575,7 +581,7 @@ const heartbeatTimeout = 100 * time.Millisecond
 // state for seconds. In that case, sendHeartbeats repeats the previous heartbeat.
 func (r *replica) sendHeartbeats(ctx context.Context) {
 	registered := false
-	state := lastKnown[shard.Heartbeat]{read: r.heartbeat}
+	state := lastKnown[shard.Heartbeat]{read: r.heartbeat, log: r.log}
 	for {
 		if !registered || !r.listed() {
 			registered = r.register(ctx)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/member/directory"
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
@@ -22,7 +23,8 @@ func (r *replica) findUnread(v *api.View) {
 	ask := func(cluster, kind, namespace, name string, s *api.MemberState) {
 		if s.Newest > 0 {
 			asking.Go(func() {
-				s.Unread = r.unread(ctx, cluster, member.Ref{Kind: kind, Namespace: namespace, Name: name}, *s)
+				ref := member.Ref{Kind: kind, Namespace: namespace, Name: name}
+				contain.Do(r.log, "reading "+ref.String(), func() { s.Unread = r.unread(ctx, cluster, ref, *s) })
 			})
 		}
 	}

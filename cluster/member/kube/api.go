@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
@@ -146,15 +147,18 @@ func (a *api) get(ctx context.Context, k *kind, version, namespace, name string)
 }
 
 // read returns an object in the same form as lists and watches do, or nil if it does not exist.
-func (a *api) read(ctx context.Context, k *kind, version, namespace, name string) (member.Object, error) {
-	o, err := a.readObject(ctx, k, version, namespace, name)
-	if apierrors.IsNotFound(err) {
-		return nil, nil
+func (a *api) read(ctx context.Context, k *kind, version, namespace, name string) (shaped member.Object, _ error) {
+	what := fmt.Sprintf("reading %s %s/%s", k.name, namespace, name)
+	err := contain.Call(nil, what, func() error {
+		o, err := a.readObject(ctx, k, version, namespace, name)
+		if err == nil {
+			shaped, _ = k.shape(o)
+		}
+		return err
+	})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return nil, fmt.Errorf("%s: %w", what, err)
 	}
-	if err != nil {
-		return nil, fmt.Errorf("reading %s %s/%s: %w", k.name, namespace, name, err)
-	}
-	shaped, _ := k.shape(o)
 	return shaped, nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
@@ -36,7 +37,9 @@ func (s *Source) ChangeStatuses(ctx context.Context, objects []member.Ref, chang
 			if version, known := versions[k]; !known {
 				err = undiscovered
 			} else if version != "" {
-				err = s.changeStatus(ctx, k, version, o, change)
+				err = contain.Call(s.log, "writing a last status", func() error {
+					return s.changeStatus(ctx, k, version, o, change)
+				})
 			}
 			if err == nil || errors.Is(err, member.ErrNotFound) {
 				return nil

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
@@ -223,7 +224,9 @@ func (r *runner) startReads(x *index) {
 		f.due, f.active = false, true
 		r.reads++
 		r.running.Go(func() {
-			err := f.readOnce(r.ctx, r.api, revision, changed)
+			err := contain.Call(r.log, "reading an object by name", func() error {
+				return f.readOnce(r.ctx, r.api, revision, changed)
+			})
 			if err != nil { // the pause limits the rate of failing requests
 				select {
 				case <-time.After(reconfirm):

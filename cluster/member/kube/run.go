@@ -11,6 +11,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
@@ -65,7 +66,7 @@ func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synce
 		return nil
 	}
 	r.dropUnscoped()
-	r.running.Go(r.discover)
+	r.running.Go(func() { contain.Keep(ctx, r.log, "discovering kinds", func(context.Context) { r.discover() }) })
 	for _, k := range kinds {
 		if !k.custom && !k.byName {
 			r.follow(k, k.versions[0])
@@ -219,9 +220,9 @@ func (r *runner) handleDelta(d delta) {
 			return
 		}
 		r.recordRoute(k, d.changed)
-		r.mu.Lock()
-		changed, err := r.kept[k].upsert(d.changed)
-		r.mu.Unlock()
+		var changed bool
+		var err error
+		r.locked(func() { changed, err = r.kept[k].upsert(d.changed) })
 		if err != nil {
 			r.recordCrowded(d.from, err)
 		}
@@ -249,12 +250,10 @@ func (r *runner) list(d delta) {
 	for _, o := range objects {
 		r.recordRoute(k, o)
 	}
-	r.mu.Lock()
-	changed, err := r.kept[k].replace(objects, d.from.covers, func(lost, known int) bool {
-		return k.guarded &&
-			suspicious(lost, known)
-	})
-	r.mu.Unlock()
+	var changed []member.Object
+	var err error
+	held := func(lost, known int) bool { return k.guarded && suspicious(lost, known) }
+	r.locked(func() { changed, err = r.kept[k].replace(objects, d.from.covers, held) })
 	r.recordCrowded(d.from, err)
 	for _, o := range changed {
 		r.emit(k, o, "")
@@ -266,6 +265,13 @@ func (r *runner) list(d delta) {
 		delete(r.unknown, k)
 		r.events = append(r.events, member.Event{Kind: k.name})
 	}
+}
+
+// locked calls f with mu, and releases that even if an object makes f panic.
+func (r *runner) locked(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f()
 }
 
 // emit adds the event of a created or updated object; by is who changed it, "" = unknown.

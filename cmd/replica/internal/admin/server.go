@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/loopback"
 )
@@ -100,7 +101,7 @@ func (c *call) serve() error {
 	if err := c.checkParameters(); err != nil {
 		return err
 	}
-	return c.endpoint.Handler.serve(c)
+	return contain.Call(c.log, "answering "+c.endpoint.Route, func() error { return c.endpoint.Handler.serve(c) })
 }
 
 // inTurn calls f. If the endpoint is Serial, it first waits until no other request of the endpoint runs.

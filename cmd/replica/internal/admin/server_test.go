@@ -112,3 +112,13 @@ func TestSerialEndpointsWaitOnlyForThemselves(t *testing.T) {
 		}
 	})
 }
+
+func TestPanicFailsOnlyItsRequest(t *testing.T) {
+	s := serverOf(nil, Endpoint{Route: "GET /v1/plan", Serial: true,
+		Handler: Get(func(context.Context) (None, error) { panic("injected") })})
+	for range 2 { // the first must have given up its turn
+		if w := ask(t.Context(), s, "GET /v1/plan", ""); w.Code != http.StatusInternalServerError {
+			t.Errorf("answered %d %s", w.Code, w.Body)
+		}
+	}
+}

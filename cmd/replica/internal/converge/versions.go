@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
@@ -48,14 +49,19 @@ func (v *Versions) Maintain(ctx context.Context) {
 		case <-time.After(group.Tick(time.Second)): // for pins that could not be proposed, or are stale
 		}
 		v.removeStalePins(ctx)
-		prepared = v.endRollbacks(ctx, prepared)
+		contain.Do(v.Log, "ending rollbacks", func() { prepared = v.endRollbacks(ctx, prepared) })
 		for _, pin := range v.Acks.rejections() {
-			if !v.rejectedRollback(ctx, pin) && v.pinnable(pin) {
-				v.Log.Warn("proxies rejected a record: its previous version stays in use", "record", pin.Key, "form",
-					pin.Hash, "reason", pin.Reason)
-				v.propose(ctx, store.Command{Pin: &pin})
-			}
+			contain.Do(v.Log, "pinning "+pin.Key.String(), func() { v.answerRejection(ctx, pin) })
 		}
+	}
+}
+
+// answerRejection ends the rollback that proxies have rejected, or pins the record.
+func (v *Versions) answerRejection(ctx context.Context, pin store.Pin) {
+	if !v.rejectedRollback(ctx, pin) && v.pinnable(pin) {
+		v.Log.Warn("proxies rejected a record: its previous version stays in use", "record", pin.Key, "form",
+			pin.Hash, "reason", pin.Reason)
+		v.propose(ctx, store.Command{Pin: &pin})
 	}
 }
 

@@ -6,6 +6,7 @@
 package metrics
 
 import (
+	"log/slog"
 	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -50,9 +51,10 @@ func New() *Metrics {
 	return m
 }
 
-// Handler serves the metrics.
+// Handler serves the metrics. If a collector panics, it logs that, and serves those of the others.
 func (m *Metrics) Handler() http.Handler {
-	return promhttp.HandlerFor(m.Registry, promhttp.HandlerOpts{})
+	return promhttp.HandlerFor(m.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError,
+		ErrorLog: slog.NewLogLogger(slog.Default().Handler(), slog.LevelError)})
 }
 
 // Watch registers the metrics that are read during a scrape. group returns false unless this replica leads.

@@ -194,3 +194,11 @@ func BenchmarkGrowth(b *testing.B) {
 		}
 	}
 }
+
+func TestPanicOfACollectorCostsOnlyItsMetrics(t *testing.T) {
+	m := New()
+	m.Watch(func() Replica { return Replica{} }, func() (Group, bool) { panic("injected") })
+	if page := scrape(m); !strings.Contains(page, "fleetgate_status_writes_total") {
+		t.Errorf("the scrape has only: %.300s", page)
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/kinds"
@@ -117,9 +118,11 @@ func (c *change) read(ctx context.Context, refs []event.Ref) ([]event.Event, err
 	events := make([]event.Event, len(refs))
 	for i, ref := range refs {
 		events[i] = event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
-		reads.Go(func() (err error) {
-			events[i].Object, err = c.Read(ctx, ref)
-			return err
+		reads.Go(func() error {
+			return contain.Call(nil, "reading "+ref.String(), func() (err error) {
+				events[i].Object, err = c.Read(ctx, ref)
+				return err
+			})
 		})
 	}
 	return events, reads.Wait()

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -114,7 +115,7 @@ func (t *Tracker) Run(ctx context.Context) {
 	defer tick.Stop()
 	for all := true; ; {
 		for _, fleet := range t.takeFleets(all) {
-			t.check(fleet, all)
+			contain.Do(nil, "timing the changes of "+fleet, func() { t.check(fleet, all) })
 		}
 		select {
 		case <-ctx.Done():

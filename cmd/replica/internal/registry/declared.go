@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -116,9 +117,11 @@ func (r *Registry) followDeclarations(ctx context.Context) {
 	defer running.Wait()
 	for _, open := range r.declarationSources() {
 		running.Go(func() {
-			if d, ok := r.openSource(ctx, open); ok {
-				r.followSource(ctx, d)
-			}
+			contain.Keep(ctx, r.Log, "following declarations of clusters", func(ctx context.Context) {
+				if d, ok := r.openSource(ctx, open); ok {
+					r.followSource(ctx, d)
+				}
+			})
 		})
 	}
 }
@@ -317,13 +320,14 @@ func (r *Registry) handleFileCall(_ context.Context, _ string, origin []byte) ([
 func (r *Registry) followSource(ctx context.Context, d declarationSource) {
 	newest := make(chan []installation.Declaration, 1)
 	reported := ""
-	go d.follow(ctx, func(all []installation.Declaration) {
+	deliver := func(all []installation.Declaration) {
 		select {
 		case <-newest:
 		default:
 		}
 		newest <- all
-	}, func(err error) {
+	}
+	report := func(err error) {
 		now := ""
 		if err != nil {
 			now = err.Error()
@@ -333,6 +337,9 @@ func (r *Registry) followSource(ctx context.Context, d declarationSource) {
 				"err", err)
 		}
 		reported = now
+	}
+	go contain.Keep(ctx, r.Log, "reading declarations of clusters", func(ctx context.Context) {
+		d.follow(ctx, deliver, report)
 	})
 	var all []installation.Declaration
 	var again <-chan time.Time
@@ -359,7 +366,9 @@ func (r *Registry) applyDeclarations(ctx context.Context, in declarationSource, 
 	r.declared.setAll(in.place, all)
 	var running errgroup.Group // a cluster that does not answer must not delay the others
 	for _, d := range all {
-		running.Go(func() error { return r.applyDeclaration(ctx, in, d) })
+		running.Go(func() error {
+			return contain.Call(r.Log, "registering "+d.Cluster, func() error { return r.applyDeclaration(ctx, in, d) })
+		})
 	}
 	done = running.Wait() == nil
 	gone, why := vanished(r.Store.Clusters(), in.place, r.declared.has)

@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/member/directory"
@@ -103,7 +104,10 @@ const restartDelay = 10 * time.Second
 // KeepFollowing watches a member cluster until ctx is done. A source that fails affects only its own cluster: the last
 // known state of that cluster is still served, and the source is restarted.
 func (r *Registry) KeepFollowing(ctx context.Context, c *Cluster) {
-	restartUntilDone(ctx, restartDelay, func() error { return r.follow(ctx, c) }, func(err error) {
+	follow := func() error {
+		return contain.Call(r.Log, "reading member cluster "+c.Name, func() error { return r.follow(ctx, c) })
+	}
+	restartUntilDone(ctx, restartDelay, follow, func(err error) {
 		c.failure.Store(new(fmt.Sprintf("its source stopped and is restarted: %v", err)))
 		r.Log.Error("watching a member cluster failed, retrying", "cluster", c.Name, "err", err)
 	})

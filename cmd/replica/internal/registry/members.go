@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/member/provision"
@@ -142,7 +143,7 @@ func (m *members) Each(ctx context.Context, run func(context.Context, *Cluster))
 				ctx, cancel := context.WithCancel(ctx)
 				defer cancel()
 				defer context.AfterFunc(c.life, cancel)()
-				run(ctx, c)
+				contain.Keep(ctx, nil, "serving member cluster "+c.Name, func(ctx context.Context) { run(ctx, c) })
 			})
 		}
 		maps.DeleteFunc(started, func(c *Cluster, _ bool) bool { return m.all[c.Name] != c })

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -73,11 +74,12 @@ func (r *Registry) Join(g *group.Group, manager *shard.Manager, pipe *serving.Pi
 // Lead runs the leader's tasks for member clusters until ctx is done.
 func (r *Registry) Lead(ctx context.Context) {
 	var wg sync.WaitGroup
-	wg.Go(func() { r.Each(ctx, r.recordIdentity) })
-	wg.Go(func() { r.Each(ctx, r.renewCredentials) })
-	wg.Go(func() { r.finishRemovals(ctx) })
-	wg.Go(func() { r.watchUnconnected(ctx) })
-	wg.Go(func() { r.followDeclarations(ctx) })
+	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.Log, what, task) }) }
+	run("recording the identities of clusters", func(ctx context.Context) { r.Each(ctx, r.recordIdentity) })
+	run("renewing the tokens of clusters", func(ctx context.Context) { r.Each(ctx, r.renewCredentials) })
+	run("finishing the removal of clusters", r.finishRemovals)
+	run("watching unconnected clusters", r.watchUnconnected)
+	run("following the declarations of clusters", r.followDeclarations)
 	wg.Wait()
 }
 

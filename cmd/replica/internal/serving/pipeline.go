@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
@@ -141,8 +142,8 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		defer work.Wait()
 		asking, stop := context.WithCancel(ctx)
 		defer stop()
-		work.Go(func() { p.resolveDoubts(asking) })
-		work.Go(func() { p.confirmClusters(asking) })
+		work.Go(func() { contain.Keep(asking, p.log, "resolving doubts about endpoints", p.resolveDoubts) })
+		work.Go(func() { contain.Keep(asking, p.log, "confirming endpoints", p.confirmClusters) })
 	}
 	for {
 		select {
@@ -207,13 +208,13 @@ func (p *Pipeline) publish(at span, d assemble.Delta) {
 		p.unread.changed = false
 	}
 	if p.touch != nil {
-		p.touch(d.Status)
+		contain.Do(p.log, "marking statuses", func() { p.touch(d.Status) })
 	}
 	if p.selects != nil {
-		p.selects(d.Selections)
+		contain.Do(p.log, "marking XBackends", func() { p.selects(d.Selections) })
 	}
 	if p.changed != nil {
-		p.changed(d)
+		contain.Do(p.log, "observing a change", func() { p.changed(d) })
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
@@ -198,5 +199,33 @@ func TestUnreadableRecordIsSetAside(t *testing.T) {
 	take(t, p)
 	if problems := p.SetAside(); len(problems) > 0 {
 		t.Errorf("after the object was saved again: %v", problems)
+	}
+}
+
+// TestPanicOfAnObserverCostsNothing: the status writer, the survey and the tracker are told of each change within its
+// step.
+func TestPanicOfAnObserverCostsNothing(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	p := newPipeline(t, c)
+	p.touch, p.selects = func([]record.Key) { panic("injected") }, func([]record.Key) { panic("injected") }
+	p.changed = func(assemble.Delta) { panic("injected") }
+	p.stepped = func([]store.Event, time.Time, map[string]uint64) { panic("injected") }
+	next, state := replicatest.Listens(t, p.server), p.Assembled()
+	c.Put(replicatest.GatewayWith("8080"))
+	take(t, p)
+	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8080"}) || p.Assembled() != state {
+		t.Errorf("served %v; rebuilt: %t", got, p.Assembled() != state)
+	}
+}
+
+func TestStepThatPanicsIsServedFromTheStore(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	p := newPipeline(t, c)
+	next := replicatest.Listens(t, p.server)
+	c.Put(replicatest.GatewayWith("8080"))
+	p.fleets = nil // the step writes to it
+	take(t, p)
+	if got := next(); !slices.Equal(got, []string{"dev/default/gw/8080"}) {
+		t.Errorf("served %v", got)
 	}
 }

@@ -3,6 +3,7 @@ package serving
 import (
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -19,10 +20,12 @@ const maxStep = 2048
 func (p *Pipeline) step(events ...store.Event) error {
 	for len(events) > 0 {
 		n := together(events)
-		if !events[0].Reset {
-			p.apply(events[:n])
-		} else if err := p.rebuild(); err != nil {
-			return err
+		// A step that has panicked may be half applied. If the store cannot be served either, the replica must stop,
+		// because it no longer knows what its proxies have.
+		if events[0].Reset || !contain.Do(p.log, "serving a change", func() { p.apply(events[:n]) }) {
+			if err := contain.Call(p.log, "serving the store", p.rebuild); err != nil {
+				return err
+			}
 		}
 		events = events[n:]
 	}
@@ -117,7 +120,7 @@ func (p *Pipeline) reportStep(events []store.Event, began time.Time, d assemble.
 			fleets[f.Fleet] = p.fleets[f.Fleet]
 		}
 	}
-	p.stepped(events, began, fleets)
+	contain.Do(p.log, "timing a change", func() { p.stepped(events, began, fleets) })
 }
 
 // LastChanges returns the index of each fleet's last change.

@@ -7,11 +7,13 @@ package survey
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -29,6 +31,7 @@ type Source struct {
 	Record func(record.Key) (*store.Record, error)
 	// Due returns the index that a fleet must have acknowledged for everything up to an index to be live.
 	Due func(fleet string, index uint64) uint64
+	Log *slog.Logger
 }
 
 // Survey keeps the findings of one replica. Source must be set before any method but Observe is called.
@@ -85,14 +88,26 @@ func (s *Survey) take() (keys []record.Key, left int) {
 func (s *Survey) Run(ctx context.Context) error {
 	for pause := time.Second; loop.Pause(ctx, pause); {
 		began := time.Now()
-		s.examining.Lock()
-		left := s.examine()
-		s.examining.Unlock()
-		if pause = time.Second; left > 0 {
+		if pause = time.Second; s.examineBatch() > 0 {
 			pause = min(pause, 4*time.Since(began))
 		}
 	}
 	return nil
+}
+
+func (s *Survey) examineBatch() (left int) {
+	s.examining.Lock()
+	defer s.examining.Unlock()
+	return s.examine()
+}
+
+// guarded returns what find returns for a record. If find panics, that is the trouble of its object.
+func (s *Survey) guarded(k record.Key, find func() *trouble) (t *trouble) {
+	if err := contain.Call(s.Log, "examining it", func() error { t = find(); return nil }); err != nil {
+		return &trouble{key: k, Finding: api.Finding{Severity: api.SeverityError, Subject: refOf(k),
+			Reason: "InternalError", Message: err.Error()}}
+	}
+	return t
 }
 
 // first collects the n smallest of many values.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -233,4 +234,18 @@ func TestGraphOfARoute(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
+}
+
+// TestPanicIsAFindingOfItsObject: every question to a state that is nil panics.
+func TestPanicIsAFindingOfItsObject(t *testing.T) {
+	w := newWorld(t)
+	w.Log = slog.New(slog.DiscardHandler)
+	w.put("eu", route("r", "a.example", ""))
+	w.State = func() *assemble.State { return nil }
+	all, _ := w.current()
+	if !slices.ContainsFunc(all, func(t *trouble) bool { return t.Subject.Name == "r" && t.Reason == "InternalError" }) {
+		t.Errorf("no finding of %d names the route", len(all))
+	}
+	w.State = func() *assemble.State { return w.served }
+	w.expect("without the panic")
 }

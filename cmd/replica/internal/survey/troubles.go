@@ -43,9 +43,13 @@ func (s *Survey) examine() (left int) {
 	for _, k := range keys {
 		delete(s.troubles, k)
 		delete(s.empty, k)
-		if k.Kind == record.KindBackend && explain.LacksEndpoints(state, k) {
-			s.empty[k] = struct{}{}
-		} else if t := troubleOf(state, k); t != nil {
+		t := s.guarded(k, func() *trouble {
+			if k.Kind == record.KindBackend && explain.LacksEndpoints(state, k) {
+				s.empty[k] = struct{}{}
+			}
+			return troubleOf(state, k)
+		})
+		if t != nil {
 			s.troubles[k] = t
 		}
 	}
@@ -59,7 +63,7 @@ func (s *Survey) current() (all []*trouble, unchecked int) {
 	unchecked = s.examine()
 	all = slices.Collect(maps.Values(s.troubles))
 	for k := range s.empty {
-		if t := emptyBackend(s.state, k); t != nil {
+		if t := s.guarded(k, func() *trouble { return emptyBackend(s.state, k) }); t != nil {
 			all = append(all, t)
 		}
 	}
