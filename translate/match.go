@@ -64,7 +64,7 @@ func (b *regexBudget) checkValue(what, kind, value string) error {
 	case "", "Exact":
 		return nil
 	case "RegularExpression":
-		if err := b.check(value); err != nil {
+		if err := b.checkSecret(value); err != nil {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		return nil

@@ -22,6 +22,14 @@ type regexBudget struct{ spent int }
 
 // check returns an error if an expression is invalid or too expensive for Envoy.
 func (b *regexBudget) check(expr string) error {
+	return b.checkAs("regular expression "+strconv.Quote(expr), expr)
+}
+
+// checkSecret is like check, for the value of a header or a query parameter. That may be a token, and more people can
+// read a status than a route's spec, so the error does not quote it.
+func (b *regexBudget) checkSecret(expr string) error { return b.checkAs("regular expression", expr) }
+
+func (b *regexBudget) checkAs(name, expr string) error {
 	if len(expr) > maxRegexLength {
 		return fmt.Errorf("regular expression has %d bytes, the limit is %d: shorten it", len(expr), maxRegexLength)
 	}
@@ -33,7 +41,7 @@ func (b *regexBudget) check(expr string) error {
 	}
 	parsed, err := syntax.Parse(latin1(expr), syntax.Perl)
 	if bad, ok := errors.AsType[*syntax.Error](err); ok {
-		return fmt.Errorf("regular expression %q: %s: correct it", expr, bad.Code)
+		return fmt.Errorf("%s: %s: correct it", name, bad.Code)
 	}
 	size := programSize(parsed)
 	if size > maxRegexProgram {

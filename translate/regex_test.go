@@ -95,3 +95,10 @@ func widest(re *syntax.Regexp) rune {
 	}
 	return out
 }
+
+func TestInvalidExpressionOfAValueIsNotQuoted(t *testing.T) {
+	err := new(regexBudget).checkValue("header x-token", "RegularExpression", "s3cr3t(")
+	if err == nil || strings.Contains(err.Error(), "s3cr3t") || !strings.Contains(err.Error(), "x-token") {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -160,8 +160,14 @@ func (c *Client) Read(ctx context.Context, page string, into any) error {
 		}
 		errs = append(errs, err)
 	}
+	if err := errors.Join(errs...); errors.As(err, new(failure)) {
+		return err
+	}
 	return fmt.Errorf("%w: %w", ErrNotReached, errors.Join(errs...))
 }
+
+// failure is the error of a replica that was reached, but has failed to answer a valid request.
+type failure struct{ error }
 
 // Refusal is the error of a replica that rejects a request. The other replicas would reject it, too.
 type Refusal struct{ error }
@@ -265,5 +271,9 @@ func statusError(url string, resp *http.Response, body []byte) error {
 	if resp.StatusCode/100 == 4 {
 		return Refusal{errors.New(cmp.Or(why, resp.Status))}
 	}
-	return fmt.Errorf("%s answered %s: %s", url, resp.Status, why)
+	err := fmt.Errorf("%s answered %s: %s", url, resp.Status, why)
+	if resp.StatusCode == http.StatusInternalServerError {
+		return failure{err}
+	}
+	return err
 }

@@ -81,3 +81,14 @@ func TestViewIsRetriedWhereAnyReplicaAnswers(t *testing.T) {
 type transportFunc func(*http.Request) (*http.Response, error)
 
 func (f transportFunc) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
+
+func TestReplicaThatFailsWasReached(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "a bug", http.StatusInternalServerError)
+	}))
+	defer s.Close()
+	err := (&Client{Servers: []string{s.URL}}).Read(t.Context(), "/v1/config", new(any))
+	if err == nil || errors.Is(err, ErrNotReached) {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -51,17 +52,27 @@ func hidden(url string, b []byte, all bool) (proto.Message, error) {
 // hide removes what may be secret from a message. With all, that is every text in it.
 func hide(m protoreflect.Message, all bool) (err error) {
 	if packed, ok := m.Interface().(*anypb.Any); ok {
-		inner, err := hidden(packed.TypeUrl, packed.Value, all)
-		if err == nil {
-			packed.Value, err = proto.Marshal(inner)
-		}
-		return err
+		return hidePacked(packed, all)
 	}
 	name, secret := carriesValue(m)
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		err = hideField(m, f, v, all || secret && f.Name() != name || strings.HasPrefix(string(f.Name()), "inline_"))
 		return err == nil
 	})
+	return err
+}
+
+// hidePacked is like hide, for an Any. An empty one enables a filter as it is. One that cannot be read is removed whole,
+// so that the rest of its resource can still be shown.
+func hidePacked(packed *anypb.Any, all bool) (err error) {
+	if packed.TypeUrl == "" && len(packed.Value) == 0 {
+		return nil
+	}
+	inner, err := hidden(packed.TypeUrl, packed.Value, all)
+	if err != nil {
+		return packed.MarshalFrom(wrapperspb.String(Mark + " unreadable " + packed.TypeUrl))
+	}
+	packed.Value, err = proto.Marshal(inner)
 	return err
 }
 

@@ -26,6 +26,8 @@ var forms = []struct {
 	{"SHA}", regexp.MustCompile(`\{S?SHA\}[\w+/=]{12,}`), Mark},
 	{"=", regexp.MustCompile(`(?i)((?:password|secret|token|api[-_]?key|signature)=)[^\s\\&]+`), "${1}" + Mark},
 	{"://", regexp.MustCompile(`://[^\s\\/]+@`), "://" + Mark + "@"},
+	// Any parameter of a URL may be a key, or another URL with one. JSON may have an escape for the ampersand.
+	{"?", regexp.MustCompile(`(://[^\s\\?]+\?)(?:[^\s\\]|\\u0026)+`), "${1}" + Mark},
 }
 
 // privateKey matches a key in PEM, also if its end was cut off.
