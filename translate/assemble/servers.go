@@ -117,7 +117,8 @@ func (s *State) WithheldOnceStrict(k record.Key) bool {
 		for _, key := range s.serving(u.key) {
 			f := s.fleets[key]
 			if slices.ContainsFunc(s.settingsOfServers(f, p.Object, []use{u}), func(c serverSetting) bool {
-				return !f.gateway.withholds(c.server, c.strict, c.Setting) && f.gateway.withholds(c.server, true, c.Setting)
+				return !f.gateway.withholds(c.server, c.strict, c.Setting) && f.gateway.withholds(c.server, true,
+					c.Setting)
 			}) {
 				return true
 			}

@@ -44,7 +44,8 @@ func TestClientAddressHoweverItIsSpelled(t *testing.T) {
 				r.answers("429", "GET b.example/", from(client))
 			}
 			for i := range 40 {
-				_, pod, _ := strings.Cut(send(r.request("GET c.example/", "", from(fmt.Sprintf("192.0.2.%d", i)))), "pod=")
+				_, pod, _ := strings.Cut(send(r.request("GET c.example/", "", from(fmt.Sprintf("192.0.2.%d", i)))),
+					"pod=")
 				r.answers("200|pod="+pod, "GET c.example/", from(fmt.Sprintf("192.0.2.%d:%d", i, 5000+i)))
 				pods[pod] = true
 			}
@@ -61,7 +62,8 @@ func TestMeasureClientAddressCPU(t *testing.T) {
 		t.Run(trusted, func(t *testing.T) {
 			r := start(t, behind(trusted)+route("a"))
 			for _, client := range []string{"192.0.2.7", "192.0.2.7:50123"} {
-				t.Logf("%s: %v of Envoy's CPU a request", client, r.requestCPU("GET a.example/", "x-forwarded-for: "+client))
+				t.Logf("%s: %v of Envoy's CPU a request", client, r.requestCPU("GET a.example/",
+					"x-forwarded-for: "+client))
 			}
 		})
 	}

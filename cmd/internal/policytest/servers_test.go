@@ -120,8 +120,10 @@ func TestClientsThatLeaveEndNoOtherCheck(t *testing.T) {
 // packet that sends it.
 func TestClientsThatLeaveAtOnceEndNoOtherCheck(t *testing.T) {
 	t.Parallel()
-	r := start(t, route("a")+opaqueSecret("keys", "ann", "0123456789abcdef0123")+policy("AccessPolicy", "a", "HTTPRoute/a",
-		"authentication: {apiKey: {secretRef: {name: keys}}}, rateLimits: [{requests: 1000000, per: Second}]"), withAgent)
+	r := start(t, route("a")+opaqueSecret("keys", "ann", "0123456789abcdef0123")+policy("AccessPolicy", "a",
+		"HTTPRoute/a",
+		"authentication: {apiKey: {secretRef: {name: keys}}}, rateLimits: [{requests: 1000000, per: Second}]"),
+		withAgent)
 	r.becomes("200", "GET a.example/", "x-api-key: 0123456789abcdef0123")
 	var head bytes.Buffer
 	for _, f := range [][2]string{{":method", "HEAD"}, {":scheme", "http"}, {":authority", "a.example"}, {":path", "/"},
@@ -169,7 +171,8 @@ func (r *rig) requestCPU(line string, headers ...string) time.Duration {
 func TestMeasureAuthorizationCPU(t *testing.T) {
 	onlyWhenMeasuringLimits(t)
 	r := start(t, route("plain")+route("forward")+policy("AccessPolicy", "forward", "HTTPRoute/forward", askAuth))
-	r.apply(r.service("auth", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) + externalAuth("filter", ""))
+	r.apply(r.service("auth", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) + externalAuth("filter",
+		""))
 	r.becomes("200", "GET filter.example/")
 	for _, name := range []string{"plain", "forward", "filter"} {
 		t.Logf("%s: %v of Envoy's CPU a request", name, r.requestCPU("GET "+name+".example/"))

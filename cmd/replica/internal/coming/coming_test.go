@@ -133,7 +133,8 @@ func TestFiltersThatCopyControlHeadersAreNamed(t *testing.T) {
 
 func TestHashesThatForwardServersLoseAreNamed(t *testing.T) {
 	policy := func(kind, spec string) string {
-		return "\n---\napiVersion: fleetgate.io/v1alpha1\nkind: " + kind + "\nmetadata: {name: p}\nspec: {targetRefs: " +
+		return "\n---\napiVersion: fleetgate.io/v1alpha1\nkind: " + kind + "\nmetadata: {name: p}\nspec: " +
+			"{targetRefs: " +
 			"[{group: gateway.networking.k8s.io, kind: Gateway, name: gw}], " + spec + "}\n"
 	}
 	for by, want := range map[string]int{"type: Address": 1, "type: Header, name: a": 0} {

@@ -27,9 +27,9 @@ var table = []change{
 	{format.NamedAuthHeaders, "An ExternalAuth filter that copies Authority, Proxy-Authenticate or " +
 		"Proxy-Authorization is refused, and its requests get 500. Remove these names from the filter first.",
 		copiedTest(namesControlHeader).inObject},
-	{format.Servers, "A TrafficPolicy's hash by Address, or by a cookie with a lifetime, no longer applies to servers " +
-		"of forward authentication. It sent all clients to one endpoint, and they now use all. If such a server keeps " +
-		"sessions in memory, give it a hash by its own cookie first.",
+	{format.Servers, "A TrafficPolicy's hash by Address, or by a cookie with a lifetime, no longer applies to " +
+		"servers of forward authentication, where it never told clients apart. If such a server keeps sessions in " +
+		"memory, give it a hash by its own cookie first.",
 		func(all stored, k record.Key, _ any) bool { return all.assembled.WithheldOnceStrict(k) }},
 	{format.SharedPorts, "The address lists of a namespace's TLSRoutes may count as 10,000 ranges on one port of " +
 		"another namespace's Gateway, and the routes beyond that admit nobody. An allowed range counts as its " +
