@@ -128,6 +128,8 @@ func asTree(v any) (any, error) {
 	if fields, ok := out.(map[string]any); ok {
 		delete(fields, "Object")
 		delete(fields, "Created")
+		delete(fields, "Level") // these change when an upgrade is finished, which is no edit of the object
+		delete(fields, "Strict")
 	}
 	shortenProblems(out)
 	return out, nil

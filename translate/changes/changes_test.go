@@ -57,6 +57,7 @@ func TestBetween(t *testing.T) {
 		before, after any
 		want          []string
 	}{
+		{"only the format level", record.KindGateway, record.Gateway{}, record.Gateway{Level: 6}, nil},
 		{"only the generation", record.KindRoute, record.Route{Object: record.Object{Generation: 1}},
 			record.Route{Object: record.Object{Generation: 2}}, nil},
 		{"another backend", record.KindRoute, record.Route{Rules: rules(toCluster(t, "r/0/0", "/", "a"))},
