@@ -59,8 +59,17 @@ func (d *definition) places(fields map[string]any) []place {
 type editor struct {
 	crds    channel
 	in      installation
-	objects []*manifest      // each as often as it should be edited
+	objects []*manifest
 	seen    map[string][]any // the values in the installation: see namesOf
+	// The places of all objects by kind and path, so that a rare field is edited as often as a common one: those with a
+	// value, and all.
+	filled, all [][]site
+}
+
+// site is a place of an object, by its index in places.
+type site struct {
+	*manifest
+	index int
 }
 
 // namesOf returns the keys under which values that may fit a place are kept, the closer one first.
@@ -70,19 +79,26 @@ func namesOf(s *structuralschema.Structural, path string) []string {
 }
 
 func newEditor(c channel, in installation) *editor {
-	e := &editor{crds: c, in: in, seen: map[string][]any{}}
-	for _, m := range in.sorted() {
-		if e.objects = append(e.objects, m); c[m.Kind] == nil || m.Kind == "GatewayClass" {
+	e := &editor{crds: c, in: in, objects: in.sorted(), seen: map[string][]any{}}
+	filled, all := map[string][]site{}, map[string][]site{}
+	for _, m := range e.objects {
+		if c[m.Kind] == nil {
 			continue
 		}
-		places := c[m.Kind].places(m.copy())
-		e.objects = append(e.objects, slices.Repeat([]*manifest{m}, 3+len(places)/16)...)
-		for _, p := range places {
-			for _, name := range namesOf(p.schema, p.path) {
-				if p.value != nil {
-					e.seen[name] = append(e.seen[name], p.value)
-				}
+		for i, p := range c[m.Kind].places(m.copy()) {
+			field := m.Kind + " " + p.path
+			if all[field] = append(all[field], site{m, i}); p.value == nil {
+				continue
 			}
+			filled[field] = append(filled[field], site{m, i})
+			for _, name := range namesOf(p.schema, p.path) {
+				e.seen[name] = append(e.seen[name], p.value)
+			}
+		}
+	}
+	for _, field := range slices.Sorted(maps.Keys(all)) {
+		if e.all = append(e.all, all[field]); filled[field] != nil {
+			e.filled = append(e.filled, filled[field])
 		}
 	}
 	return e
@@ -92,26 +108,22 @@ func newEditor(c channel, in installation) *editor {
 func (e *editor) next(g generator) edit {
 	g.instead = func(s *structuralschema.Structural, path string) any { return e.borrow(g, s, path) }
 	for {
-		m := pick(g, e.objects)
-		for try, how := 0, g.IntN(20); try < 20; try++ { // many values are invalid; the object should not matter
-			fields, what := e.change(g, m, how)
+		how, at := g.IntN(20), pick(g, pick(g, pick(g, [][][]site{e.filled, e.all})))
+		if how < 2 {
+			at.manifest = pick(g, e.objects)
+		}
+		for range 8 { // many values are invalid, which should not spare the place
+			fields, what := e.change(g, at, how)
 			if fields == nil {
-				return edit{m.Ref, what, nil}
+				return edit{at.Ref, what, nil}
 			}
-			if to, err := e.crds.store(fields); err == nil && (e.in[to.Ref] == nil || to.text != m.text) {
-				if e.in[to.Ref] != nil { // as the API server counts
-					fields["metadata"].(map[string]any)["generation"] = int64(2)
-					to.setGeneration(2)
+			if to, err := e.crds.store(fields); err == nil && to.text != at.text {
+				if to.object != nil && e.in[to.Ref] != nil {
+					to.object.SetGeneration(2)
 				}
 				return edit{to.Ref, what, to}
 			}
 		}
-	}
-}
-
-func (m *manifest) setGeneration(n int64) {
-	if m.object != nil {
-		m.object.SetGeneration(n)
 	}
 }
 
@@ -130,7 +142,7 @@ func (e *editor) borrow(g generator, s *structuralschema.Structural, path string
 }
 
 // change returns the fields of an object after an edit, nil = it is deleted.
-func (e *editor) change(g generator, m *manifest, how int) (fields map[string]any, what string) {
+func (e *editor) change(g generator, m site, how int) (fields map[string]any, what string) {
 	d, u := e.crds[m.Kind], unstructured.Unstructured{Object: m.copy()}
 	switch {
 	case how == 0 || d == nil && g.chance(50):
@@ -140,13 +152,13 @@ func (e *editor) change(g generator, m *manifest, how int) (fields map[string]an
 	case how == 1:
 		setCreated(u.Object, founded.AddDate(1, 0, 0))
 		return u.Object, "created again"
-	case how > 5 || m.Namespace == "":
-		return u.Object, mutate(g, d, u.Object)
+	case how > 4 || m.Namespace == "":
+		return u.Object, mutate(g, d.places(u.Object)[m.index])
 	}
 	u.SetName("other")
 	setCreated(u.Object, founded.Add(pick(g, []time.Duration{-time.Hour, 1000 * time.Hour, 1000 * time.Hour})))
-	if how > 3 {
-		return u.Object, "a copy, " + mutate(g, d, u.Object)
+	if how > 2 {
+		return u.Object, "a copy, " + mutate(g, d.places(u.Object)[m.index])
 	}
 	d = e.crds[pick(g, slices.DeleteFunc(slices.Sorted(maps.Keys(e.crds)),
 		func(kind string) bool { return kind == "GatewayClass" }))]
@@ -174,12 +186,11 @@ func corrupt(g generator, fields map[string]any) string {
 }
 
 // mutate changes one place of an object.
-func mutate(g generator, d *definition, fields map[string]any) string {
-	p := pick(g, d.places(fields))
+func mutate(g generator, p place) string {
 	switch v := p.value.(type) {
 	case nil:
 	case string:
-		if g.chance(40) {
+		if g.chance(60) {
 			p.set(mistype(g, v))
 			return "mistyped " + p.path
 		}
@@ -199,11 +210,13 @@ func mutate(g generator, d *definition, fields map[string]any) string {
 
 func mistype(g generator, text string) string {
 	at := g.IntN(len(text) + 1)
-	switch g.IntN(4) {
+	switch g.IntN(5) {
 	case 0:
 		return strings.ToLower(text[:at]) + strings.ToUpper(text[at:])
 	case 1:
 		return text[:at] + text[min(at+1, len(text)):]
+	case 2, 3:
+		return text[:at] + string(pick(g, []byte(`()[]{}*+?\/.:-_%# `))) + text[at:]
 	}
 	return strings.ToValidUTF8(text[:at]+pick(g, odd)+text[at:], "")
 }
