@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -81,6 +82,7 @@ func namesOf(s *structuralschema.Structural, path string) []string {
 func newEditor(c channel, in installation) *editor {
 	e := &editor{crds: c, in: in, objects: in.sorted(), seen: map[string][]any{}}
 	filled, all := map[string][]site{}, map[string][]site{}
+	values := map[string]map[string]bool{} // a field that has several values matters more
 	for _, m := range e.objects {
 		if c[m.Kind] == nil {
 			continue
@@ -90,16 +92,20 @@ func newEditor(c channel, in installation) *editor {
 			if all[field] = append(all[field], site{m, i}); p.value == nil {
 				continue
 			}
-			filled[field] = append(filled[field], site{m, i})
+			if filled[field] = append(filled[field], site{m, i}); values[field] == nil {
+				values[field] = map[string]bool{}
+			}
+			if p.schema.Type != "object" && p.schema.Type != "array" || len(values[field]) == 0 {
+				values[field][fmt.Sprint(p.value)] = true
+			}
 			for _, name := range namesOf(p.schema, p.path) {
 				e.seen[name] = append(e.seen[name], p.value)
 			}
 		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(all)) {
-		if e.all = append(e.all, all[field]); filled[field] != nil {
-			e.filled = append(e.filled, filled[field])
-		}
+		e.all = append(e.all, all[field])
+		e.filled = append(e.filled, slices.Repeat([][]site{filled[field]}, min(len(values[field]), 4))...)
 	}
 	return e
 }
@@ -108,7 +114,7 @@ func newEditor(c channel, in installation) *editor {
 func (e *editor) next(g generator) edit {
 	g.instead = func(s *structuralschema.Structural, path string) any { return e.borrow(g, s, path) }
 	for {
-		how, at := g.IntN(20), pick(g, pick(g, pick(g, [][][]site{e.filled, e.all})))
+		how, at := g.IntN(20), pick(g, pick(g, pick(g, [][][]site{e.filled, e.filled, e.all})))
 		if how < 2 {
 			at.manifest = pick(g, e.objects)
 		}
@@ -117,7 +123,7 @@ func (e *editor) next(g generator) edit {
 			if fields == nil {
 				return edit{at.Ref, what, nil}
 			}
-			if to, err := e.crds.store(fields); err == nil && to.text != at.text {
+			if to := e.storeOrRepair(fields); to != nil && to.text != at.text {
 				if to.object != nil && e.in[to.Ref] != nil {
 					to.object.SetGeneration(2)
 				}
@@ -126,6 +132,29 @@ func (e *editor) next(g generator) edit {
 		}
 	}
 }
+
+// storeOrRepair returns the manifest of an object, nil = it is invalid. If the API server says that a field must not be
+// there, as tls with the protocol HTTP, it removes that field, as the author would.
+func (e *editor) storeOrRepair(fields map[string]any) *manifest {
+	m, err := e.crds.store(fields)
+	surplus := mustBeAbsent.FindStringSubmatch(fmt.Sprint(err))
+	if surplus == nil {
+		return m
+	}
+	d := e.crds[fields["kind"].(string)]
+	for i, p := range d.places(fields) {
+		if p.value != nil && strings.HasSuffix(p.path, "/"+surplus[1]) {
+			without := runtime.DeepCopyJSON(fields)
+			d.places(without)[i].remove()
+			if m, err = e.crds.store(without); err == nil {
+				return m
+			}
+		}
+	}
+	return nil
+}
+
+var mustBeAbsent = regexp.MustCompile(`(\w+) must (?:not be|be nil)`)
 
 // borrow often returns a value that the installation has in a similar place, which makes references and conflicts, and
 // sometimes an integer that only the schema limits.
@@ -190,7 +219,7 @@ func mutate(g generator, p place) string {
 	switch v := p.value.(type) {
 	case nil:
 	case string:
-		if g.chance(60) {
+		if g.chance(40) {
 			p.set(mistype(g, v))
 			return "mistyped " + p.path
 		}
