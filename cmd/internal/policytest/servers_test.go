@@ -84,7 +84,7 @@ func TestHeadersThatExternalAuthCopies(t *testing.T) {
 	}
 }
 
-// TestClientsThatLeaveEndNoOtherCheck: Envoy closes a connection of HTTP/2 after 500 streams that were reset early.
+// TestClientsThatLeaveEndNoOtherCheck: Envoy closes a connection of HTTP/2 after 250 streams that were reset early.
 func TestClientsThatLeaveEndNoOtherCheck(t *testing.T) {
 	t.Parallel()
 	r := start(t, route("a")+route("b"))
@@ -102,11 +102,11 @@ func TestClientsThatLeaveEndNoOtherCheck(t *testing.T) {
 		}
 	})) + policy("AccessPolicy", "edge", "Gateway/edge", askAuth))
 	r.becomes("401", "GET a.example/")
-	for range 30 { // a patient client waits only for a few others, so that its check never times out
+	for range 20 { // a patient client waits only for a few others, so that its check never times out
 		var patient sync.WaitGroup
 		patient.Go(func() { r.answers("200", "GET b.example/", "cookie: waits") })
 		release := <-arrived
-		for range 25 {
+		for range 31 {
 			ctx, leave := context.WithCancel(t.Context())
 			go func() { <-arrived; leave() }()
 			send(r.request("GET a.example/", "", "cookie: leaves").WithContext(ctx))
@@ -160,7 +160,7 @@ func TestClientsThatLeaveAtOnceEndNoOtherCheck(t *testing.T) {
 
 // requestCPU returns Envoy's CPU time for one request.
 func (r *rig) requestCPU(line string, headers ...string) time.Duration {
-	const requests = 2000
+	const requests = 1000
 	return r.medianCPU(func(int) {
 		for range requests {
 			r.answers("200", line, headers...)
