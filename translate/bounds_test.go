@@ -23,7 +23,9 @@ import (
 // boundedSpecs are specs that together set every number, quantity and duration of our CRDs to a valid value.
 var boundedSpecs = map[string][]string{
 	"AccessPolicy": {targetsR + `, rateLimits: [{requests: 1, per: Second}],
-  authentication: {forward: {backendRef: {name: late, port: 80}}}`},
+  authentication: {forward: {backendRef: {name: late, port: 80}}}`,
+		targetsR + `, authentication: {oidc: {issuer: "https://id.example", clientID: c, secretRef: {name: s},
+  sessionLifetime: 1h}}`},
 	"TrafficPolicy": {targetsR + `, maxRequestBody: 1Mi, streamIdleTimeout: 1s, errorPages: [{codes: [500], body: x}],
   connectTimeout: 1s, connectionIdleTimeout: 1s, tcpKeepalive: {idle: 1s, interval: 1s, probes: 1},
   healthCheck: {type: HTTP, statuses: [200], interval: 1s, timeout: 1s, healthyThreshold: 1, unhealthyThreshold: 1},

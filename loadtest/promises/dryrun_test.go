@@ -89,14 +89,15 @@ func TestDryRunsChangeNothing(t *testing.T) {
 	long(t)
 	east, s, home := apiserver.Start(t), newServing(t), t.TempDir()
 	personWith(t, map[string]*apiserver.Server{"east": east})
-	saveIn(t, home, "all.yaml", strings.ReplaceAll(base, "PORT", "8080")+route("default", "r", "/first"))
+	gateway := strings.ReplaceAll(base, "PORT", "8080") + "---\n"
+	saveIn(t, home, "all.yaml", gateway+route("default", "r", "/first"))
 	s.flags["cluster"] = "name=home,dir=" + home + ",status-dir=" + home + "-status"
 	s.begin()
 	s.up()
 	s.does("is a member cluster", "cluster", "add", "admin@east", "--yes", "--namespaces", "default")
-	s.says("HTTPRoute", "history", "httproute/r")
-	saveIn(t, home, "all.yaml", strings.ReplaceAll(base, "PORT", "8080")+route("default", "r", "/second"))
-	s.says("/second", "history", "httproute/r")
+	s.says(`"name": "r"`, "history", "httproute/r", "-o", "json")
+	saveIn(t, home, "all.yaml", gateway+route("default", "r", "/second"))
+	s.says("/second", "history", "httproute/r", "-o", "json")
 	var v api.View
 	s.read("/v1/view", &v)
 	self, untried := v.Leader, s.actions()
