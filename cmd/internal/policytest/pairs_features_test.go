@@ -291,10 +291,10 @@ var trafficFeatures = []*pairFeature{
 
 func (tr *trial) switches(protocol string) func() {
 	upgrade := func(p probe) probe { return p.with("connection: Upgrade", "upgrade: "+protocol) }
-	tr.disguises = append(tr.disguises, upgrade)
 	return tr.ifForwarded(func() {
 		x := tr.send(upgrade(tr.base))
 		expect(x.StatusCode == http.StatusSwitchingProtocols && x.body == pairText, "a switch to "+protocol, x)
+		tr.disguises = append(tr.disguises, upgrade)
 	})
 }
 

@@ -331,7 +331,9 @@ func (tr *trial) runJobs(r *pairResult, complaints string) {
 	r.job = "all"
 	for _, disguise := range tr.disguises {
 		for _, p := range tr.refused {
-			tr.staysOut(disguise(p))
+			if p.body == "" { // upgrades and preflights have none
+				tr.staysOut(disguise(p))
+			}
 		}
 	}
 	for _, id := range tr.refusals {
