@@ -164,7 +164,7 @@ func withdrawnGrant(i incident) {
 func rejectedWithGrant(i incident) {
 	i.grant()
 	i.to("pay/pay")
-	i.write("pay/pay", "{type: PathPrefix, value: /rejected}", `{type: RegularExpression, value: "/[a-z]{1,200}"}`)
+	i.write("a", "{type: PathPrefix, value: /rejected}", `{type: RegularExpression, value: "/[a-z]{1,200}"}`)
 	i.says("the previous version is still served", "status")
 	i.reaches("pay")
 	i.remove("allow.yaml")
