@@ -32,8 +32,8 @@ type RegisterRequest struct {
 	XDS          string   `json:"xds,omitempty"` // where its Envoys reach the group; "" = as before, or the default
 	Certificates string   `json:"certificates,omitempty"`
 	Addresses    []string `json:"addresses,omitempty"`
-	// Scope is the part of the cluster that is used, for which the credentials have rights. A request without it keeps the
-	// scope of a registered cluster, so it is sent even if it is empty.
+	// Scope is the part of the cluster that is used, for which the credentials have rights. A request without it keeps
+	// the scope of a registered cluster, so it is sent even if it is empty.
 	Scope scope.Scope `json:"scope"`
 	// EdgeXDS and EdgeAuthority are set if a new cluster has edge replicas from an earlier group, which its Envoys keep
 	// using. EdgeXDS is where the Envoys reach them, and EdgeAuthority the PEM certificate of the CA that signs theirs.

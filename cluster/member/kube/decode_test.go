@@ -232,3 +232,35 @@ func TestUnreadableObjects(t *testing.T) {
 		t.Errorf("the problems still name %q", named())
 	}
 }
+
+// TestBoundsAreEnforced: an API server accepts the rules of our CRDs, and refuses what the Go types could not hold.
+func TestBoundsAreEnforced(t *testing.T) {
+	t.Parallel()
+	s := apiserver.Start(t)
+	const target = `"targetRefs": [{"group": "", "kind": "Service", "name": "s"}], `
+	for _, c := range []struct {
+		kind, spec string
+		good, bad  []string
+	}{
+		{"TrafficPolicy", target + `"maxRequestBody": %s`, []string{`0`, `"10Mi"`, `"1.5e3"`},
+			[]string{`-1`, `"1e1.5"`, `"1e-999999999"`}},
+		{"TrafficPolicy", target + `"circuitBreaker": {"maxRequests": %s}`, []string{`2147483647`},
+			[]string{`4294967295`}},
+		{"RouteFilter", `"cors": {"maxAge": %s}`, []string{`2147483647`}, []string{`4294967295`}},
+		{"EnvoyFleet", `"resources": {"limits": {"cpu": %s}}`, []string{`2`, `"100m"`},
+			[]string{`-1`, `"1e999999999"`}},
+	} {
+		k := kindOf(c.kind)
+		crd, _ := deploy.CRDs.ReadFile("crds/" + k.group + "_" + k.resource + ".yaml")
+		s.Apply("/apis/"+crdGroup+"/v1/customresourcedefinitions/"+k.definition(), string(crd))
+		path := "/apis/fleetgate.io/v1alpha1/namespaces/default/" + k.resource
+		s.WaitFor(c.kind, func() bool { return s.Do("GET", path, "", "", nil) == nil })
+		for _, value := range slices.Concat(c.good, c.bad) {
+			err := s.Do("POST", path+"?dryRun=All", "application/json", fmt.Sprintf(`{"kind": %q,
+				"apiVersion": "fleetgate.io/v1alpha1", "metadata": {"name": "a"}, "spec": {`+c.spec+"}}", c.kind, value), nil)
+			if (err == nil) != slices.Contains(c.good, value) {
+				t.Errorf("%s with %s: %v", c.spec, value, err)
+			}
+		}
+	}
+}

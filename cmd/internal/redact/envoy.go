@@ -62,8 +62,8 @@ func hide(m protoreflect.Message, all bool) (err error) {
 	return err
 }
 
-// hidePacked is like hide, for an Any. An empty one enables a filter as it is. One that cannot be read is removed whole,
-// so that the rest of its resource can still be shown.
+// hidePacked is like hide, for an Any. An empty one enables a filter as it is. One that cannot be read is removed
+// whole, so that the rest of its resource can still be shown.
 func hidePacked(packed *anypb.Any, all bool) (err error) {
 	if packed.TypeUrl == "" && len(packed.Value) == 0 {
 		return nil

@@ -89,7 +89,8 @@ func TestRedirectIsShownAndTheQueryOfKeysIsNot(t *testing.T) {
 {kind: AccessPolicy, metadata: {namespace: a, name: p},
   spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: g}], authentication: {jwt: {
     issuer: "https://id.example", audiences: [a], keys: {url: "https://id.example/keys?v=1&code=s3cr3t"}}}}}`)
-	if strings.Contains(got, "s3cr3t") || !strings.Contains(got, "remoteJwks") || !strings.Contains(got, "schemeRedirect") {
+	if strings.Contains(got, "s3cr3t") || !strings.Contains(got, "remoteJwks") ||
+		!strings.Contains(got, "schemeRedirect") {
 		t.Errorf("the configuration is %s", got)
 	}
 }

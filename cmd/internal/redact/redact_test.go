@@ -17,7 +17,7 @@ func TestTextRemovesSecretsAndKeepsJSONValid(t *testing.T) {
 		"bob:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=":                                    "bob:[redacted]",
 		"redis://user:p@ss@db:6379/0":                                              "redis://[redacted]@db:6379/0",
 		"/k?access_token=abc&v=1":                                                  "/k?access_token=[redacted]&v=1",
-		"get https://id.example/keys?v=1&code=abc failed":                          "get https://id.example/keys?[redacted] failed",
+		"get https://a.b/keys?v=1&code=abc failed":                                 "get https://a.b/keys?[redacted] failed",
 		"a bearer token is required; Basic authentication of a@b failed":           "",
 		"image registry.example/fleetgate@sha256:0123 at https://[::1]:6443/":      "",
 	} {

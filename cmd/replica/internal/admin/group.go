@@ -38,7 +38,8 @@ func OnLeader[Q, A any](member Membership, call string) func(context.Context, Q)
 		case errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached):
 			return answer, Errorf(http.StatusServiceUnavailable, "%w", err)
 		case err != nil && group.IsDryRun(ctx) && strings.Contains(err.Error(), "has no handler"):
-			return answer, Errorf(http.StatusConflict, "the leader runs an earlier release, which has no dry run: %w", err)
+			return answer, Errorf(http.StatusConflict, "the leader runs an earlier release, which has no dry run: %w",
+				err)
 		case err != nil:
 			return answer, Errorf(http.StatusConflict, "%w", err)
 		}

@@ -24,7 +24,8 @@ func TestOnlyWhatTheTableKnowsIsObeyed(t *testing.T) {
 		Endpoint{Route: "POST /v1/drain", Requires: []string{"replica", "drained"},
 			Handler: Change(func(ctx context.Context, _ api.DrainRequest) (None, error) { return act(ctx) }, Drained)},
 		Endpoint{Route: "POST /v1/edge",
-			Handler: Change(func(ctx context.Context, _ api.EdgeRequest) (None, error) { return act(ctx) }, EdgeRequested)},
+			Handler: Change(func(ctx context.Context, _ api.EdgeRequest) (None, error) { return act(ctx) },
+				EdgeRequested)},
 		Endpoint{Route: "POST /v1/preview",
 			Handler: Inquiry(func(ctx context.Context, _ api.RollbackRequest) (None, error) { return act(ctx) })})
 	drain := func(more string) string { return `{"replica": "a", "drained": false` + more + "}" }
