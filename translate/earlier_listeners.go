@@ -87,7 +87,9 @@ func (r *revocation) gateway(g *record.Gateway) {
 	}
 	for _, p := range append([]record.PortValidation{{Clients: g.Frontend.Default}}, g.Frontend.PerPort...) {
 		if c := p.Clients; c != nil {
-			c.Trust = slices.DeleteFunc(c.Trust, func(k record.Key) bool { return r.forbids(r.owner.Kind, k, &c.Problems) })
+			c.Trust = slices.DeleteFunc(c.Trust, func(k record.Key) bool {
+				return r.forbids(r.owner.Kind, k, &c.Problems)
+			})
 		}
 	}
 }

@@ -65,7 +65,9 @@ func TestEarlierListenersLoseTheirGrants(t *testing.T) {
 	revoked, cases := map[record.Kind]bool{}, objectsOfCases(t)
 	cases["shared certificates"] = parseObjects(t, sharedCertificates)
 	for file, all := range cases {
-		ungranted := slices.DeleteFunc(slices.Clone(all), func(e event.Event) bool { return e.Kind == "ReferenceGrant" })
+		ungranted := slices.DeleteFunc(slices.Clone(all), func(e event.Event) bool {
+			return e.Kind == "ReferenceGrant"
+		})
 		with, without := New(testConfig()), New(testConfig())
 		with.Apply(all)
 		without.Apply(ungranted)

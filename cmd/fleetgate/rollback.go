@@ -30,8 +30,10 @@ func newRollbackCommand(a *replicaClient) *cobra.Command {
 			"name one with --cluster, or an index with --to, which counts for all of them.\n\n" +
 			"The earlier version uses the Services and ReferenceGrants of today. It is refused if requests would fail\n" +
 			"with it that do not fail now. It is also refused if requests would lose protection, and so is --undo.\n" +
-			"The route itself is not touched, so GitOps tools stay in sync. The rollback ends when the route changes,\n" +
-			"after --for, or with --undo. Meanwhile, the route's condition fleetgate.io/Programmed is False, with the\n" +
+			"The route itself is not touched, so GitOps tools stay in sync. " +
+			"The rollback ends when the route changes,\n" +
+			"after --for, or with --undo. Meanwhile, the route's condition " +
+			"fleetgate.io/Programmed is False, with the\n" +
 			"reason RolledBack.",
 		Example: "  fleetgate rollback httproute/checkout -n shop --reason INC-311\n" +
 			"  fleetgate rollback httproute/checkout -n shop --to 48190 --for 2h\n" +

@@ -580,8 +580,8 @@ spec:
                         type: object
                       sessionLifetime:
                         description: |-
-                          sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default is
-                          24h.
+                          sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default
+                          is 24h.
                         maxLength: 28
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string

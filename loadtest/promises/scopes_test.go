@@ -193,7 +193,8 @@ func TestGatewayShrinks(t *testing.T) {
 		r.save(name+".yaml", hosts(name, 1))
 		r.waitLive("default", name+"-0", 1, soon)
 		r.nothingDrains()
-		if a, b := stat("gw-1", "listener_in_place_updated"), stat("gw-2", "listener_in_place_updated"); a != 0 || b != 1 {
+		a, b := stat("gw-1", "listener_in_place_updated"), stat("gw-2", "listener_in_place_updated")
+		if a != 0 || b != 1 {
 			t.Errorf("%s: the Envoys have updated their listeners %d and %d times, want 0 and 1", name, a, b)
 		}
 	}

@@ -75,7 +75,8 @@ func withLowThresholds(records []Change) *State {
 // steadyTenants writes a Gateway, and tenants of each protocol that never change.
 func steadyTenants(w *world, behindProxies bool) []Change {
 	gw, secret := gatewayKey("infra", "gw"), tenantSecret(0)
-	g := gatewayRecord(gw, "one", httpListener("steady-http", "", 80), httpsListener("steady-all", "*.org", 443, secret))
+	g := gatewayRecord(gw, "one", httpListener("steady-http", "", 80),
+		httpsListener("steady-all", "*.org", 443, secret))
 	g.AllowedListeners, g.Level = &record.Allowed{From: "All"}, format.Newest
 	if g.Infrastructure = (&record.Infrastructure{Edge: &record.Edge{HTTP3: &record.HTTP3{}}}); behindProxies {
 		g.Infrastructure.Edge.TrustedRanges = halfOfAll
@@ -116,10 +117,12 @@ func resize(r *rand.Rand, w *world, grow bool) Change {
 			httpsListener("l", host, 443, tenantSecret(0)), httpListener("l", host, 80), passthrough("l", host)))
 	}
 	k, backend := routeKey("a", name), serviceKey("a", "s1")
-	route := routeRecord(k, pick(r, []string{name + ".org"}, []string{name + ".org"}, []string{"*." + name + ".org"}, nil),
+	hostnames := pick(r, []string{name + ".org"}, []string{name + ".org"}, []string{"*." + name + ".org"}, nil)
+	route := routeRecord(k, hostnames,
 		[]record.Parent{parentOf(gatewayKey("infra", "gw"))}, rule(w.t, k, 0, backend, "prefix /"+name))
 	if len(route.Hostnames) == 0 && r.IntN(4) == 0 { // more than scoped routes are worthwhile for
-		route.Rules = []record.Rule{rule(w.t, k, 0, backend, slices.Repeat([]string{"exact /" + name}, 3*maxCopied/2)...)}
+		route.Rules = []record.Rule{rule(w.t, k, 0, backend,
+			slices.Repeat([]string{"exact /" + name}, 3*maxCopied/2)...)}
 	}
 	if r.IntN(5) == 0 {
 		route.Policies = []record.Attached{{Policy: record.Object{Kind: record.TrafficPolicy, Name: name}}}

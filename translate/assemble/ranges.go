@@ -11,8 +11,8 @@ import (
 )
 
 // The address lists of TLS streams are part of their port's Envoy listener (see envoy.Refused), once for each hostname,
-// and Envoy processes all of them whenever any tenant of the port comes or goes. So each namespace but the Gateway's has
-// a budget on each port. Its streams beyond that are closed, the newest first.
+// and Envoy processes all of them whenever any tenant of the port comes or goes. So each namespace but the Gateway's
+// has a budget on each port. Its streams beyond that are closed, the newest first.
 
 // maxRanges is that budget, as counted by rangesOf. It has room for the longest list of IPv4 addresses.
 const maxRanges = 10_000

@@ -73,7 +73,8 @@ func TestLongAddressListsCloseOnlyTheirNamespace(t *testing.T) {
 		for i, c := range routes {
 			status, _ := s.RouteStatus(c.Key)
 			n, closed := ranges[fmt.Sprintf("h0.r%d.%s.org", i, c.Key.Namespace)], i == 1 && level > 0
-			if (n == everything) != closed || (status.Parents[0].Closed != "") != closed || s.ExceedsRanges(c.Key) != (i == 1) {
+			if (n == everything) != closed || (status.Parents[0].Closed != "") != closed ||
+				s.ExceedsRanges(c.Key) != (i == 1) {
 				t.Errorf("level %d: route %d refuses %d ranges, and says %q", level, i, n, status.Parents[0].Closed)
 			}
 		}

@@ -36,8 +36,8 @@ type OIDC struct {
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^/([A-Za-z0-9._~-]+/?)*$`
 	AfterLogoutPath string `json:"afterLogoutPath,omitempty"`
-	// sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default is
-	// 24h.
+	// sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default
+	// is 24h.
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('5m') && duration(self) <= duration('720h')",message="must be between 5m and 720h"
 	SessionLifetime BackendDuration `json:"sessionLifetime,omitempty"`
 	// claimHeaders pass claims of the user on to the backend.

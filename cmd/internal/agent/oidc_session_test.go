@@ -32,7 +32,8 @@ func startForgetfulProvider(t *testing.T, now *time.Time, info *atomic.Value) *o
 	}))
 	t.Cleanup(server.Close)
 	return &oidcClient{Client: login.Client{Issuer: server.URL}, http: server.Client(),
-		providers: &providers{log: slog.New(slog.DiscardHandler), loopback: true, now: func() time.Time { return *now }}}
+		providers: &providers{log: slog.New(slog.DiscardHandler), loopback: true,
+			now: func() time.Time { return *now }}}
 }
 
 func TestRefreshWithoutIDToken(t *testing.T) {

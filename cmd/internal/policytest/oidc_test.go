@@ -148,7 +148,8 @@ func TestOIDCRefreshAndLogout(t *testing.T) {
 // TestOIDCSessionEndsAfterLogin checks that refreshes do not prolong a session beyond its lifetime, be it the default.
 func TestOIDCSessionEndsAfterLogin(t *testing.T) {
 	t.Parallel()
-	for field, lifetime := range map[string]time.Duration{"": 24 * time.Hour, "sessionLifetime: 30m": 30 * time.Minute} {
+	lifetimes := map[string]time.Duration{"": 24 * time.Hour, "sessionLifetime: 30m": 30 * time.Minute}
+	for field, lifetime := range lifetimes {
 		p := startIdentityProvider(t)
 		r := start(t, p.objects()+route("a")+policy("AccessPolicy", "a", "HTTPRoute/a", p.login(refreshing+field)),
 			providerAgent(&p.ahead, nil))

@@ -60,8 +60,8 @@ type door struct {
 const (
 	needsPassword = "authentication: {basic: {secretRef: {name: users}}}"
 	asksForward   = "authentication: {forward: {backendRef: {name: nginx-service, port: 8080}, path: %s}}"
-	asksExternal  = "{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: nginx-service, port: 8080}, " +
-		"http: {%s}}}"
+	asksExternal  = "{type: ExternalAuth, externalAuth: {protocol: HTTP, " +
+		"backendRef: {name: nginx-service, port: 8080}, http: {%s}}}"
 )
 
 var doors = []door{

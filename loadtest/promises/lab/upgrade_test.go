@@ -194,7 +194,8 @@ func (u *upgrade) allWellBut(word string) {
 		s = api.Status{}
 		return json.NewDecoder(strings.NewReader(out)).Decode(&s) == nil && s.Replicas.Good == 3 &&
 			!slices.ContainsFunc(s.Findings, func(f string) bool {
-				return !strings.Contains(f, word) && !strings.Contains(f, "vault") && !strings.Contains(f, "format level")
+				return !strings.Contains(f, word) && !strings.Contains(f, "vault") &&
+					!strings.Contains(f, "format level")
 			})
 	})
 }

@@ -22,10 +22,12 @@ func TestTenantsOfTLSPortsAreNamed(t *testing.T) {
   infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: quic}},
   allowedListeners: {namespaces: {from: All}}, listeners: [{name: http, protocol: HTTP, port: 80}]}`,
 		standard + `, kind: ListenerSet, metadata: {name: db, namespace: shop}, spec: {
-  parentRef: {name: gw, namespace: default}, listeners: [{name: tls, protocol: TLS, port: 443, tls: {mode: Passthrough}}]}`}
+  parentRef: {name: gw, namespace: default},
+  listeners: [{name: tls, protocol: TLS, port: 443, tls: {mode: Passthrough}}]}`}
 	for _, name := range []string{"first", "second"} {
 		manifests = append(manifests, fmt.Sprintf(`%s, kind: TLSRoute, metadata: {name: %s, namespace: shop}, spec: {
-  parentRefs: [{kind: ListenerSet, name: db}], hostnames: [%[2]s.example], rules: [{backendRefs: [{name: db, port: 1}]}]}`,
+  parentRefs: [{kind: ListenerSet, name: db}], hostnames: [%[2]s.example],
+  rules: [{backendRefs: [{name: db, port: 1}]}]}`,
 			standard, name), fmt.Sprintf(`apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy,
   metadata: {name: %s, namespace: shop}, spec: {addresses: {allow: [%s]},
   targetRefs: [{group: gateway.networking.k8s.io, kind: TLSRoute, name: %[1]s}]}`, name, strings.Join(addresses, ", ")))

@@ -212,7 +212,8 @@ func (h *history) triesRollback() {
 		}
 		for request, passes := range h.verdicts("HTTPRoute default/app,") {
 			if passed, known := h.untilDeletion[request]; passes && known && !passed {
-				h.Fatalf("%s was refused until the deletion, and passes after\n%s", request, strings.Join(h.steps, "\n"))
+				h.Fatalf("%s was refused until the deletion, and passes after\n%s", request,
+					strings.Join(h.steps, "\n"))
 			}
 		}
 		h.untilDeletion = nil
@@ -252,7 +253,8 @@ var strangers = func() (out []explain.Probe) {
 		for _, path := range []string{"/", "/a", "/a/x", "/a/b", "/a/b/x", "/a/7", "/c"} {
 			for n := range 8 {
 				p := explain.Probe{Method: []string{"GET", "POST"}[n&1], From: netip.MustParseAddr("198.51.100.1"),
-					URL:    &url.URL{Scheme: "http", Host: host, Path: path, RawQuery: []string{"", "debug=on"}[n>>1&1]},
+					URL: &url.URL{Scheme: "http", Host: host, Path: path,
+						RawQuery: []string{"", "debug=on"}[n>>1&1]},
 					Header: [][]string{nil, {"x-team: blue"}}[n>>2]}
 				out = append(out, p)
 			}
