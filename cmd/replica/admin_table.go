@@ -136,6 +136,8 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			About:   "Sets the log level of one replica, or of all.",
 			Handler: admin.Change(levels.Set, admin.LogLevelSet)},
 		{Route: "GET /v1/keys", Needs: admin.Operate, About: "The group's [keys](keys.md), and how far a rotation is.",
+			Parameters: admin.Parameters{{Name: "index", Type: admin.Integer,
+				About: "has no effect, because the leader answers"}},
 			Handler: admin.Get(func(ctx context.Context) ([]api.Key, error) {
 				return admin.OnLeader[admin.None, []api.Key](r.membership, listKeysCall)(ctx, admin.None{})
 			})},

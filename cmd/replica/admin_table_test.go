@@ -118,3 +118,30 @@ func TestWebPagesReachNoEndpoint(t *testing.T) {
 		}
 	}
 }
+
+// TestQueriesOfReleasesAreAccepted has each parameter that a released command line or console sends.
+func TestQueriesOfReleasesAreAccepted(t *testing.T) {
+	table := theTable()
+	for i := range table {
+		table[i].Handler = admin.Raw("text/plain", http.HandlerFunc(admin.Alive))
+	}
+	port := admin.NewServer(nil, slog.Default())
+	port.Open(table, nil)
+	const object = "namespace=a&kind=HTTPRoute&name=a"
+	for _, request := range []string{
+		"GET /v1/view?only=none&cluster=a&namespace=a&name=a&selector=a&continue=a&omitlive=true&specs=true&" +
+			"fresh=true&limit=1",
+		"GET /v1/history?cluster=a&host=a&since=2026-12-24T18:00:00Z&limit=1&continue=1&actions=true&" + object,
+		"GET /v1/explain?url=a&method=&header=a&header=b&cluster=a&namespace=a&gateway=a&from=a&index=1",
+		"GET /v1/config?fleet=a&type=&name=&brief=false&index=1", "GET /v1/drift?&index=1&" + object,
+		"GET /v1/graph?cluster=a&" + object, "GET /v1/keys?&index=1", "GET /v1/overview?cluster=a",
+		"GET /v1/search?q=a", "POST /v1/plan?index=1", "GET /debug/pprof/heap?debug=1",
+	} {
+		method, page, _ := strings.Cut(request, " ")
+		w := httptest.NewRecorder()
+		port.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, "http://localhost"+page, nil))
+		if w.Code != http.StatusOK {
+			t.Errorf("%s: %d %s", request, w.Code, w.Body)
+		}
+	}
+}
