@@ -83,9 +83,9 @@ func typeOf(field crdv1.JSONSchemaProps) string {
 	case field.AdditionalProperties != nil:
 		return "map of " + typeOf(*field.AdditionalProperties.Schema)
 	case field.Minimum != nil && field.Maximum != nil:
-		return fmt.Sprintf("%s, %v to %v", field.Type, *field.Minimum, *field.Maximum)
+		return fmt.Sprintf("%s, %.0f to %.0f", field.Type, *field.Minimum, *field.Maximum)
 	case field.Minimum != nil:
-		return fmt.Sprintf("%s, at least %v", field.Type, *field.Minimum)
+		return fmt.Sprintf("%s, at least %.0f", field.Type, *field.Minimum)
 	}
 	return field.Type
 }

@@ -60,14 +60,7 @@ func claimsOf(r record.Route) (out []record.Rule) {
 		return nil
 	}
 	for _, rule := range r.Rules {
-		closed := record.Rule{Name: rule.Name}
-		for i := range rule.Matches {
-			m := restrict.Close(&rule.Matches[i])
-			if !slices.ContainsFunc(closed.Matches, func(c record.Match) bool { return c.Sort == m.Sort }) {
-				closed.Matches = append(closed.Matches, m)
-			}
-		}
-		out = append(out, closed)
+		out = append(out, record.Rule{Name: rule.Name, Matches: restrict.CloseAll(rule.Matches)})
 	}
 	return out
 }

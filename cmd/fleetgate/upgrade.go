@@ -41,7 +41,7 @@ func newUpgradeStatus(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		changes, err := a.changesOfFinish(cmd.Context(), f)
+		changes, err := a.changesOfFinish(cmd.Context(), f, true)
 		if err != nil {
 			return err
 		}
@@ -86,7 +86,7 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		changes, err := a.changesOfFinish(cmd.Context(), f)
+		changes, err := a.changesOfFinish(cmd.Context(), f, q.Force)
 		if err != nil {
 			return err
 		}

@@ -17,7 +17,8 @@ const searchTimeout = time.Minute
 
 // errCannotName means that the replicas do not know the changes of this release.
 var errCannotName = errors.New("the objects that this release answers differently can be named once all replicas " +
-	"run it: run fleetgate check again then. None of that changes before fleetgate upgrade finish")
+	"run it: run fleetgate check again then. " +
+	"Those changes wait for fleetgate upgrade finish; the manual lists the ones that come at once")
 
 // comingChanges returns what finishing the upgrade changes for the objects of all member clusters.
 func (a *replicaClient) comingChanges(ctx context.Context, f *api.Format,
@@ -38,13 +39,13 @@ func (a *replicaClient) comingChanges(ctx context.Context, f *api.Format,
 }
 
 // changesOfFinish is like comingChanges, for the upgrade that the replicas are in. Replicas that cannot name the
-// objects cause only a notice.
-func (a *replicaClient) changesOfFinish(ctx context.Context, f api.Format) ([]api.ComingChange, error) {
+// objects cause only a notice, and so does any other failure if optional is set.
+func (a *replicaClient) changesOfFinish(ctx context.Context, f api.Format, optional bool) ([]api.ComingChange, error) {
 	if f.Level >= f.Target {
 		return nil, nil
 	}
 	changes, err := a.comingChanges(ctx, &f, searchTimeout)
-	if errors.Is(err, errCannotName) {
+	if errors.Is(err, errCannotName) || err != nil && optional {
 		a.notice("%v", err)
 		return nil, nil
 	}

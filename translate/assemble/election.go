@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -11,8 +12,8 @@ import (
 )
 
 // A port speaks one protocol. The Gateway API gives it to the first listener, so on a port that only ListenerSets use,
-// one mistake of the oldest would take all others off it. Such a port therefore elects its protocol: the customary one
-// of its number, or else the one that most namespaces use. Only between single namespaces does the oldest win.
+// one mistake of the oldest would take all others off it. Such a port therefore elects its protocol: the one that most
+// namespaces use. In a tie, it is the customary one of the port's number, or else that of the oldest.
 
 // customary maps ports to the kind of listener that clients expect there.
 var customary = map[int32]string{80: protocolHTTP, 443: protocolTLS, 8443: protocolTLS}
@@ -46,20 +47,21 @@ func (b *ballot) count(l *listener, more int) {
 }
 
 // winner returns the kind that is elected for a port, "" = that of the first listener.
-func (b *ballot) winner(port int32) (kind string) {
+func (b *ballot) winner(port int32) string {
 	if b.own > 0 || len(b.votes) < 2 {
 		return ""
 	}
-	if usual := customary[port]; b.votes[usual] > 0 {
+	counts := slices.Collect(maps.Values(b.votes))
+	most := slices.Max(counts)
+	if usual := customary[port]; b.votes[usual] == most {
 		return usual
 	}
-	most := 1
 	for _, k := range []string{protocolTLS, protocolHTTP, protocolTCP} {
-		if b.votes[k] > most {
-			kind, most = k, b.votes[k]
+		if b.votes[k] == most && most > slices.Min(counts) {
+			return k
 		}
 	}
-	return kind
+	return ""
 }
 
 // elect returns the elected kinds of a Gateway whose listeners have not been judged yet, by port.

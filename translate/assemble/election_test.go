@@ -16,9 +16,9 @@ func TestPortElectsItsProtocol(t *testing.T) {
 		port  int32
 		level int
 		want  string
-	}{{443, format.SharedPorts, "hT"}, {443, format.SharedPorts, "hhT"}, {80, format.SharedPorts, "ttH"},
+	}{{443, format.SharedPorts, "hT"}, {8443, format.SharedPorts, "HHt"}, {80, format.SharedPorts, "tH"},
 		{7000, format.SharedPorts, "hTT"}, {7000, format.SharedPorts, "tHH"}, {7000, format.SharedPorts, "Ht"},
-		{443, 0, "Httt"}} {
+		{7000, format.SharedPorts, "HHtt"}, {443, 0, "Httt"}} {
 		w, k := newWorld(t), gatewayKey("infra", "gw")
 		s, gateway := w.state(), gatewayRecord(k, "one")
 		gateway.Level, gateway.AllowedListeners = c.level, &record.Allowed{From: "All"}

@@ -36,8 +36,13 @@ func (p *listenerPolicies) add(owner live, listener string) {
 	}
 }
 
-func sameGuards(x, y []*record.Attached) bool {
-	return slices.EqualFunc(x, y, func(a, b *record.Attached) bool { return a.Guard.Digest == b.Guard.Digest })
+func sameGuards(x, y []*record.Attached) bool { return slices.EqualFunc(x, y, sameGuard) }
+
+// sameGuard reports whether two compiled AccessPolicies admit the same requests. They also do if a new compiler has only
+// given the record of their server another name, for which the new one may have to wait.
+func sameGuard(a, b *record.Attached) bool {
+	x, y := ofKind(a.Guard.Refs, record.KindBackend), ofKind(b.Guard.Refs, record.KindBackend)
+	return a.Guard.Digest == b.Guard.Digest || a.Policy == b.Policy && len(x) > 0 && len(y) > 0 && !slices.Equal(x, y)
 }
 
 func (p listenerPolicies) equal(q listenerPolicies) bool {
@@ -72,7 +77,8 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	}
 	var stages [][]byte
 	for _, a := range p.access {
-		if stages = append(stages, a.Guard.Stages...); a.Guard.Problem != nil {
+		removal, checks := splitStages(a.Guard)
+		if stages = slices.Concat(removal, stages, checks); a.Guard.Problem != nil {
 			out.close(*a.Guard.Problem)
 		}
 		out.refs = append(out.refs, a.Guard.Refs...)
@@ -100,6 +106,17 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 		out.filters.ForRerouting()
 	}
 	return out
+}
+
+// splitStages returns the stage of a listener's policy that removes forged headers, if it has one, and the others. It
+// must precede all logins, since one of them may set such a header.
+func splitStages(g *record.Guard) (removal, checks [][]byte) {
+	n := g.Steps
+	if g.Quota {
+		n++
+	}
+	at := max(len(g.Stages)-n, 0)
+	return g.Stages[:at], g.Stages[at:]
 }
 
 const untilNewest = "nobody may enter until the newest version, which restricts access otherwise, is served"
@@ -135,7 +152,7 @@ func (d *decoded) weaker(newest *decoded) bool {
 	have, had := protectionOf(d)
 	lost := func(a record.Attached) bool {
 		return a.Guard != nil && !slices.ContainsFunc(had, func(b record.Attached) bool {
-			return b.Guard != nil && b.Guard.Digest == a.Guard.Digest
+			return b.Guard != nil && sameGuard(&a, &b)
 		})
 	}
 	return want != "" && (have != want || want == record.ReasonNotEnforced || slices.ContainsFunc(guards, lost))

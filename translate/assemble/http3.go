@@ -175,6 +175,8 @@ func (g *gateway) ownQUIC(p *port, own []*listener) map[resource.Type]block {
 func (g *gateway) serveQUIC(l *listener) {
 	if l.hasHTTP3() {
 		g.putQUIC(l)
+	} else {
+		l.port.quic.remove(l.id) // keepFirstQUIC builds it again if it is among the first
 	}
 }
 

@@ -36,12 +36,15 @@ func inheritanceOf(traffic []*record.Attached) (out inheritance) {
 // inherit returns a marshalled Route with what it inherits from its listener. A GRPCRoute that switches gRPC-Web off
 // still matches such requests: otherwise they could reach its backend by a less specific route, past its AccessPolicy.
 func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
-	if g == nil || len(g.passed.actions) == 0 && (!g.passed.grpcWeb || !grpc) {
+	if g == nil || len(g.passed.actions) == 0 && (!g.passed.grpcWeb || !grpc) && !g.reroutes {
 		return b
 	}
 	var route routev3.Route
 	if proto.Unmarshal(b, &route) != nil {
 		return b
+	}
+	if g.reroutes { // its checks precede the removal of forged headers, which must spare what they set
+		envoy.SpareHeaders(&route, g.filters)
 	}
 	if g.passed.grpcWeb {
 		envoy.MatchGRPCWeb(route.Match)

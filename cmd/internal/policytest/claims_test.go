@@ -75,8 +75,9 @@ func TestInvalidMatchKeepsItsClaim(t *testing.T) {
 	}
 	big := "matches: [{path: {value: /large}, headers: [" + strings.Join(large, ", ") + "]}]"
 	r.apply(routeOf("a", forwards) + routeOf("large", append(strings.Split(strings.Repeat("|"+big, 12), "|")[1:],
-		"matches: [{path: {value: /secret}}]")...))
+		"matches: [{path: {value: /secret}, method: GET}, {path: {value: /secret}, method: PUT}]")...))
 	r.becomes("500", "GET a.example/secret")
+	r.answers("500", "PUT a.example/secret")
 	r.answers("200", "GET a.example/admin/users")
 }
 
@@ -209,6 +210,47 @@ func TestOtherPartsRemoveIdentityHeaders(t *testing.T) {
 	r.apply(policy("AccessPolicy", "everywhere", "Gateway/edge", asksRefuser) +
 		policy("AccessPolicy", "exception", "Gateway/edge/all", "public: true"))
 	r.becomes("200|!mallory", "GET b.example/", forged)
+}
+
+// TestIdentityOfAnOuterLoginIsKept: only the client's own header is removed, not one that an earlier check has set.
+func TestIdentityOfAnOuterLoginIsKept(t *testing.T) {
+	t.Parallel()
+	const asks = "authentication: {forward: {backendRef: {name: greeter, port: 80}, responseHeaders: [X-User]}}"
+	r := start(t, "")
+	r.apply(r.service("greeter", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-User", "alice")
+	})) + twoListeners + routeOf("a", "name: admin, matches: [{path: {value: /admin}}], "+forwards, forwards) +
+		policy("AccessPolicy", "outer", "Gateway/edge", asks) + policy("AccessPolicy", "rule", "HTTPRoute/a/admin", asks) +
+		policy("AccessPolicy", "set", "ListenerSet/tenant", asks) +
+		policy("AccessPolicy", "exception", "ListenerSet/tenant/http", "public: true"))
+	r.becomes("200|> x-user: alice\n", "GET a.example/", "X-User: mallory")
+	r.answers("200|> x-user: alice\n", "GET tenant.example/", "X-User: mallory")
+	r.remove("AccessPolicy", "outer")
+	r.becomes("200|!> x-user", "GET a.example/", "X-User: mallory")
+	r.apply(edgeOf("name: http, protocol: HTTP, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, " +
+		"backendRef: {name: greeter, port: 80}, http: {allowedResponseHeaders: [X-User]}}}]}"))
+	r.becomes("200|> x-user: alice\n", "GET a.example/", "X-User: mallory")
+}
+
+// TestRenamedServerClosesNothing: a new compiler names the record of a server otherwise. If another replica compiles
+// that, the route waits for it, and its previous version is as good as the new one.
+func TestRenamedServerClosesNothing(t *testing.T) {
+	t.Parallel()
+	r := start(t, route("a")+policy("AccessPolicy", "login", "HTTPRoute/a",
+		"authentication: {forward: {backendRef: {name: web, port: 80}}}"))
+	c := r.records[record.Key{Cluster: r.cluster, Namespace: "shop", Kind: record.KindRoute, Name: "HTTPRoute/a"}]
+	var renamed record.Route
+	r.must(record.Unmarshal(c.Cur.Payload, &renamed))
+	guard := renamed.Policies[0].Guard
+	guard.Digest, guard.Refs[0].Name = "other", guard.Refs[0].Name+"-renamed"
+	payload, err := record.Marshal(renamed)
+	r.must(err)
+	r.index++
+	c.Prev, c.Cur = c.Cur, &assemble.Content{Content: record.NewContent(payload, guard.Refs), Index: r.index}
+	r.serve([]assemble.Change{c})
+	if served, _ := r.state.InEffect("", c.Key); served.Hash != c.Prev.Hash || served.Degraded {
+		t.Errorf("the previous version is not served: %s", served.Pending)
+	}
 }
 
 func TestRedirectPrecedesLogin(t *testing.T) {

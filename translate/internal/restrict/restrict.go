@@ -79,6 +79,22 @@ func Close(m *record.Match) record.Match {
 	return Closed(route.Name, m.Sort, route.Match)
 }
 
+// CloseAll closes matches, and leaves out those that are then equal to an earlier one.
+func CloseAll(matches []record.Match) (out []record.Match) {
+	type claim struct {
+		record.SortKey
+		requests string
+	}
+	seen := map[claim]bool{}
+	for i := range matches {
+		m := Close(&matches[i])
+		if c := (claim{m.Sort, restriction(decode(&m))}); !seen[c] {
+			seen[c], out = true, append(out, m)
+		}
+	}
+	return out
+}
+
 // Closed is like Close, for a match that may be invalid. Of its conditions it keeps only those that are small and that
 // Envoy always accepts: the method, and the literal beginning of the path. It keeps the precedence.
 func Closed(name string, sort record.SortKey, match *routev3.RouteMatch) record.Match {

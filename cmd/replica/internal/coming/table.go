@@ -39,9 +39,9 @@ var table = []change{
 	{format.RedirectFirst, "On a listener without TLS, a rule that only redirects to HTTPS answers before an " +
 		"AccessPolicy with a login, and before that policy's other checks. Nothing needs to be prepared.",
 		foreseen(func(f assemble.Foreseen) bool { return f.RedirectsFirst })},
-	{format.SharedPorts, "A port that only ListenerSets use, with different protocols, goes to its customary " +
-		"protocol, or to that of most namespaces. These ListenerSets then lose it. Give them another port, or give " +
-		"the Gateway a listener of its own there.", foreseen(func(f assemble.Foreseen) bool { return f.LosesPort })},
+	{format.SharedPorts, "A port that only ListenerSets use, with different protocols, goes to the protocol " +
+		"of most namespaces, or else to its customary one. These ListenerSets then lose it. Give them another port, " +
+		"or give the Gateway a listener of its own there.", foreseen(func(f assemble.Foreseen) bool { return f.LosesPort })},
 	{format.Claims, "A listener that is not accepted keeps its hostname, which another listener serves today. Correct " +
 		"or remove it first.", foreseen(func(f assemble.Foreseen) bool { return f.KeepsHostname })},
 	{format.Claims, "If a parentRef of a route leads to no listener, the requests that the route restricts are " +
