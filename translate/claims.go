@@ -45,7 +45,8 @@ func (r *ruleCompiler) mayRestrict(f gatewayv1.HTTPRouteFilter) bool {
 
 func isPublic(p *attach.Policy) bool { return specOf[policyv1.AccessPolicySpec](p).Public }
 
-// claim returns what is served in place of a match that Envoy cannot express: nothing, unless the rule restricts access.
+// claim returns what is served in place of a match that Envoy cannot express: nothing, unless the rule restricts
+// access.
 func (r *ruleCompiler) claim(base record.Match, match *routev3.RouteMatch) []record.Match {
 	if !r.restricts() {
 		return nil

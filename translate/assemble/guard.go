@@ -38,8 +38,8 @@ func (p *listenerPolicies) add(owner live, listener string) {
 
 func sameGuards(x, y []*record.Attached) bool { return slices.EqualFunc(x, y, sameGuard) }
 
-// sameGuard reports whether two compiled AccessPolicies admit the same requests. They also do if a new compiler has only
-// given the record of their server another name, for which the new one may have to wait.
+// sameGuard reports whether two compiled AccessPolicies admit the same requests. They also do if a new compiler has
+// only given the record of their server another name, for which the new one may have to wait.
 func sameGuard(a, b *record.Attached) bool {
 	x, y := ofKind(a.Guard.Refs, record.KindBackend), ofKind(b.Guard.Refs, record.KindBackend)
 	return a.Guard.Digest == b.Guard.Digest || a.Policy == b.Policy && len(x) > 0 && len(y) > 0 && !slices.Equal(x, y)

@@ -73,8 +73,8 @@ type Target struct {
 	Problem    *Problem `json:",omitempty"` // why the policy does not apply to it, nil = it does
 }
 
-// GuardsOf returns the AccessPolicies that a listener has from its Gateway or ListenerSet: its own, or else those of the
-// whole object.
+// GuardsOf returns the AccessPolicies that a listener has from its Gateway or ListenerSet: its own, or else those of
+// the whole object.
 func GuardsOf(policies []Attached, listener string) (out []*Attached) {
 	for _, section := range []string{listener, ""} {
 		for i := range policies {

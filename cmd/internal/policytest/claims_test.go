@@ -101,7 +101,8 @@ func TestRejectedVersionKeepsItsClaims(t *testing.T) {
 
 func TestInvalidListenerKeepsItsHostname(t *testing.T) {
 	t.Parallel()
-	const invalid = ", allowedRoutes: {namespaces: {from: Selector, selector: {matchExpressions: [{key: a, operator: in}]}}}"
+	const invalid = ", allowedRoutes: {namespaces: {from: Selector, " +
+		"selector: {matchExpressions: [{key: a, operator: in}]}}}"
 	listeners := func(mistake string) string {
 		return edgeOf("name: all, protocol: HTTP", "name: admin, protocol: HTTP, hostname: a.example"+mistake,
 			"name: open, protocol: HTTP, hostname: b.example"+mistake)
@@ -227,8 +228,8 @@ func TestIdentityOfAnOuterLoginIsKept(t *testing.T) {
 	r.answers("200|> x-user: alice\n", "GET tenant.example/", "X-User: mallory")
 	r.remove("AccessPolicy", "outer")
 	r.becomes("200|!> x-user", "GET a.example/", "X-User: mallory")
-	r.apply(edgeOf("name: http, protocol: HTTP, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, " +
-		"backendRef: {name: greeter, port: 80}, http: {allowedResponseHeaders: [X-User]}}}]}"))
+	r.apply(edgeOf("name: http, protocol: HTTP, filters: {requests: [{type: ExternalAuth, externalAuth: " +
+		"{protocol: HTTP, backendRef: {name: greeter, port: 80}, http: {allowedResponseHeaders: [X-User]}}}]}"))
 	r.becomes("200|> x-user: alice\n", "GET a.example/", "X-User: mallory")
 }
 

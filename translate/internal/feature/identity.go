@@ -8,8 +8,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
-// IdentityHeaders returns the headers in which an AccessPolicy tells backends who the client is, in lower case. Backends
-// trust them, so where the policy does not run, the client's own must be removed.
+// IdentityHeaders returns the headers in which an AccessPolicy tells backends who the client is, in lower case.
+// Backends trust them, so where the policy does not run, the client's own must be removed.
 func IdentityHeaders(spec *v1alpha1.AccessPolicySpec) (out []string) {
 	a := valueOf(spec.Authentication)
 	names := append([]string{string(valueOf(a.Basic).UserHeader), string(valueOf(a.APIKey).ClientHeader)},

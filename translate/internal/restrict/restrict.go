@@ -1,8 +1,8 @@
 // Package restrict decides which compiled matches restrict access, and gives them a form that cannot fail.
 //
 // A match that is left out hands its requests to the next one, which may lack the restriction. So wherever the compiler
-// or assembly cannot serve such a match as it is, they serve what Close returns. Restricts reads the Envoy route itself,
-// so it covers every feature that runs in a slot or refuses requests, without a list of features.
+// or assembly cannot serve such a match as it is, they serve what Close returns. Restricts reads the Envoy route
+// itself, so it covers every feature that runs in a slot or refuses requests, without a list of features.
 package restrict
 
 import (
