@@ -44,6 +44,27 @@ func (r *ruleCompiler) variant(backend record.Key) record.Key {
 	return backend
 }
 
+// noteNotTaken records the settings of the rule's policies that a ServiceImport with some weight does not take.
+func (r *ruleCompiler) noteNotTaken(backend record.Key, weight uint32) {
+	if weight == 0 || !r.view.c.cfg.Allows(format.Notices) {
+		return
+	}
+	decided, target := map[string]bool{}, targetOfObject(r.spec.object)
+	for _, target.Section = range slices.Compact([]string{string(value(r.rule.Name)), ""}) {
+		p := r.policies.traffic.Winner(target)
+		if p == nil {
+			continue
+		}
+		settings, _ := backendSettings(p)
+		for _, s := range settings {
+			if !decided[s.Field] && len(s.Cluster) > 0 && !backend.Takes(s.Field) {
+				r.note(new(record.NotForImport(r.index, s.Field, p.Object)))
+			}
+			decided[s.Field] = true
+		}
+	}
+}
+
 // settingsFor returns the settings of a policy that apply to a backend.
 func settingsFor(backend record.Key, p *attach.Policy) []record.Setting {
 	all, _ := backendSettings(p)

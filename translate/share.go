@@ -75,6 +75,7 @@ func (r *ruleCompiler) share(ref *gatewayv1.HTTPBackendRef) share {
 		out.backend = fact[xbackendFact](r.view, kindXBackend, in.namespace, in.name)
 	case kindImport:
 		out.imported = true
+		r.noteNotTaken(key, out.weight)
 	}
 	return out
 }

@@ -238,7 +238,7 @@ func foreign(kind string) bool {
 	switch kind {
 	case "Accepted", "SupportedVersion", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid",
 		"OverlappingTLSConfig", "AddressesAssigned", ConditionRouteProgrammed,
-		record.ConditionHeadersEffective, record.ConditionHTTP3,
+		record.ConditionHeadersEffective, record.ConditionSettingsLimited, record.ConditionHTTP3,
 		"InsecureFrontendValidationMode", "DefaultGateway": // the last three are removed when they do not apply
 		return false
 	}

@@ -147,7 +147,7 @@ func isProblem(c metav1.Condition) bool {
 // polarities.
 func healthyStatus(kind string) metav1.ConditionStatus {
 	switch kind {
-	case "Conflicted", "PartiallyInvalid", "OverlappingTLSConfig":
+	case "Conflicted", "PartiallyInvalid", "OverlappingTLSConfig", record.ConditionSettingsLimited:
 		return metav1.ConditionFalse
 	}
 	return metav1.ConditionTrue

@@ -16,6 +16,8 @@ const module = "github.com/fleetgate/fleetgate"
 // internal lists the packages of this module that each package imports. A package comes before the ones that it
 // imports, so the leaves are last.
 var internal = map[string][]string{
+	"cmd/internal/policytest/rfc8441": {},
+
 	"cmd/fleetgate": {"cmd/internal/bundle", "translate/format",
 		"cmd/internal/convert", "cmd/internal/convert/envoygateway", "cmd/internal/convert/nginx",
 		"cmd/internal/accesslog", "cmd/internal/plan",

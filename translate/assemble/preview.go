@@ -18,7 +18,7 @@ func (s *State) Preview(k record.Key, c record.Content) (problems []string) {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	for _, p := range d.route().Problems {
+	for _, p := range record.WithoutNotices(d.route().Problems) {
 		problems = append(problems, p.Message)
 	}
 	for _, ref := range d.Refs {

@@ -74,6 +74,7 @@ func (s *State) withBackends(r *record.Route, d *decoded, a *attachment) *record
 	out := *r
 	add := func(p *record.Problem) { out.Problems = append(slices.Clip(out.Problems), *p) }
 	out.Problems = append(slices.Clip(out.Problems), a.droppedHeaders(r)...)
+	out.Problems = append(out.Problems, s.limitedSettings(r, d.Refs, a)...)
 	for _, k := range d.Refs {
 		if e := liveAs[record.Endpoints](s.entries[k]); e != nil && e.Problem != nil {
 			add(e.Problem)

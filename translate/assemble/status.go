@@ -326,7 +326,8 @@ func Limit(message string) string {
 	return strings.ToValidUTF8(message[:maxMessage-3], "") + "..."
 }
 
-// others returns the conditions that problems make False (or True, for PartiallyInvalid), except for the known ones.
+// others returns the conditions that problems make False (or True, for PartiallyInvalid and SettingsLimited), except
+// for the known ones.
 func others(problems []record.Problem, generation int64, known ...string) []metav1.Condition {
 	var out []metav1.Condition
 	for _, p := range problems {
@@ -335,7 +336,8 @@ func others(problems []record.Problem, generation int64, known ...string) []meta
 		}
 		known = append(known, p.Condition)
 		reason, message, _ := summary(problems, p.Condition)
-		bad := p.Condition == string(gatewayv1.RouteConditionPartiallyInvalid)
+		bad := p.Condition == string(gatewayv1.RouteConditionPartiallyInvalid) ||
+			p.Condition == record.ConditionSettingsLimited
 		out = append(out, condition(p.Condition, bad, reason, message, generation))
 	}
 	return out

@@ -169,7 +169,7 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 	}
 	var messages []string
 	if route, ok := served.Value.(*record.Route); ok {
-		for _, p := range route.Problems {
+		for _, p := range record.WithoutNotices(route.Problems) {
 			if p.Rule == rule || p.Reason == record.ReasonNotEnforced {
 				messages = append(messages, p.Message)
 			}

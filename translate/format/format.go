@@ -73,6 +73,8 @@ const (
 	// Claims makes every listener keep its hostname while it is invalid, and closes what a policy or a protected route
 	// may be meant for if its reference to a section is broken.
 	Claims = 6
+	// Notices lets the record of a route say which settings are limited. Older replicas would report a problem.
+	Notices = 6
 	// Newest is the highest level that this build supports.
 	Newest = 6
 )

@@ -29,6 +29,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/protobuf/proto"
 
+	_ "github.com/fleetgate/fleetgate/cmd/internal/policytest/rfc8441" // for tunnel
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
 
@@ -170,10 +171,14 @@ func allProtocols() *http.Protocols {
 }
 
 func (w *pairWorld) serve(out http.ResponseWriter, s sighting) {
-	body, err := io.ReadAll(s.Body)
-	if s.body = string(body); err != nil {
-		return
+	var body []byte
+	if s.Method != http.MethodConnect { // the body of a tunnel ends only with it
+		var err error
+		if body, err = io.ReadAll(s.Body); err != nil {
+			return
+		}
 	}
+	s.body = string(body)
 	switch {
 	case s.UserAgent() == "Envoy/HC":
 		w.locked(func() bool { w.checked[s.Host] = true; return true })
@@ -241,11 +246,27 @@ func answerAsBackend(out http.ResponseWriter, s sighting, before int) {
 		out.WriteHeader(code)
 	case s.Header.Get("Upgrade") != "":
 		switching(out, s.Request)
+	case s.Method == http.MethodConnect:
+		tunnel(out, s.Request)
 	case strings.HasPrefix(s.Header.Get("Content-Type"), "application/grpc"):
 		answerGRPC(out, nil)
 	default:
 		out.Header().Set("Content-Type", "text/plain")
 		io.WriteString(out, pairText)
+	}
+}
+
+// tunnel echoes a WebSocket over HTTP/2. Like real servers, it knows no other protocol there.
+func tunnel(out http.ResponseWriter, req *http.Request) {
+	if req.Header.Get(":protocol") != "websocket" {
+		out.WriteHeader(http.StatusNotImplemented)
+		return
+	}
+	for b := make([]byte, 1024); http.NewResponseController(out).Flush() == nil; {
+		n, err := req.Body.Read(b)
+		if out.Write(b[:n]); err != nil {
+			return
+		}
 	}
 }
 

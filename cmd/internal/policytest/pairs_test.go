@@ -73,12 +73,7 @@ func TestMeasurePairs(t *testing.T) {
 	if !measuringPairs() {
 		t.Skip("make measure runs it")
 	}
-	met := runPairs(t, allPairs(rand.New(rand.NewPCG(*pairsSeed, 0))))
-	for _, e := range pairExceptions {
-		if met[e.why] == 0 && *pairsOnly == "" {
-			t.Errorf("no pair needs the exception %q any more: remove it", e.why)
-		}
-	}
+	runPairs(t, allPairs(rand.New(rand.NewPCG(*pairsSeed, 0))))
 }
 
 // casesOf returns a case for each kind of route on which some features can meet.
@@ -121,10 +116,11 @@ type pairResult struct {
 	pairCase
 	job, failure string // "" = none has failed
 	outcome      string // without a failure
+	limited      string // see trial.limited
 }
 
-// runPairs runs cases, reports their failures, and returns how often each outcome occurred.
-func runPairs(t *testing.T, cases []pairCase) map[string]int {
+// runPairs runs cases, reports their failures, and logs how often each outcome occurred.
+func runPairs(t *testing.T, cases []pairCase) {
 	w, batches, outcomes := startPairWorld(t), map[string][]pairCase{}, map[string]int{}
 	for _, c := range cases {
 		if strings.Contains(c.String(), *pairsOnly) {
@@ -149,7 +145,6 @@ func runPairs(t *testing.T, cases []pairCase) map[string]int {
 		t.Logf("%5d %s", outcomes[outcome], outcome)
 	}
 	t.Logf("%d features, %d Gateways", len(pairFeatures), len(batches))
-	return outcomes
 }
 
 // report reports a failure, in one line or else shrunk and with its manifests.
@@ -287,8 +282,10 @@ func (tr *trial) run() (r pairResult) {
 		}
 	}()
 	complaints := tr.complaints()
+	r.limited = tr.limited
 	r.failure = failureOf(func() {
-		expect(len(tr.features) != 1 || tr.invalid+complaints == "", "a valid feature", tr.invalid+complaints)
+		said := tr.invalid + complaints + tr.limited
+		expect(len(tr.features) != 1 || said == "", "a valid feature", said)
 		if tr.invalid != "" {
 			r.outcome = "refused by a schema: " + tr.invalid
 		} else if strings.Contains(complaints, "Route: ") && tr.closed() {
@@ -317,15 +314,15 @@ func (tr *trial) runJobs(r *pairResult, complaints string) {
 	for i, f := range tr.features {
 		r.job = f.name
 		word, _, _ := strings.Cut(f.name, " ")
-		switch known := exceptionFor(tr.pairCase, f.name); {
+		switch {
 		case strings.Contains(complaints, word):
 			if failureOf(tr.jobs[i]) != "" {
 				r.outcome = "one is excused by a condition"
 			}
-		case known == "":
+		case !strings.Contains(strings.ToLower(tr.limited), ": "+strings.ToLower(word)+" "):
 			tr.jobs[i]()
 		case !measuringPairs() || failureOf(tr.jobs[i]) != "": // such a job may fail only when its patience ends
-			r.outcome = known
+			r.outcome = "one is limited, as the route says"
 		}
 	}
 	r.job = "all"
@@ -378,40 +375,12 @@ func (tr *trial) complaints() (out string) {
 		for _, c := range all {
 			if strings.Contains(c.Message, "the proxies' own requests") { // it excuses nothing for backends
 				tr.withheld += c.Message
+			} else if c.Type == record.ConditionSettingsLimited && c.Status == metav1.ConditionTrue {
+				tr.limited += c.Message
 			} else if (c.Status == metav1.ConditionTrue) == (c.Type == "PartiallyInvalid") {
 				out += fmt.Sprintf("%s: %s %s: %s\n", kind, c.Type, c.Reason, c.Message)
 			}
 		}
 	}
 	return out
-}
-
-// pairException is a known fault or limit: beside another feature, a job fails although no condition says so.
-type pairException struct {
-	job, beside string // the beginnings of the names of features, separated by |
-	why         string
-}
-
-var pairExceptions = []pairException{
-	{"CORS|cors", "RequestRedirect|directResponse", "known: Envoy skips CORS for a rule that answers by itself"},
-	{"loadBalancing by", "weight", "known: weights choose the backend before the hash does"},
-	{"healthCheck|outlierDetection|proxyProtocol", "ServiceImport", "known: a ServiceImport does not take the setting"},
-	{"upgrades|WebSocket", "h2c|XBackend of a hostname", "known: upgrades fail at a backend that speaks HTTP/2"},
-	{"upgrades", "ExternalAuth with forwardBody", "known: only WebSockets pass ExternalAuth with forwardBody"},
-}
-
-func exceptionFor(c pairCase, job string) string {
-	among := func(name, beginnings string) bool {
-		return slices.ContainsFunc(strings.Split(beginnings, "|"),
-			func(b string) bool { return strings.HasPrefix(name, b) })
-	}
-	for _, e := range pairExceptions {
-		if among(job, e.job) && slices.ContainsFunc(c.features, func(f *pairFeature) bool {
-			return among(f.name,
-				e.beside)
-		}) {
-			return e.why
-		}
-	}
-	return ""
 }

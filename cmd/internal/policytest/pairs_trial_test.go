@@ -88,6 +88,7 @@ type trial struct {
 	refused  []probe
 	refusals []string // the IDs of probes that must reach no mirror
 	withheld string   // what conditions say about the settings of servers
+	limited  string   // what the route says about limited settings; it excuses only the field that begins a message
 }
 
 // policyPlace is a policy of a trial: its kind, and what it applies to.

@@ -161,7 +161,7 @@ func workingForm(db *store.Store, key record.Key, form *store.Content) (*store.C
 	problems := func(c *store.Content) int {
 		var route struct{ Problems []record.Problem }
 		_ = record.Unmarshal(c.Payload, &route)
-		return len(route.Problems)
+		return len(record.WithoutNotices(route.Problems))
 	}
 	version, fewest := objectVersion(form), problems(form)
 	err := historyOf(db, key, func(p store.Past, own bool, _ *store.Content) bool {

@@ -65,7 +65,7 @@ func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bi
 			written = spec.Rules[i]
 		}
 		rule := api.GraphRule{Name: compiled.Name, Matches: written.matches(), Filters: written.filters()}
-		for _, p := range served.Problems {
+		for _, p := range record.WithoutNotices(served.Problems) {
 			if p.Rule == i {
 				rule.Problems = append(rule.Problems, clip(p.Message))
 			}

@@ -1,0 +1,70 @@
+package policytest
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// TestRoutesSayWhichSettingsAreLimited, and say nothing where both features work.
+func TestRoutesSayWhichSettingsAreLimited(t *testing.T) {
+	t.Parallel()
+	wants := map[string]string{
+		"RequestRedirect + CORS":                          "CORS has no effect beside RequestRedirect",
+		"directResponse + cors of a RouteFilter":          "CORS has no effect beside directResponse",
+		"weight + loadBalancing by header":                "loadBalancing of TrafficPolicy",
+		"ServiceImport + healthCheck by TCP":              "has no effect on a ServiceImport",
+		"h2c + upgrades":                                  "means HTTP/2",
+		"XBackend of a hostname + upgrades":               "if its server chooses HTTP/2",
+		"upgrades + ExternalAuth with forwardBody":        "behind ExternalAuth with forwardBody",
+		"ServiceImport + proxyProtocol V2 of the Gateway": "proxyProtocol of TrafficPolicy gateway",
+		"weight + loadBalancing by header of the Gateway": "loadBalancing of TrafficPolicy gateway",
+
+		"URLRewrite + CORS":                         "",
+		"weight + loadBalancing Random":             "",
+		"RequestMirror + loadBalancing by header":   "",
+		"ServiceImport + healthCheck None":          "",
+		"ServiceImport + circuitBreaker":            "",
+		"h2c + WebSocket":                           "",
+		"BackendTLSPolicy + upgrades":               "",
+		"maxRequestBody + upgrades":                 "",
+		"upgrades + ExternalAuth by HTTP":           "",
+		"WebSocket + ExternalAuth with forwardBody": "",
+	}
+	w, batches := startPairWorld(t), map[string][]pairCase{}
+	namesOf := func(c pairCase) string {
+		_, names, _ := strings.Cut(c.String(), " with ")
+		return names[:strings.LastIndex(names, " (")]
+	}
+	for _, names := range slices.Sorted(maps.Keys(wants)) {
+		c := pairCase{kind: onlyHTTP, features: slices.DeleteFunc(slices.Clone(pairFeatures),
+			func(f *pairFeature) bool { return !slices.Contains(strings.Split(names, " + "), f.name) })}
+		if namesOf(c) != names {
+			t.Fatalf("%s: the features are %v", names, c)
+		}
+		key := manifestsOf(w.newTrial(c, 0).sharedObjects())
+		batches[key] = append(batches[key], c)
+	}
+	for _, batch := range batches {
+		results, broken := w.runBatch(t, batch)
+		if broken != "" {
+			t.Fatal(broken)
+		}
+		for _, r := range results {
+			want := wants[namesOf(r.pairCase)]
+			if r.failure != "" || !strings.Contains(r.limited, want) || want == "" && r.limited != "" {
+				t.Errorf("%v: want %q, got %q %s", r.pairCase, want, r.limited, r.failure)
+			}
+		}
+	}
+}
+
+func TestLimitedSettingsLeaveRoutesHealthy(t *testing.T) {
+	if c := (api.Condition{Type: record.ConditionSettingsLimited, Status: "True"}); c.Bad() || !c.Notice() {
+		t.Errorf("bad = %t and notice = %t, want only a notice", c.Bad(), c.Notice())
+	}
+}

@@ -1,0 +1,64 @@
+package envoy
+
+import (
+	"bytes"
+	"slices"
+
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/proto"
+)
+
+// This file reads from compiled configuration the traits by which one feature limits another.
+
+// Hashes reports whether a patch chooses endpoints by a key.
+func Hashes(patch []byte) bool {
+	var p clusterv3.Cluster
+	return proto.Unmarshal(patch, &p) == nil && p.LbPolicy == clusterv3.Cluster_MAGLEV
+}
+
+// ProtocolOf returns the version of HTTP of a marshalled cluster.
+func ProtocolOf(cluster []byte) Protocol {
+	var c clusterv3.Cluster
+	if proto.Unmarshal(cluster, &c) != nil {
+		return HTTP1
+	}
+	switch http, _ := optionsOf(&c); {
+	case http.GetAutoConfig() != nil:
+		return Negotiated
+	case http.GetExplicitHttpConfig().GetHttp2ProtocolOptions() != nil:
+		return HTTP2
+	}
+	return HTTP1
+}
+
+// Destinations returns the clusters that get some of an action's requests.
+func Destinations(a *routev3.RouteAction) (out []string) {
+	if name := a.GetCluster(); name != "" {
+		return []string{name}
+	}
+	for _, c := range a.GetWeightedClusters().GetClusters() {
+		if c.GetWeight().GetValue() > 0 {
+			out = append(out, c.Name)
+		}
+	}
+	return out
+}
+
+// AllowsUpgrades reports whether the first of some actions that mentions Upgrades allows one of them.
+func AllowsUpgrades(actions ...*routev3.RouteAction) bool {
+	for _, a := range actions {
+		if all := a.GetUpgradeConfigs(); len(all) > 0 {
+			return slices.ContainsFunc(all, func(u *routev3.RouteAction_UpgradeConfig) bool {
+				return u.GetEnabled().GetValue()
+			})
+		}
+	}
+	return false
+}
+
+// sparesWebSockets is the predicate that only Authorize uses, and only if it forwards the body.
+var sparesWebSockets = mustAny(onUpgrade(nil).MatcherList.Matchers[0].Predicate).Value
+
+// ForwardsBody reports whether a marshalled route or filter contains an authorization that waits for the body.
+func ForwardsBody(config []byte) bool { return bytes.Contains(config, sparesWebSockets) }
