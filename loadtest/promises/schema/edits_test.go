@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 	"time"
@@ -63,8 +64,8 @@ type editor struct {
 	objects []*manifest
 	seen    map[string][]any // the values in the installation: see namesOf
 	// The places of all objects by kind and path, so that a rare field is edited as often as a common one: those with a
-	// value, and all.
-	filled, all [][]site
+	// value, those for numbers and quantities, and all.
+	filled, sizes, all [][]site
 }
 
 // site is a place of an object, by its index in places.
@@ -82,6 +83,7 @@ func namesOf(s *structuralschema.Structural, path string) []string {
 func newEditor(c channel, in installation) *editor {
 	e := &editor{crds: c, in: in, objects: in.sorted(), seen: map[string][]any{}}
 	filled, all := map[string][]site{}, map[string][]site{}
+	sized := map[string]bool{}
 	values := map[string]map[string]bool{} // a field that has several values matters more
 	for _, m := range e.objects {
 		if c[m.Kind] == nil {
@@ -89,6 +91,7 @@ func newEditor(c channel, in installation) *editor {
 		}
 		for i, p := range c[m.Kind].places(m.copy()) {
 			field := m.Kind + " " + p.path
+			sized[field] = p.schema.Type == "integer" || p.schema.XIntOrString
 			if all[field] = append(all[field], site{m, i}); p.value == nil {
 				continue
 			}
@@ -104,7 +107,9 @@ func newEditor(c channel, in installation) *editor {
 		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(all)) {
-		e.all = append(e.all, all[field])
+		if e.all = append(e.all, all[field]); sized[field] {
+			e.sizes = append(e.sizes, all[field])
+		}
 		e.filled = append(e.filled, slices.Repeat([][]site{filled[field]}, min(len(values[field]), 4))...)
 	}
 	return e
@@ -117,6 +122,8 @@ func (e *editor) next(g generator) edit {
 		how, at := g.IntN(20), pick(g, pick(g, pick(g, [][][]site{e.filled, e.filled, e.all})))
 		if how < 2 {
 			at.manifest = pick(g, e.objects)
+		} else if g.chance(8) {
+			at = pick(g, pick(g, e.sizes))
 		}
 		for range 8 { // many values are invalid, which should not spare the place
 			fields, what := e.change(g, at, how)
@@ -157,10 +164,15 @@ func (e *editor) storeOrRepair(fields map[string]any) *manifest {
 var mustBeAbsent = regexp.MustCompile(`(\w+) must (?:not be|be nil)`)
 
 // borrow often returns a value that the installation has in a similar place, which makes references and conflicts, and
-// sometimes an integer that only the schema limits.
+// sometimes an integer or a text that only the schema limits.
 func (e *editor) borrow(g generator, s *structuralschema.Structural, path string) any {
 	if s.Type == "integer" && deref(s.ValueValidation).Maximum == nil && g.chance(30) {
 		return pick(g, []int64{math.MaxUint32, math.MaxInt64, math.MinInt64})
+	}
+	if pattern := deref(s.ValueValidation).Pattern; pattern != "" && g.chance(25) {
+		if parsed, err := syntax.Parse(pattern, syntax.Perl); err == nil {
+			return matching(g, parsed)
+		}
 	}
 	names := namesOf(s, path)
 	if values := e.seen[usual(generator{Rand: g.Rand, tame: true}, names)]; len(values) > 0 && path != "spec" &&
@@ -168,6 +180,36 @@ func (e *editor) borrow(g generator, s *structuralschema.Structural, path string
 		return runtime.DeepCopyJSONValue(pick(g, values))
 	}
 	return nil
+}
+
+// matching returns a random text that an expression matches.
+func matching(g generator, re *syntax.Regexp) (out string) {
+	least, most := 1, 1
+	switch re.Op {
+	case syntax.OpLiteral:
+		return string(re.Rune)
+	case syntax.OpCharClass:
+		at := 2 * g.IntN(len(re.Rune)/2)
+		return string(re.Rune[at] + g.Int32N(min(re.Rune[at+1]-re.Rune[at], 94)+1))
+	case syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return pick(g, odd)[:1]
+	case syntax.OpAlternate:
+		return matching(g, pick(g, re.Sub))
+	case syntax.OpQuest:
+		least = 0
+	case syntax.OpStar:
+		least, most = 0, 9
+	case syntax.OpPlus:
+		most = 9
+	case syntax.OpRepeat:
+		least, most = re.Min, max(re.Min, re.Max)
+	}
+	for range least + g.IntN(most-least+1) {
+		for _, sub := range re.Sub {
+			out += matching(g, sub)
+		}
+	}
+	return strings.ToValidUTF8(out, "")
 }
 
 // change returns the fields of an object after an edit, nil = it is deleted.
