@@ -24,7 +24,7 @@ func TestPoliciesThatAreNotInEffect(t *testing.T) {
 		"in effect":                {"envoy", gateway + policy("p", "r"), ""},
 		"a mistyped target":        {"envoy", gateway + policy("p", "typo"), "TargetNotFound"},
 		"no target":                {"envoy", gateway + policy("p", ""), "TargetNotFound"},
-		"a rival":                  {"envoy", gateway + policy("p", "r") + policy("q", "r"), "Conflicted"},
+		"a second policy":          {"envoy", gateway + policy("p", "r") + policy("q", "r"), ""},
 		"another controller":       {"envoy=example.com/other", gateway + policy("p", "r"), "NotServed"},
 		"the Gateway is elsewhere": {"envoy", policy("p", "r"), ""},
 	} {
