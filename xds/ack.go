@@ -164,7 +164,14 @@ func (s *stream) sendTrial(t resource.Type, rej *rejection, now time.Time) {
 		if !more {
 			break
 		}
-		it := s.fleet.trial(s.srv.cfg.Trial, s.served(t), rej.bad, refuse)
+		it, exists := s.fleet.trial(s.srv.cfg.Trial, s.served(t), rej.bad, refuse)
+		if !exists && rej.search.vanished(refuse) {
+			continue
+		}
+		if !exists { // the Gateway is in each of its resources, but this one exists only for the other parts
+			last = maps.Clone(last)
+			delete(last, s.gatewayPart())
+		}
 		if it == nil {
 			break
 		}
@@ -177,6 +184,11 @@ func (s *stream) sendTrial(t resource.Type, rej *rejection, now time.Time) {
 		}
 	}
 	s.endSearch(rej, last)
+}
+
+// gatewayPart returns the ID that the fleet's Gateway has in resource.Parts.
+func (s *stream) gatewayPart() string {
+	return strings.Join([]string{s.id.Cluster, s.id.Namespace, "gateway", s.id.Gateway}, "/")
 }
 
 // handleTrial handles the outcome of a trial, unless a newer version has made it obsolete.

@@ -40,7 +40,8 @@ type trials struct {
 
 // trial returns a rejected version without some of its parts. It returns nil if there is no such resource, or if parts
 // that were not refused have changed since.
-func (f *fleet) trial(make TrialFunc, t resource.Type, bad *item, refuse map[string]string) *item {
+// exists is false if there is no such resource without the refused parts.
+func (f *fleet) trial(make TrialFunc, t resource.Type, bad *item, refuse map[string]string) (_ *item, exists bool) {
 	f.trials.mu.Lock()
 	defer f.trials.mu.Unlock()
 	if f.trials.of != bad {
@@ -48,16 +49,16 @@ func (f *fleet) trial(make TrialFunc, t resource.Type, bad *item, refuse map[str
 	}
 	key := fmt.Sprint(refuse) // fmt prints maps sorted by key
 	if it, ok := f.trials.items[key]; ok {
-		return it
+		return it, true
 	}
-	r, ok := make(f.name, t, bad.name, refuse)
-	tried := r.Parts.All()
+	r, exists := make(f.name, t, bad.name, refuse)
+	tried, ok := r.Parts.All(), exists
 	for part, hash := range bad.parts.All() {
 		_, refused := refuse[part]
 		ok = ok && (refused || tried[part] == hash)
 	}
 	if !ok {
-		return nil
+		return nil, exists
 	}
 	it := prepare([]resource.Resource{r})[0]
 	it.id, it.seq = bad.id, bad.seq
@@ -67,7 +68,7 @@ func (f *fleet) trial(make TrialFunc, t resource.Type, bad *item, refuse map[str
 	}
 	f.mu.Unlock()
 	f.trials.items[key] = it
-	return it
+	return it, true
 }
 
 // table holds the resources of one type. An id refers to the same name for as long as the fleet object exists.

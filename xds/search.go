@@ -79,6 +79,18 @@ func (s *search) answer(accepted bool, parts map[string]string) bool {
 	return true
 }
 
+// maxVanishing is the number of suspects up to which a search goes on if the resource needs some of them. They may all
+// be culprits, as the ListenerSets on a port that cannot be opened are, and each then takes trials of its own.
+const maxVanishing = 32
+
+// vanished records that the resource does not exist in the trial that next returned, so that nothing is rejected. It
+// returns false if the search is not worth continuing.
+func (s *search) vanished(refuse map[string]string) bool {
+	parts := maps.Clone(s.suspects)
+	maps.DeleteFunc(parts, func(p, _ string) bool { return refuse[p] != "" })
+	return len(s.suspects) <= maxVanishing && s.answer(true, parts)
+}
+
 // acceptedSuspects returns the suspects that an accepted resource contains in the same form as the rejected one.
 func (s *search) acceptedSuspects(parts map[string]string) (out []string) {
 	for p, hash := range s.suspects {

@@ -27,6 +27,37 @@ func TestRejectedGateway(t *testing.T) {
 	r.programmed()
 }
 
+// TestTenantIsBlamedForItsPort: Envoy cannot open a port that only ListenerSets name, few or many. They are rejected,
+// and the Gateway keeps its newest version.
+func TestTenantIsBlamedForItsPort(t *testing.T) {
+	long(t)
+	gateway := func(more string) string {
+		return envoyClass + object("Gateway", "gw", "gatewayClassName: envoy\n"+
+			"allowedListeners: {namespaces: {from: All}}\nlisteners: [{name: http, protocol: HTTP, port: PORT}"+more+"]")
+	}
+	r := start(t, map[string]string{"gateway.yaml": gateway(""), "web.yaml": backend("default", "a") + "---\n" +
+		route("default", "web", "/", "a")}, "--replicas", "1")
+	added := freeport.Take(t)
+	r.save("gateway.yaml", strings.ReplaceAll(gateway(fmt.Sprintf(", {name: added, protocol: HTTP, port: %d}", added)),
+		"PORT", strconv.Itoa(r.port)))
+	newest := func() bool {
+		v, err := r.view()
+		return err == nil && v.Gateways[0].Generation == 2 && v.Gateways[0].Programmed == "True"
+	}
+	r.until("the edit of the Gateway is live", soon, newest)
+	for _, sets := range []int{1, 40} {
+		taken, manifests := freeport.Take(t), ""
+		occupy(t, fmt.Sprint("127.0.0.1:", taken))
+		for i := range sets {
+			manifests += object("ListenerSet", fmt.Sprintf("s%d-%d", sets, i), fmt.Sprintf(
+				"parentRef: {name: gw}\nlisteners: [{name: l, protocol: HTTP, port: %d, hostname: h%d.example}]", taken, i))
+		}
+		r.save(fmt.Sprint("sets", sets, ".yaml"), manifests)
+		r.says(fmt.Sprint("cannot bind '127.0.0.1:", taken), "status")
+		r.until("the Gateway keeps its newest version", soon, newest)
+	}
+}
+
 // TestRejectedGatewayLosesItsGrant: only the previous version of a Gateway uses the certificate of another namespace.
 func TestRejectedGatewayLosesItsGrant(t *testing.T) {
 	long(t)
