@@ -24,13 +24,20 @@ var harmlessFilters = []gatewayv1.HTTPRouteFilterType{gatewayv1.HTTPRouteFilterR
 
 // restricts reports whether the rule is meant to keep some of its requests from the backends.
 func (r *ruleCompiler) restricts() bool {
-	filters := slices.Clone(r.rule.Filters)
-	leads := slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool { return f.RequestRedirect != nil })
-	for _, b := range r.rule.BackendRefs {
-		filters, leads = append(filters, b.Filters...), leads || weight(b.Weight) > 0
-	}
+	filters := filtersOf(r.rule)
+	leads := slices.ContainsFunc(filters, func(f gatewayv1.HTTPRouteFilter) bool { return f.RequestRedirect != nil }) ||
+		slices.ContainsFunc(r.rule.BackendRefs, func(b gatewayv1.HTTPBackendRef) bool { return weight(b.Weight) > 0 })
 	return !leads || r.policies.stray[r.index] != nil || slices.ContainsFunc(filters, r.mayRestrict) ||
 		slices.ContainsFunc(r.policies.access[r.index], func(a applied) bool { return !isPublic(a.Policy) })
+}
+
+// filtersOf returns the filters of a rule and of its backends.
+func filtersOf(rule *gatewayv1.HTTPRouteRule) []gatewayv1.HTTPRouteFilter {
+	out := slices.Clip(rule.Filters)
+	for _, b := range rule.BackendRefs {
+		out = append(out, b.Filters...)
+	}
+	return out
 }
 
 // mayRestrict reports whether a filter may refuse requests. That of an ExtensionRef may, unless its object says

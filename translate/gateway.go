@@ -49,7 +49,8 @@ func compileGateway(v *view, k record.Key) compiled {
 		var from record.Allowed
 		from, problems = allowedNamespaces("allowedListeners", value(allowed.Namespaces.From),
 			allowed.Namespaces.Selector)
-		if out.AllowedListeners = &from; len(problems) > 0 {
+		forgotten := from.From == string(gatewayv1.NamespacesFromSelector) && allowed.Namespaces.Selector == nil
+		if out.AllowedListeners = &from; len(problems) > 0 || forgotten {
 			from = record.Allowed{From: string(gatewayv1.NamespacesFromSelector), Selector: record.BrokenSelector}
 		}
 		out.Problems = append(out.Problems, problems...)

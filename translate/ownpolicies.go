@@ -138,7 +138,8 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		own := access.All(target)
 		for i, p := range own {
 			if out = append(out, listenerGuard(v.guard(p), target.Section)); i == 0 {
-				removeForged(out[len(out)-1].Guard, forgeable(access.All(target.Whole()), own))
+				replaced := identityHeaders(access.All(target.Whole())...)
+				removeForged(out[len(out)-1].Guard, forgeable(replaced, identityHeaders(own...)))
 			}
 		}
 		if p := traffic.Winner(target); p != nil {

@@ -17,7 +17,7 @@ import (
 type routePolicies struct {
 	access   [][]applied       // by rule
 	stray    []*record.Problem // by rule: see strayPolicy
-	all      []*attach.Policy  // the AccessPolicies that target the route or a rule, or that a rule names
+	identity []string          // the headers that the checks of any rule set: see identity.go
 	traffic  attach.Candidates
 	attached []record.Attached
 }
@@ -59,7 +59,7 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 	for i := range spec.rules {
 		names[i] = string(value(spec.rules[i].Name))
 	}
-	out.all = slices.Clone(access)
+	out.identity = identityHeaders(access...)
 	for i := range spec.rules {
 		all, stray := targeted(access, spec.object, names[i]), v.strayPolicy(access, ruleOf(spec.object, names[i]), names)
 		if out.stray = append(out.stray, stray); stray != nil {
@@ -70,10 +70,10 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 			byRule = true
 			p := fact[attach.Policy](v, kindAccess, spec.object.Namespace, name)
 			if p != nil && !slices.ContainsFunc(all, func(a applied) bool { return a.Object == p.Object }) {
-				all, out.all = append(all, applied{p, names[i]}), append(out.all, p)
+				all, out.identity = append(all, applied{p, names[i]}), append(out.identity, identityHeaders(p)...)
 			}
 		}
-		out.access = append(out.access, all)
+		out.access, out.identity = append(out.access, all), append(out.identity, copiedHeaders(&spec.rules[i])...)
 	}
 	for i := 0; byRule && i < len(spec.rules); i++ {
 		versions = append(versions, string(mustJSON(spec.rules[i].Matches)), fmt.Sprint(namedPolicies(&spec.rules[i])))
@@ -115,7 +115,7 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 	if ok = stray == nil; !ok {
 		r.note(stray)
 	}
-	var own []*attach.Policy
+	own := copiedHeaders(r.rule)
 	for _, p := range r.policies.access[r.index] {
 		g := r.view.guard(p.Policy)
 		attached := attachGuard(g, p.section)
@@ -123,10 +123,10 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 			r.note(attached.Guard.Problem)
 			ok = false
 		}
-		a.guards, own = append(a.guards, g), append(own, p.Policy)
+		a.guards, own = append(a.guards, g), append(own, identityHeaders(p.Policy)...)
 	}
 	if r.view.c.cfg.Allows(format.Policies) {
-		a.forged = forgeable(r.policies.all, own)
+		a.forged = forgeable(r.policies.identity, own)
 	}
 	return ok
 }

@@ -72,7 +72,7 @@ func (s *State) setOf(g *gateway, k record.Key) *listenerSet {
 	}
 	if allowed := g.record.AllowedListeners; allowed != nil && allowed.Selector == record.BrokenSelector {
 		// It may be one that the selector is meant for, so its listeners keep their hostnames.
-		l.withheld = "allowedListeners of its Gateway is not valid; ask the Gateway's owner to correct it"
+		l.withheld = "the selector in allowedListeners of its Gateway is missing or invalid; ask its owner to correct it"
 		return l
 	}
 	l.refused = s.refuseSet(g.key, g.record, k)

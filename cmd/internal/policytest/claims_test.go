@@ -208,6 +208,10 @@ func TestOtherPartsRemoveIdentityHeaders(t *testing.T) {
 		policy("AccessPolicy", "health", "HTTPRoute/a/health", "public: true"))
 	r.becomes("200|!mallory", "GET a.example/health", forged)
 	r.answers("200|mallory", "GET b.example/", forged)
+	r.apply(routeOf("c", "matches: [{path: {value: /open}}], "+forwards, "matches: [{path: {value: /closed}}], "+forwards+
+		", filters: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: refuser, port: 80}, "+
+		"http: {allowedResponseHeaders: [X-User]}}}]"))
+	r.becomes("200|!mallory", "GET a.example/open", forged)
 	r.apply(policy("AccessPolicy", "everywhere", "Gateway/edge", asksRefuser) +
 		policy("AccessPolicy", "exception", "Gateway/edge/all", "public: true"))
 	r.becomes("200|!mallory", "GET b.example/", forged)

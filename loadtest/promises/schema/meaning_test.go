@@ -94,14 +94,14 @@ func refOf(own string, group *gatewayv1.Group, kind *gatewayv1.Kind, namespace *
 	return event.Ref{Kind: string(deref(kind)), Namespace: cmp.Or(string(deref(namespace)), own), Name: string(name)}
 }
 
-// selects reports whether a namespace is meant. An invalid selector may mean any.
+// selects reports whether a namespace is meant. A missing or invalid selector may mean any.
 func (m *meaning) selects(from gatewayv1.FromNamespaces, by *metav1.LabelSelector, own, namespace string) bool {
 	if from != gatewayv1.NamespacesFromSelector {
 		return from == gatewayv1.NamespacesFromAll || from == gatewayv1.NamespacesFromSame && namespace == own
 	}
 	selector, err := metav1.LabelSelectorAsSelector(by)
 	n := m.in[event.Ref{Kind: "Namespace", Name: namespace}]
-	return err != nil || n != nil && selector.Matches(labels.Set(n.object.GetLabels()))
+	return by == nil || err != nil || n != nil && selector.Matches(labels.Set(n.object.GetLabels()))
 }
 
 // specificity returns how well a hostname matches a host, 0 = not at all.
