@@ -90,13 +90,13 @@ func TestAccessAddsUp(t *testing.T) {
 	r.answers("200", "GET a.example/")
 }
 
-// TestOldestPolicyWins: policies of the same age go by name.
-func TestOldestPolicyWins(t *testing.T) {
+// TestOnlyTrafficPoliciesConflict: the oldest one wins, and those of the same age go by name.
+func TestOnlyTrafficPoliciesConflict(t *testing.T) {
 	t.Parallel()
 	r := start(t, route("a")+policy("AccessPolicy", "first", "HTTPRoute/a", nobody)+
 		policy("AccessPolicy", "second", "HTTPRoute/a", loopback)+policy("AccessPolicy", "typo", "HTTPRoute/b", nobody))
 	r.answers("403", "GET a.example/")
-	for name, want := range map[string]string{"first": "Accepted=True", "second": "Accepted=False Conflicted",
+	for name, want := range map[string]string{"first": "Accepted=True", "second": "Accepted=True",
 		"typo": "Accepted=False TargetNotFound"} {
 		if got := r.conditions("AccessPolicy", name); !strings.Contains(got, want) {
 			t.Errorf("%s: want %s, got\n%s", name, want, got)
@@ -104,6 +104,11 @@ func TestOldestPolicyWins(t *testing.T) {
 	}
 	r.remove("AccessPolicy", "first")
 	r.becomes("200", "GET a.example/")
+	r.apply(policy("TrafficPolicy", "first", "HTTPRoute/a", "maxRequestBody: 1Ki") +
+		policy("TrafficPolicy", "second", "HTTPRoute/a", "maxRequestBody: 1Mi"))
+	if got := r.conditions("TrafficPolicy", "second"); !strings.Contains(got, "Accepted=False Conflicted") {
+		t.Errorf("the second TrafficPolicy says\n%s", got)
+	}
 }
 
 // TestMostSpecificSettingWins, from the Gateway down to a rule.

@@ -147,7 +147,7 @@ func TestRouteHasLimitedRoomForPages(t *testing.T) {
 func TestBadTrafficSettings(t *testing.T) {
 	t.Parallel()
 	for _, fields := range []string{"maxRequestBody: 10MB", "compression: [gzip]", "compression: [Gzip, Gzip]",
-		"upgrades: [h2c]", "streamIdleTimeout: -1s", "streamIdleTimeout: 300", "grpcWeb: maybe",
+		"upgrades: [h2c]", "streamIdleTimeout: -1s", "streamIdleTimeout: 300", "grpcWeb: maybe", "maxRequestBody: -1",
 		"errorPages: [{codes: [200], body: a}]", "errorPages: [{codes: [], body: a}]", "errorPages: [{codes: [500]}]",
 		"errorPages: [{codes: [500], body: a, configMapRef: {name: a}}]",
 		`errorPages: [{codes: [500], body: a, contentType: "text/html\r\nx: y"}]`} {
@@ -156,7 +156,6 @@ func TestBadTrafficSettings(t *testing.T) {
 	r := start(t, route("a")+configMapWith("large", "a", strings.Repeat("y", 20000)))
 	const large = "configMapRef: {name: large}"
 	for fields, want := range map[string]string{
-		"maxRequestBody: -1":   "maxRequestBody: it is negative",
 		"maxRequestBody: 10m":  "maxRequestBody: it is not a whole number",
 		"maxRequestBody: 100E": "maxRequestBody: it is above",
 		"errorPages: [{codes: [500], body: a}, {codes: [500], body: b}]":             "errorPages: page 1: code 500",
