@@ -61,5 +61,5 @@ func TestCommandsShowPolicies(t *testing.T) {
 	ends(2, "AccessPolicy default/typo", "status")
 	ends(2, "is not in effect: TargetNotFound", "wait", "accesspolicy/typo", "--timeout", "0")
 	r.save("typo.yaml", rangesPolicy("typo", "shop", "192.0.2.0/24"))
-	r.says("at default/gw: Conflicted", "status")
+	ends(0, "is live", "wait", "-f", filepath.Join(r.dir, "typo.yaml")) // beside the other policy of that route
 }
