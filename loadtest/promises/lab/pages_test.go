@@ -116,7 +116,8 @@ func acceptsManifestsOfPages(b bench) {
 	if err := os.WriteFile(file, []byte(manifests), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	b.kubectl("create", "namespace", "acme") // of the tenant in tenants.md
+	b.kubectl("create", "namespace", "acme")  // of the tenant in tenants.md
+	b.kubectl("create", "namespace", "infra") // of the Gateway in policies.md
 	classes := b.kubectl("create", "--dry-run=server", "--validate=strict", "-f", file, "-o",
 		"jsonpath={.spec.gatewayClassName} ")
 	b.kubectl(append([]string{"get", "gatewayclass"}, strings.Fields(classes)...)...)
