@@ -28,7 +28,7 @@ func objectsOfCases(t *testing.T) map[string][]event.Event {
 	return out
 }
 
-// TestReferencesSpellNoKey gives the references of all cases names with the separators of keys. It finds them by their
+// TestReferencesSpellNoKey puts the separators of keys into the names of all references. It finds them by their
 // Go type, so it covers new fields too. No such name gets into a key, or into a request to the API server.
 func TestReferencesSpellNoKey(t *testing.T) {
 	changed := 0

@@ -57,7 +57,7 @@ func (c *Compiler) restoreRoute(e event.Event, dirty map[record.Key]struct{}) {
 	}
 }
 
-// keepReadable gives the fact of a policy's stand-in the last readable spec and targets, if there are any.
+// keepReadable copies the last readable spec and targets, if there are any, into the fact of a policy's stand-in.
 func keepReadable(fact, old any) {
 	p, _ := fact.(*attach.Policy)
 	last, _ := old.(*attach.Policy)

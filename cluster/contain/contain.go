@@ -2,7 +2,7 @@
 // would end all of them together, and again at each start.
 //
 // Work on one object runs under Call or Do, so that the other objects are not held up. Each background task runs under
-// Keep, for the panics that nobody expected. A test of this package fails for a goroutine that has neither.
+// Keep, which restarts it after a panic. A test of this package fails for a goroutine that has neither.
 //
 // Code that may panic must release its locks with defer.
 package contain

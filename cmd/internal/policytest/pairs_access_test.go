@@ -165,7 +165,7 @@ var loginFeatures = []*pairFeature{
 	}},
 }
 
-// logIn gives the base request the cookies of a session at the identity provider.
+// logIn logs in at the identity provider, and adds the cookies of that session to the base request.
 func (tr *trial) logIn() {
 	page := tr.base.with(asBrowser)
 	x := tr.send(page)
