@@ -10,8 +10,8 @@
 //   - A replica that stops hands over leadership and stays a member. It is removed only if its address answers with a
 //     new incarnation, or if it is known to be gone for good; see Leave, Remove and Config.ScaledAway.
 //   - Leadership is announced after a barrier, so that a new leader acts on everything that was committed before it.
-//   - A replica whose disk hangs or is full steps out of the group. Otherwise Raft would keep sending heartbeats, and a
-//     leader that cannot write would stay leader.
+//   - A replica whose disk hangs, fails or is full steps out of the group. Otherwise Raft would keep sending
+//     heartbeats, and a leader that cannot write would stay leader.
 //   - Timeouts grow while replicas are slow, and connections that fall silent are closed; see backoff, stream and
 //     package peer.
 package group
@@ -124,6 +124,7 @@ type Config struct {
 
 	wrapLogs func(raft.LogStore) raft.LogStore                // lets tests inject a faulty disk
 	volume   func(dir string) (free, total uint64, err error) // lets tests inject a full disk
+	probe    func(*directory) error                           // lets tests inject a volume that cannot be written
 }
 
 // withDefaults fills in defaults and rejects settings that cannot work.
@@ -155,6 +156,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.volume == nil {
 		c.volume = volume
+	}
+	if c.probe == nil {
+		c.probe = (*directory).probe
 	}
 	if c.ScaledAway == nil {
 		c.ScaledAway = func(string) bool { return false }

@@ -89,6 +89,15 @@ func (d *directory) sweep() error {
 
 func (d *directory) close() error { return d.lock.Close() }
 
+// probe writes one byte to the disk. It uses the lock file, so it needs no descriptor and, after the first time, no
+// space.
+func (d *directory) probe() error {
+	if _, err := d.lock.WriteAt([]byte{'\n'}, 0); err != nil {
+		return err
+	}
+	return d.lock.Sync()
+}
+
 func (d *directory) file(name string) string { return filepath.Join(d.path, name) }
 
 // incarnation returns the first eight hex digits of a UUID that lives as long as this disk.

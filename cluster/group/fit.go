@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,7 +61,12 @@ func enoughSpace(free, total uint64, had bool) bool {
 func (g *Group) Unfit() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return errors.Join(g.full, g.hung, g.broken, g.damaged)
+	return g.unfit()
+}
+
+// unfit is Unfit for a caller that holds mu.
+func (g *Group) unfit() error {
+	return errors.Join(g.full, g.hung, cmp.Or(g.unlogged, g.unwritable), g.broken, g.damaged)
 }
 
 // setUnfit sets or clears one of the reasons, and wakes the watchers of leadership.
@@ -68,13 +74,14 @@ func (g *Group) setUnfit(which *error, reason error) {
 	g.mu.Lock()
 	changed := (*which == nil) != (reason == nil)
 	*which = reason
+	fit := g.unfit() == nil
 	g.mu.Unlock()
 	if !changed {
 		return
 	}
 	if reason != nil {
 		g.log.Error("this replica steps out of the group, and serves proxies from what it has", "reason", reason)
-	} else {
+	} else if fit {
 		g.log.Info("the disk has recovered: this replica takes part in the group again")
 	}
 	select {

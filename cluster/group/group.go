@@ -51,6 +51,8 @@ type Group struct {
 	introduced introducedPeers
 	compares   chan uint64 // see compareSoon
 
+	disk diskState
+
 	leading      atomic.Bool
 	ready        atomic.Bool  // see Ready
 	leaving      atomic.Bool  // see Leave
@@ -60,12 +62,13 @@ type Group struct {
 	changed      Signal
 	memberChange Signal // fires on the leader when a replica joins or leaves; see maintainMembers
 
-	mu                 sync.Mutex
-	member             membership
-	damaged            error // why this replica's state must be replaced
-	full, hung, broken error // why this replica is unfit; see Unfit
-	onLead             []func(context.Context)
-	leadership         *leadership
+	mu                   sync.Mutex
+	member               membership
+	damaged              error // why this replica's state must be replaced
+	full, hung, broken   error // why this replica is unfit; see Unfit
+	unlogged, unwritable error // also that: the last write of the log has failed, or the last probe of the volume
+	onLead               []func(context.Context)
+	leadership           *leadership
 
 	ctx      context.Context // ends when the group is closed
 	stop     context.CancelFunc
@@ -118,7 +121,7 @@ func (g *Group) open(ctx context.Context) (err error) {
 	if err := g.checkOwner(); err != nil {
 		return err
 	}
-	w := watchdog{log: g.log, limit: g.cfg.Watchdog, reportHang: func(err error) { g.setUnfit(&g.hung, err) },
+	w := watchdog{log: g.log, limit: g.cfg.Watchdog, reportHang: g.noteHang, reportWrite: g.noteWrite,
 		reportFailure: g.fail, hasSpace: g.hasFreeSpace, done: g.ctx.Done()}
 	g.notifier = &notifier{committed: g.committed, repeat: g.cfg.Heartbeat, done: g.ctx.Done(),
 		known: map[raft.ServerID]progress{}, lost: map[raft.ServerID]time.Time{}, sent: map[raft.ServerID]time.Time{}}
@@ -295,6 +298,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	})
 	g.work.Go(func() { g.becomeReady(g.ctx) })
 	g.work.Go(func() { g.watchFreeSpace(g.ctx) })
+	g.work.Go(func() { g.probeVolume(g.ctx) })
 	g.work.Go(func() { g.compareStates(g.ctx) })
 	return nil
 }

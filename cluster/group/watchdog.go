@@ -23,25 +23,45 @@ type watchdog struct {
 	log           *slog.Logger
 	limit         time.Duration
 	reportHang    func(error)     // called when an operation takes longer than limit, and with nil once it completes
+	reportWrite   func(error)     // called with the result of each write of the log
 	reportFailure func(error)     // called when a component cannot continue in this process
 	hasSpace      func() bool     // reports whether there is space for more than small writes
 	done          <-chan struct{} // closed when the group ends
 }
 
+// watchSteps is the number of steps in which the watchdog counts up to its limit. A pause of the whole process thus
+// counts as one step, however long it is, and is not taken for a disk that hangs.
+const watchSteps = 5
+
 // watch starts to monitor an operation. The returned function ends the monitoring.
 func (w watchdog) watch(what string) func() {
-	late := make(chan struct{})
-	t := time.AfterFunc(w.limit, func() {
-		defer close(late)
+	completed, ended := make(chan struct{}), make(chan struct{})
+	t := time.AfterFunc(w.limit/watchSteps, func() {
+		defer close(ended)
+		for range watchSteps - 1 {
+			select {
+			case <-time.After(w.limit / watchSteps):
+			case <-completed:
+				return
+			}
+		}
 		w.reportHang(fmt.Errorf("%s has taken longer than %s: the disk hangs; check the volume of the data directory",
 			what, w.limit))
+		<-completed
+		w.reportHang(nil)
 	})
 	return func() {
 		if !t.Stop() {
-			<-late
-			w.reportHang(nil)
+			close(completed)
+			<-ended
 		}
 	}
+}
+
+// writeFailed returns the reason why a replica is unfit after a failed write.
+func writeFailed(what string, err error) error {
+	return fmt.Errorf("writing %s: %w: check whether the volume of the data directory is full, read-only or broken",
+		what, err)
 }
 
 // persist retries a small write that Raft depends on until it succeeds. Raft panics if such a write fails. A replica
@@ -58,8 +78,7 @@ func (w watchdog) persist(what string, write func() error) error {
 			return nil
 		}
 		if !reported {
-			w.reportHang(fmt.Errorf("writing %s: %w: check whether the volume of the data directory is full or broken",
-				what, err))
+			w.reportHang(writeFailed(what, err))
 		}
 		select {
 		case <-time.After(time.Second):
@@ -238,6 +257,7 @@ func (l *watchedLogs) StoreLogs(logs []*raft.Log) error {
 		framed[i] = &copied
 	}
 	err := l.LogStore.StoreLogs(framed)
+	l.reportWrite(err)
 	switch {
 	case err == nil:
 	case errors.Is(err, wal.ErrSealed): // raft-wal could not create its next file, and retries only when it is reopened
@@ -279,7 +299,10 @@ func (l *watchedLogs) DeleteRange(from, to uint64) error {
 			}
 			to = applied - 1
 		}
-		return l.LogStore.DeleteRange(from, to)
+		if err = l.LogStore.DeleteRange(from, to); err != nil { // it may succeed without a write
+			l.reportWrite(err)
+		}
+		return err
 	}
 	if l.failed != nil {
 		return l.failed

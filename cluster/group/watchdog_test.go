@@ -77,7 +77,7 @@ func TestLogThatCannotBeginItsNextFile(t *testing.T) {
 func soundDisk(t *testing.T) watchdog {
 	bad := func(err error) { t.Error(err) }
 	return watchdog{log: slog.New(slog.DiscardHandler), limit: time.Minute, reportHang: bad, reportFailure: bad,
-		hasSpace: func() bool { return true }, done: t.Context().Done()}
+		reportWrite: func(error) {}, hasSpace: func() bool { return true }, done: t.Context().Done()}
 }
 
 // fullDisk is a stable store whose first few writes fail.
