@@ -24,6 +24,8 @@ type Report struct {
 	FleetImage string // the image that the replica gives to Envoys if it leads
 
 	Edges []EdgeReport `json:",omitempty"`
+
+	Trouble string `json:",omitempty"` // why the replica gets no changes, such as a full disk
 }
 
 // EdgeReport describes an edge replica that a replica feeds.

@@ -85,7 +85,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	}
 	clusters, listeners := []any{cluster}, []any{limiterListener(), askerListener()}
 	if c.Collector != "" {
-		collector, err := grpcCluster(c.CollectorCluster, []string{c.Collector})
+		collector, err := grpcCluster(c.CollectorCluster, []string{c.Collector}, "30s")
 		if err != nil {
 			return nil, fmt.Errorf("bootstrap of proxy %q: collector: %w", c.ProxyID, err)
 		}
@@ -240,7 +240,8 @@ func socket(host string, port int) object {
 }
 
 func xdsCluster(c BootstrapConfig) (object, error) {
-	out, err := grpcCluster("xds", c.XDSAddresses)
+	// Only a ping shows that a replica has stopped, or that its node is lost. Replicas allow one in 5 s.
+	out, err := grpcCluster("xds", c.XDSAddresses, "5.2s")
 	if err != nil {
 		return nil, err
 	}
@@ -271,8 +272,8 @@ func agentCluster(c BootstrapConfig) object {
 	}
 }
 
-// grpcCluster returns a cluster of gRPC servers.
-func grpcCluster(name string, addresses []string) (object, error) {
+// grpcCluster returns a cluster of gRPC servers, which are pinged at the given interval.
+func grpcCluster(name string, addresses []string, ping string) (object, error) {
 	endpoints, static, err := grpcEndpoints(addresses)
 	if err != nil {
 		return nil, err
@@ -287,7 +288,7 @@ func grpcCluster(name string, addresses []string) (object, error) {
 		"typed_extension_protocol_options": object{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": object{
 			"@type": typeHTTPOptions,
 			"explicit_http_config": object{"http2_protocol_options": object{
-				"connection_keepalive": object{"interval": "30s", "timeout": "5s"},
+				"connection_keepalive": object{"interval": ping, "timeout": "5s"},
 			}},
 		}},
 	}, nil

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -274,6 +275,8 @@ type connection struct {
 	all    *connections
 	owner  Identity // zero for all clients without an identity
 	closed bool     // guarded by all.mu
+
+	closing atomic.Bool // its proxy was sent to another replica
 
 	authority *x509.Certificate // that verified the client's certificate
 

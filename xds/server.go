@@ -19,6 +19,7 @@
 //   - A replica that may be behind what a proxy has already seen neither changes nor removes what it has (hold.go).
 //   - A replica that does not have the whole configuration of a fleet yet sends no clusters, scopes, listeners or
 //     routes (incomplete.go).
+//   - A replica that gets no changes sends its proxies to the others (handover.go).
 //   - A proxy has ACKed a change of credentials only once its agent has (agent.go).
 package xds
 
@@ -77,6 +78,10 @@ type Config struct {
 	// when ctx ends, or when no resource of the fleet is older than what any replica had served before the call. Until
 	// then, it passes to progress for which resources that holds already. If Confirm is nil, WaitCaughtUp suffices.
 	Confirm func(ctx context.Context, fleet string, progress func(Confirmed))
+	// Refer is called once for each stream whose client reports no versions, before it is sent anything. It returns the
+	// zero Referral once this replica serves everything that any other has served, or if no other is better. If Refer is
+	// nil, no other is better.
+	Refer func(ctx context.Context) Referral
 	// Loaded returns a channel that is closed once this replica has read the configuration of a fleet from its disk. Until
 	// then, the fleet's proxies are not served. If Loaded or the channel is nil, the configuration has been read.
 	Loaded func(fleet string) <-chan struct{}
@@ -139,8 +144,9 @@ type Server struct {
 	connections atomic.Pointer[connections] // nil until Serve is called with TLS
 	version     atomic.Pointer[indexText]   // the last one: all streams of a fleet need it in a row
 
-	cfg   Config
-	stats counters
+	cfg      Config
+	stats    counters
+	handover handover
 
 	writing sync.Mutex // taken before mu
 	mu      sync.Mutex
@@ -353,6 +359,8 @@ type indexText struct {
 // counters are the counts that Stats returns.
 type counters struct {
 	responses, resources, bytes, acks, nacks, rejected, gated, gateTimeouts, holds, reports, refused atomic.Uint64
+
+	referrals atomic.Uint64
 }
 
 // Stats holds counts since the start, and the current numbers of streams and fleets.
@@ -370,6 +378,7 @@ type Stats struct {
 	Holds        uint64 // streams whose client reported unknown versions
 	Reports      uint64
 	Refused      uint64 // streams without a valid identity
+	Referrals    uint64 // streams that were ended or turned away, because another replica may be better
 }
 
 // Stats returns the counts.
@@ -382,7 +391,8 @@ func (s *Server) Stats() Stats {
 		Bytes: c.bytes.Load(),
 		Acks:  c.acks.Load(), Nacks: c.nacks.Load(), Rejected: c.rejected.Load(), Gated: c.gated.Load(),
 		GateTimeouts: c.gateTimeouts.Load(),
-		Holds:        c.holds.Load(), Reports: c.reports.Load(), Refused: c.refused.Load()}
+		Holds:        c.holds.Load(), Reports: c.reports.Load(), Refused: c.refused.Load(),
+		Referrals: c.referrals.Load()}
 }
 
 // identify returns the identity in the client certificate. Nothing that the client claims about itself is used.
@@ -445,6 +455,10 @@ func (a ads) DeltaAggregatedResources(g discovery.AggregatedDiscoveryService_Del
 	if err != nil {
 		return err
 	}
+	vetted, err := s.checkReferral(g.Context(), id)
+	if err != nil {
+		return err
+	}
 	if err := s.awaitLoaded(g.Context(), id.Fleet()); err != nil {
 		return err
 	}
@@ -454,6 +468,7 @@ func (a ads) DeltaAggregatedResources(g discovery.AggregatedDiscoveryService_Del
 		s.cfg.Logger.Warn("rejected a proxy", "fleet", id.Fleet(), "proxy", id.Proxy, "error", err)
 		return err
 	}
+	st.vetted = vetted
 	st.log.Info("a proxy connected")
 	err = s.serve(st)
 	st.log.Info("a proxy disconnected", "error", err)

@@ -66,6 +66,8 @@ type stream struct {
 	directories bool // the client is served directories (extensions.go)
 	pace        pace
 
+	vetted bool // nothing speaks against serving the client here, or it has found no better replica (handover.go)
+
 	ahead     bool                      // Config.WaitCaughtUp has not succeeded yet (hold.go)
 	holding   bool                      // Config.WaitCaughtUp was called
 	doubted   bool                      // the client reported versions that this replica does not know
@@ -380,6 +382,12 @@ func (s *stream) handle(r *request, now time.Time) error {
 	}
 	if s.envoy == "" {
 		s.envoy = r.envoy
+	}
+	if !s.vetted && s.agentOf == nil {
+		if err := s.vet(r); err != nil {
+			return err
+		}
+		now = time.Now()
 	}
 	t, ok := resource.TypeOf(r.typeURL)
 	if !ok || s.agentOf != nil && t != resource.Secret {

@@ -57,6 +57,10 @@ const (
 // idleTimeout.
 const heartbeatInterval, idleTimeout = 5 * time.Second, 20 * time.Second
 
+// An edge replica that is being fed gives up sooner, because its proxies get no changes meanwhile. Earlier releases
+// feed it at heartbeatInterval, so feedTimeout is longer than that.
+const feedInterval, feedTimeout = time.Second, 8 * time.Second
+
 // maxMessage is the maximum size of a message in bytes. A message is sent once its changes reach batch bytes.
 const maxMessage, batch = 16 << 20, 1 << 20
 
@@ -151,12 +155,18 @@ func (l *link) send(v any) error {
 	return err
 }
 
-func (l *link) receive(v any) error {
-	if err := l.conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
+func (l *link) receive(v any) error { return l.receiveWithin(idleTimeout, v) }
+
+// receiveWithin receives a message that begins within the given time.
+func (l *link) receiveWithin(timeout time.Duration, v any) error {
+	if err := l.conn.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	var size [4]byte
 	if _, err := io.ReadFull(l.in, size[:]); err != nil {
+		return err
+	}
+	if err := l.conn.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 		return err
 	}
 	n := binary.BigEndian.Uint32(size[:])

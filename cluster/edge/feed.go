@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
@@ -30,6 +31,10 @@ type Feed struct {
 	Keys func() []byte
 	// Committed returns the index up to which the group has committed.
 	Committed func(context.Context) (uint64, error)
+	// Admit returns an error if an edge replica is better fed by another replica. copied is the index of its copy, or 0 if
+	// that is not of this group. Refuse is the same for those that are being fed, and does not block. Both may be nil.
+	Admit  func(ctx context.Context, copied uint64) error
+	Refuse func() error
 	// Offer makes the proxies of a cluster use its edge replicas.
 	Offer func(ctx context.Context, cluster string, o Offer) error
 	// Report receives the reports of an edge replica's proxies. It does not block.
@@ -86,6 +91,10 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+	if err := f.vet(r); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
 	s := &session{Feed: f, cluster: cluster, pod: pod, level: format.Parse(r.URL.Query().Get("level")),
 		log: f.Log.With("cluster", cluster, "edge", pod), catchUps: make(chan catchUp, 1),
 		proxies: map[string]xds.Report{}}
@@ -108,6 +117,19 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.log.Info("feeding an edge replica")
 	s.link = &link{conn: conn, in: in.Reader}
 	s.log.Info("no longer feeding an edge replica", "why", s.run(context.WithoutCancel(r.Context())))
+}
+
+// vet returns an error if the edge replica that sent a request must try another replica. It would replace its copy
+// with whatever it is sent.
+func (f *Feed) vet(r *http.Request) error {
+	if f.Admit == nil {
+		return nil
+	}
+	var copied uint64
+	if q := r.URL.Query(); q.Get("group") == f.Store.ClusterID() {
+		copied, _ = strconv.ParseUint(q.Get("index"), 10, 64) // earlier releases send none
+	}
+	return f.Admit(r.Context(), copied)
 }
 
 // session is the connection of one edge replica.
@@ -209,7 +231,7 @@ var errRestart = errors.New("the state of this replica was replaced, or the clus
 func (s *session) feed(ctx context.Context, have []byte) error {
 	events, cancel := s.Store.Subscribe()
 	defer cancel()
-	tick := time.NewTicker(heartbeatInterval)
+	tick := time.NewTicker(feedInterval)
 	defer tick.Stop()
 	for {
 		if err := s.begin(have); err != nil {
@@ -220,7 +242,7 @@ func (s *session) feed(ctx context.Context, have []byte) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-tick.C:
-			err = s.send(feedMessage{})
+			err = s.heartbeat()
 		case c := <-s.catchUps:
 			s.waiting = append(s.waiting, c)
 		case e, ok := <-events:
@@ -236,6 +258,16 @@ func (s *session) feed(ctx context.Context, have []byte) error {
 			return err
 		}
 	}
+}
+
+// heartbeat tells the edge replica that its copy is current, unless this replica cannot know that.
+func (s *session) heartbeat() error {
+	if s.Refuse != nil {
+		if err := s.Refuse(); err != nil {
+			return err
+		}
+	}
+	return s.send(feedMessage{})
 }
 
 // begin sends the differences between the part and what the edge replica has, once the store has the whole

@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -56,6 +58,7 @@ type Follower struct {
 	current atomic.Pointer[time.Time] // see Current
 	trouble atomic.Pointer[error]     // see Trouble
 	stamped time.Time                 // when Stamp was written; only Run uses it
+	tried   string                    // the address of the last attempt to connect; only Run uses it
 }
 
 // Retries begin after minPause, which doubles up to maxPause.
@@ -120,7 +123,7 @@ func (f *Follower) follow(ctx context.Context) error {
 	next := incoming{names: names, gone: map[store.Key]bool{}}
 	for {
 		var a feedMessage
-		if err := l.receive(&a); err != nil {
+		if err := l.receiveWithin(f.patience(), &a); err != nil {
 			if cause := context.Cause(ctx); cause != nil {
 				return cause
 			}
@@ -153,6 +156,14 @@ func (f *Follower) follow(ctx context.Context) error {
 		}
 		f.noteAnswer(a.Answer)
 	}
+}
+
+// patience returns how long the replica that feeds this one may be silent. It may take long to prepare the first update.
+func (f *Follower) patience() time.Duration {
+	if f.fed.Load() {
+		return feedTimeout
+	}
+	return idleTimeout
 }
 
 // incoming is an update that arrives in several messages.
@@ -198,8 +209,30 @@ func (f *Follower) digests() (all []byte, keys map[digest]store.Key, err error) 
 	return all, keys, err
 }
 
-// connect opens a connection to a replica, and upgrades it to protocol.
-func (f *Follower) connect(ctx context.Context) (*link, error) {
+// connect tries the addresses of the group until a replica feeds this one. The one that was tried last comes last.
+func (f *Follower) connect(ctx context.Context) (l *link, err error) {
+	lookup, cancel := context.WithTimeout(ctx, idleTimeout)
+	defer cancel()
+	addresses, err := resolve(lookup, f.Address)
+	if err != nil {
+		return nil, fmt.Errorf("connecting to the group at %s: %w", f.Address, err)
+	}
+	if i := slices.Index(addresses, f.tried); i >= 0 {
+		addresses = append(slices.Delete(addresses, i, i+1), f.tried)
+	}
+	for _, f.tried = range addresses {
+		if l, err = f.connectTo(ctx, f.tried); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return l, err
+}
+
+// dialTimeout is how long one replica may take to accept a connection.
+const dialTimeout = 3 * time.Second
+
+// connectTo opens a connection to a replica, and upgrades it to protocol.
+func (f *Follower) connectTo(ctx context.Context, address string) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, idleTimeout)
 	defer cancel()
 	config, err := f.TLS()
@@ -210,15 +243,17 @@ func (f *Follower) connect(ctx context.Context) (*link, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading this pod's token: %w", err)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+f.Address+Path+"?cluster="+
-		url.QueryEscape(f.Cluster)+"&level="+strconv.Itoa(format.Newest), http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+f.Address+Path+"?"+url.Values{
+		"cluster": {f.Cluster}, "level": {strconv.Itoa(format.Newest)},
+		"group": {f.Store.ClusterID()}, "index": {strconv.FormatUint(f.Store.Applied(), 10)}}.Encode(), http.NoBody)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	req.Header.Set("Connection", "Upgrade")
 	req.Header.Set("Upgrade", protocol)
-	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", f.Address)
+	conn, err := (&tls.Dialer{Config: config, NetDialer: &net.Dialer{Timeout: dialTimeout}}).DialContext(ctx, "tcp",
+		address)
 	if err != nil {
 		return nil, err
 	}

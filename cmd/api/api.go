@@ -3,6 +3,7 @@
 package api
 
 import (
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/xds"
@@ -85,9 +86,14 @@ type Replica struct {
 	Version string `json:"version"`
 	Live    bool   `json:"live"`
 	Drained bool   `json:"drained,omitempty"` // for maintenance: it gets no shards
+	// Trouble is why a live replica gets no changes, such as a full disk; "" = it is current.
+	Trouble string `json:"trouble,omitempty"`
 
 	LastHeard time.Time `json:"lastHeard,omitzero"` // when the leader got its last heartbeat
 }
+
+// Pod returns the replica's ID without the part that identifies its disk.
+func (r Replica) Pod() string { return r.ID[:max(0, strings.LastIndexByte(r.ID, '-'))] }
 
 // Gateway is a Gateway with its status and the progress of its proxies.
 type Gateway struct {

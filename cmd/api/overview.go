@@ -182,6 +182,9 @@ func (v View) groupFindings() (out []Finding) {
 		if !r.Live && v.Knowledge.IsLeader { // others get no heartbeats
 			add(false, "Replica", r.ID, "Unreachable", "it does not answer"+inParentheses(since(r.LastHeard)))
 		}
+		if r.Live && r.Trouble != "" {
+			add(false, "Replica", r.ID, "Behind", r.Trouble)
+		}
 		if r.Drained {
 			add(false, "Replica", r.ID, "Drained", "it is drained for maintenance, and gets no shards")
 		}

@@ -79,8 +79,11 @@ func Summarize(v View) Status {
 		s.find("", "%s", v.Notice)
 	}
 	for _, m := range v.Replicas {
-		if s.Replicas.add(m.Live) {
+		s.Replicas.add(m.Live && m.Trouble == "")
+		if !m.Live {
 			s.find("", "replica %s does not answer%s", m.ID, inParentheses(since(m.LastHeard)))
+		} else if m.Trouble != "" {
+			s.find("", "replica %s is behind: %s", m.ID, m.Trouble)
 		}
 		if m.Drained {
 			s.find("", "replica %s is drained for maintenance: undo that with fleetgate replica drain %s --undo", m.ID, m.ID)

@@ -139,13 +139,8 @@ func (r *replica) readyz(w http.ResponseWriter, _ *http.Request) {
 		r.edgeReadyz(w)
 		return
 	}
-	if !r.joined() {
-		http.Error(w, "this replica is not a member of the group yet; proxies are served from its disk",
-			http.StatusServiceUnavailable)
-		return
-	}
-	if err := r.group.Ready(); err != nil {
-		http.Error(w, err.Error()+"; proxies are served from this replica's disk", http.StatusServiceUnavailable)
+	if err := r.unready(); err != nil {
+		http.Error(w, err.Error()+"; "+r.whereProxiesGo(), http.StatusServiceUnavailable)
 		return
 	}
 	_, _ = fmt.Fprintln(w, "ok")
@@ -163,8 +158,7 @@ func (r *replica) noLeader() string {
 			why = err.Error()
 		}
 	}
-	return "no change can be accepted: " + why +
-		"; proxies keep their configuration and are served from this replica's disk"
+	return "no change can be accepted: " + why + "; " + r.whereProxiesGo()
 }
 
 // setFleet sets which proxies count for a Gateway in a directory of manifests; `fleetgate dev` calls it. It does not

@@ -63,6 +63,8 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 		r.feed = r.edgeFeed(issuer)
 		pages.Handle("POST "+edge.Path, r.feed)
 		pages.Handle("POST "+keysPath, r.serveKeys(issuer))
+	} else {
+		pages.HandleFunc("GET "+edge.CopyPath, r.follower.ServeCopy)
 	}
 	server := certificateServer(pages)
 	go func() { _ = server.Serve(tls.NewListener(lis, enroll.TLS(r.proxies.ServerConfig("http/1.1")))) }()

@@ -127,6 +127,12 @@ func (r *replica) edgeOffer() (edge.Offer, error) {
 	return edge.Offer{XDS: r.cfg.FleetXDS, Certificates: r.cfg.FleetCertificates, Authority: authority}, err
 }
 
+// siblings returns how this edge replica reaches those of its cluster: as their proxies do.
+func (r *replica) siblings() edge.Siblings {
+	return edge.Siblings{Address: r.cfg.FleetCertificates,
+		TLS: func() (*tls.Config, error) { return enroll.Trust(r.cfg.ProxyCA, pki.ServerName) }}
+}
+
 // edgeReadyz answers 200 once this edge replica has the configuration of its cluster, whether or not the group can be
 // reached.
 func (r *replica) edgeReadyz(w http.ResponseWriter) {

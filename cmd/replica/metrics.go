@@ -14,10 +14,10 @@ import (
 // measureReplica returns what this replica knows of itself, for a scrape.
 func (r *replica) measureReplica() metrics.Replica {
 	m := metrics.Replica{Applied: r.db.Applied(), Ready: r.hasCopy(), FreeBytes: group.FreeBytes(r.cfg.DataDir),
-		XDS: r.xds.Stats()}
+		XDS: r.xds.Stats(), Refers: r.standing.Standing().Referral.Reason != ""}
 	held := map[string]int{}
 	if r.joined() {
-		m.Leads, m.HasLeader, m.Ready = r.group.IsLeader(), r.leaderID() != "", r.group.Ready() == nil
+		m.Leads, m.HasLeader, m.Ready = r.group.IsLeader(), r.leaderID() != "", r.unready() == nil
 		m.Compiled, m.ShardFailures = r.manager.Compiled(), r.manager.Failures()
 		for _, h := range r.held() {
 			held[h.Cluster] += h.Count

@@ -42,6 +42,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
@@ -65,6 +66,7 @@ type replica struct {
 	pipe        *serving.Pipeline
 	issuer      *serving.Issuer // of certificates for traffic between clusters
 	xds         *xds.Server
+	standing    *standing.Monitor
 	group       *group.Group
 	session     string
 	manager     *shard.Manager
@@ -314,7 +316,11 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	if err != nil {
 		return nil, err
 	}
-	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log,
+	var stopMonitor func()
+	if r.standing, stopMonitor, err = r.newMonitor(); err != nil {
+		return nil, err
+	}
+	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,
 		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.acks.Local, Gate: !r.cfg.TestGateOff,
 			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, MaxProxies: r.cfg.Limits.Proxies,
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
@@ -347,6 +353,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		if err := <-done; err != nil {
 			r.log.Warn("the xDS server has stopped", "err", err)
 		}
+		stopMonitor()
 	}, nil
 }
 
@@ -589,7 +596,7 @@ func (r *replica) sendHeartbeats(ctx context.Context) {
 		if id := r.leaderID(); id != "" && id != r.group.ID() {
 			r.former.Store(id)
 		}
-		r.sendHeartbeat(ctx, state.get(heartbeatTimeout))
+		r.sendHeartbeat(ctx, r.withTrouble(state.get(heartbeatTimeout)))
 		select {
 		case <-ctx.Done():
 			return

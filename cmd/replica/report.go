@@ -87,7 +87,7 @@ func (r *replica) heartbeats() map[string]shard.Heartbeat {
 			out[shard.ReplicaOf(s)] = b
 		}
 	}
-	own := r.heartbeat()
+	own := r.withTrouble(r.heartbeat())
 	own.Heard = time.Now()
 	out[r.group.ID()] = own
 	return out

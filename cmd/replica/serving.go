@@ -7,6 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -51,14 +52,23 @@ type ServingConfig struct {
 	Open func(sealed, additional []byte) ([]byte, error)
 	// AskOwner sends OwnerCall to a replica of the group, which may be this one; nil = this replica is in no group.
 	AskOwner func(ctx context.Context, replica string) ([]byte, error)
+	// Lookout lets this replica send proxies to others that are more current; nil = it keeps all. Group must then return
+	// this replica's membership, or nil until that is open.
+	Lookout *group.Lookout
+	Group   func() *group.Group
 }
 
 // NewServing prepares to serve proxies from the records on disk, before this replica is in contact with the others.
 // records must be all records that the store read when it was opened, and nothing may have been applied to the store
 // since. Call Load, and then Run.
 func NewServing(c ServingConfig, records []*store.Record) (*Serving, error) {
-	p, err := serving.New(serving.Config{Store: c.Store, XDS: c.XDS, Assembly: c.Assembly, Logger: c.Logger,
-		Open: c.Open, AskOwner: c.AskOwner}, records)
+	config := serving.Config{Store: c.Store, XDS: c.XDS, Assembly: c.Assembly, Logger: c.Logger, Open: c.Open,
+		AskOwner: c.AskOwner}
+	if c.Lookout != nil {
+		config.Standing = &standing.Monitor{Log: c.Logger,
+			Source: &standing.Member{Store: c.Store, Lookout: c.Lookout, Group: c.Group}}
+	}
+	p, err := serving.New(config, records)
 	return &Serving{p, p.Server()}, err
 }
 

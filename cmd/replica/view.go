@@ -197,6 +197,9 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		out := api.Replica{ID: rep.ID, Raft: rep.Raft, XDS: rep.XDS, Admin: rep.Admin, Version: rep.Version,
 			Role: "Follower", Live: live(b, now), Drained: rep.Drained,
 			Applied: b.Applied, Shards: b.Shards, Proxies: b.Proxies, LastHeard: b.Heard.UTC().Truncate(time.Second)}
+		if out.Live && b.Report != nil {
+			out.Trouble = b.Report.Trouble
+		}
 		switch {
 		case rep.ID == v.Leader:
 			out.Role, out.Live = "Leader", true
@@ -207,6 +210,7 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		}
 		v.Replicas = append(v.Replicas, out)
 	}
+	r.addLag(&v)
 	v.Format = r.viewFormat(v, beats, now)
 	var loads map[uint64]float64
 	if r.joined() {

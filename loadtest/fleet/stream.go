@@ -36,7 +36,7 @@ type stream struct {
 
 // The keepalive of Fleetgate's bootstrap, and parameters of HTTP/2.
 const (
-	keepaliveInterval = 30 * time.Second
+	keepaliveInterval = 5200 * time.Millisecond
 	keepaliveTimeout  = 5 * time.Second
 	defaultWindow     = 65535
 	openWindow        = 1 << 30

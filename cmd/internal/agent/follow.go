@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -33,13 +34,16 @@ const connectTimeout = 3 * time.Second
 func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
 	var next []string
 	var pauses backoff
-	for ctx.Err() == nil {
+	for tried := ""; ctx.Err() == nil; {
 		if len(next) == 0 {
 			next = resolve(ctx, c.XDSAddresses)
+			if i := slices.Index(next, tried); i >= 0 { // if it is silent, it would delay the others
+				next = append(slices.Delete(next, i, i+1), tried)
+			}
 		}
 		began := time.Now()
-		err := a.receive(ctx, c, next[0])
-		next = next[1:]
+		tried, next = next[0], next[1:]
+		err := a.receive(ctx, c, tried)
 		pause, report := pauses.after(status.Code(err), time.Since(began))
 		if report && ctx.Err() == nil {
 			a.log.Warn("the agent gets no credentials, and keeps those that it has", "err", err)
@@ -155,5 +159,5 @@ func dial(c xds.BootstrapConfig, address string) (*grpc.ClientConn, error) {
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }})
 	}
 	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(transport), grpc.WithNoProxy(),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 30 * time.Second, Timeout: 5 * time.Second}))
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}))
 }

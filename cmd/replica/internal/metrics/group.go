@@ -28,7 +28,7 @@ type Cluster struct {
 }
 
 var groupFamilies = []family[Group]{
-	gauge("fleetgate_replicas", "Only on the leader: replicas that are live, drained or unreachable.",
+	gauge("fleetgate_replicas", "Only on the leader: replicas that are live, drained, behind or unreachable.",
 		countReplicas, "state"),
 	gauge("fleetgate_proxies", "Only on the leader: proxies that are current, behind, rejected or gone, as in "+
 		"fleetgate proxy list.", countProxies, "cluster", "state"),
@@ -68,11 +68,13 @@ func perCluster(name, help string, series func(Cluster, emit)) family[Group] {
 }
 
 func countReplicas(g Group, emit emit) {
-	count := map[string]float64{"live": 0, "drained": 0, "unreachable": 0}
+	count := map[string]float64{"live": 0, "drained": 0, "behind": 0, "unreachable": 0}
 	for _, r := range g.Replicas {
 		switch {
 		case !r.Live:
 			count["unreachable"]++
+		case r.Trouble != "":
+			count["behind"]++
 		case r.Drained:
 			count["drained"]++
 		default:

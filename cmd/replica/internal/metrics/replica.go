@@ -14,6 +14,7 @@ import (
 type Replica struct {
 	Applied                 uint64
 	Leads, HasLeader, Ready bool
+	Refers                  bool // it sends its proxies to other replicas
 	FreeBytes               uint64
 	Compiled, ShardFailures uint64
 	XDS                     xds.Stats
@@ -57,6 +58,8 @@ var replicaFamilies = []family[Replica]{
 		}),
 	gauge("fleetgate_replica_ready", "1 if this replica has a vote, has caught up and can write to its disk, or is an "+
 		"edge replica that has its copy, else 0.", func(r Replica, emit emit) { emit(oneIf(r.Ready)) }),
+	gauge("fleetgate_replica_behind", "1 if this replica gets no changes while another one may, so that it sends its "+
+		"proxies there, else 0.", func(r Replica, emit emit) { emit(oneIf(r.Refers)) }),
 	gauge("fleetgate_volume_free_bytes", "Free space on the volume of the data directory.",
 		func(r Replica, emit emit) { emit(float64(r.FreeBytes)) }),
 	counter("fleetgate_routes_compiled_total", "Routes compiled by this replica.",
@@ -108,6 +111,8 @@ var replicaFamilies = []family[Replica]{
 		}),
 
 	gauge("fleetgate_xds_streams", "Connected proxies.", func(r Replica, emit emit) { emit(float64(r.XDS.Streams)) }),
+	counter("fleetgate_xds_referrals_total", "Streams that were ended or turned away, to send a proxy to another "+
+		"replica.", func(r Replica) uint64 { return r.XDS.Referrals }),
 	counter("fleetgate_xds_responses_total", "Responses sent to proxies.",
 		func(r Replica) uint64 { return r.XDS.Responses }),
 	counter("fleetgate_xds_sent_bytes_total", "Bytes of responses, before TLS.",

@@ -180,6 +180,19 @@ func (t *Tracker) endWaits(fleet string, index uint64, proxies int) (live [][]ap
 	return live
 }
 
+// Overdue returns, by fleet, the index of the oldest change that a proxy has not ACKed, if that is older than limit.
+func (t *Tracker) Overdue(limit time.Duration) map[string]uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	out := map[string]uint64{}
+	for fleet, waits := range t.waits {
+		if time.Since(waits[0].since) > limit {
+			out[fleet] = waits[0].index
+		}
+	}
+	return out
+}
+
 // Lag returns, by member cluster, the age of the oldest change that a proxy has not ACKed. A change from before this
 // term counts from its beginning.
 func (t *Tracker) Lag() map[string]time.Duration {

@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -35,6 +36,7 @@ type Pipeline struct {
 
 	stepped func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
 
+	standing   *standing.Monitor // may be nil
 	complete   completeness
 	loading    loading
 	confirming confirming
@@ -137,11 +139,15 @@ func (p *Pipeline) Await(ctx context.Context, index uint64) error {
 // Run applies every committed step until ctx is done. Load must have returned before.
 func (p *Pipeline) Run(ctx context.Context) error {
 	defer p.cancel()
+	var work sync.WaitGroup
+	defer work.Wait()
+	asking, stop := context.WithCancel(ctx)
+	defer stop()
+	if p.standing != nil {
+		check := func(ctx context.Context) { p.standing.Run(ctx, p.server.HandOver) }
+		work.Go(func() { contain.Keep(asking, p.log, "checking that this replica is current", check) })
+	}
 	if p.confirming.call != nil {
-		var work sync.WaitGroup
-		defer work.Wait()
-		asking, stop := context.WithCancel(ctx)
-		defer stop()
 		work.Go(func() { contain.Keep(asking, p.log, "resolving doubts about endpoints", p.resolveDoubts) })
 		work.Go(func() { contain.Keep(asking, p.log, "confirming endpoints", p.confirmClusters) })
 	}

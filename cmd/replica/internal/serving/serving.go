@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -16,7 +17,7 @@ import (
 // Config is the configuration of a Pipeline.
 type Config struct {
 	Store    *store.Store
-	XDS      xds.Config // without Trial, Complete, Confirm and KeepScopes
+	XDS      xds.Config // without Trial, Complete, Confirm, Refer and KeepScopes
 	Assembly assemble.Config
 	Logger   *slog.Logger
 	// Open decrypts a sealed secret.
@@ -25,11 +26,12 @@ type Config struct {
 	AskOwner func(ctx context.Context, replica string) ([]byte, error)
 
 	// The rest may be nil. Touch, Selects and Changed are called during a step, so they must not call the pipeline.
-	Issuer  *Issuer
-	Check   func(*store.Record) error // returns an error if this replica must not start with a record
-	Touch   func(keys []record.Key)   // called with the records whose objects may need a new status
-	Selects func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
-	Changed func(assemble.Delta)      // called with the effects of each step
+	Standing *standing.Monitor // Run runs it; without it, no proxy is sent to another replica
+	Issuer   *Issuer
+	Check    func(*store.Record) error // returns an error if this replica must not start with a record
+	Touch    func(keys []record.Key)   // called with the records whose objects may need a new status
+	Selects  func(keys []record.Key)   // called with the records of XBackends whose selected pods may have changed
+	Changed  func(assemble.Delta)      // called with the effects of each step
 	// Stepped is called at the end of a step too, with its events, the time at which it began, and the index that each
 	// fleet which it changed has to ACK.
 	Stepped func(events []store.Event, began time.Time, fleets map[string]uint64)
@@ -39,12 +41,15 @@ type Config struct {
 // opened, and nothing may have been applied to the store since.
 func New(c Config, records []*store.Record) (*Pipeline, error) {
 	p := &Pipeline{db: c.Store, open: c.Open, issuer: c.Issuer, check: c.Check, touch: c.Touch, selects: c.Selects,
-		changed: c.Changed, stepped: c.Stepped, log: c.Logger, config: c.Assembly}
+		changed: c.Changed, stepped: c.Stepped, log: c.Logger, config: c.Assembly, standing: c.Standing}
 	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.await
 	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopes, p.scopes.has
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm
 		p.confirming.call, p.confirming.caughtUp = c.AskOwner, c.XDS.WaitCaughtUp
+	}
+	if c.Standing != nil {
+		c.XDS.Refer = p.referWith(c.Standing)
 	}
 	p.server = xds.New(c.XDS)
 	return p, p.prepare(records)

@@ -1,0 +1,93 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"syscall"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
+)
+
+// Lookout asks the other replicas how far they are. It needs no open Group, so a replica can use it while it starts, or
+// while its disk keeps it from joining.
+type Lookout struct {
+	cfg    Config
+	client *peer.Caller
+}
+
+// NewLookout returns a Lookout for the replica with the given settings. The caller must close it.
+func NewLookout(c Config) (*Lookout, error) {
+	c, err := c.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	return &Lookout{cfg: c, client: c.client("")}, nil
+}
+
+// Close closes the connections to other replicas.
+func (l *Lookout) Close() { l.client.Disconnect() }
+
+// Outlook is what one replica has found out about the others.
+type Outlook struct {
+	Led      bool   // one of them has a leader, which is not this replica
+	Hidden   bool   // those that are silent are a majority, which may have a leader
+	Electing bool   // with this replica, those that have answered are a majority
+	Applied  uint64 // the highest index that one of them has applied
+}
+
+// Applied returns the index that the replica at host:port has applied.
+func (l *Lookout) Applied(ctx context.Context, hostport string) (uint64, error) {
+	h, err := requestHello(ctx, l.client, hostport, "")
+	return h.Applied, err
+}
+
+// Poll asks the configured peers and the voters, which are host:port addresses, until ctx ends or one of them has a
+// leader. Without voters, it takes the peers for them. Replicas of another group than the given one count as stopped.
+func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out Outlook) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if len(voters) == 0 {
+		voters = l.cfg.Peers
+	}
+	others := slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.cfg.Peers, voters))))
+	others = slices.DeleteFunc(others, func(p string) bool { return p == l.cfg.Advertise })
+	type reply struct {
+		hello
+		err   error
+		votes bool
+	}
+	replies := make(chan reply, len(others))
+	for _, address := range others {
+		go func() {
+			h, err := requestHello(ctx, l.client, address, "")
+			replies <- reply{h, err, slices.Contains(voters, address)}
+		}()
+	}
+	silent, answered := 0, 1
+	for range others {
+		switch r := <-replies; {
+		case r.err != nil:
+			if r.votes && !isStopped(r.err) {
+				silent++
+			}
+		case r.fresh() || group != "" && r.ClusterID != group:
+		case r.Leader != "" && peer.HostPort(r.Leader) != l.cfg.Advertise:
+			return Outlook{Led: true, Applied: r.Applied}
+		default:
+			if out.Applied = max(out.Applied, r.Applied); r.votes && r.Votes {
+				answered++
+			}
+		}
+	}
+	out.Hidden, out.Electing = silent >= majority(len(voters)), answered >= majority(len(voters))
+	return out
+}
+
+// isStopped reports whether the error of a call shows that the replica does not run: nothing listens on its port, or
+// its pod has no name. A partition causes timeouts and unreachable hosts instead.
+func isStopped(err error) bool {
+	var dns *net.DNSError
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, &dns) && dns.IsNotFound
+}

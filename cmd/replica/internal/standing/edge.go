@@ -1,0 +1,37 @@
+package standing
+
+import (
+	"context"
+
+	"github.com/fleetgate/fleetgate/cluster/edge"
+	"github.com/fleetgate/fleetgate/cluster/group"
+)
+
+// Edge is the Source of an edge replica. The others are the edge replicas of the same cluster.
+type Edge struct {
+	Follower *edge.Follower
+	Siblings edge.Siblings
+}
+
+// Trouble implements Source.
+func (e Edge) Trouble(context.Context) error { return e.Follower.Stale() }
+
+// CatchUp implements Source.
+func (e Edge) CatchUp(ctx context.Context) error { return e.Follower.CatchUp(ctx) }
+
+// Others implements Source. A sibling that is fed is better only if this replica is not: both may be fed by a group
+// without a leader.
+func (e Edge) Others(ctx context.Context) (out group.Outlook) {
+	copies, silent := e.Siblings.Poll(ctx)
+	for _, c := range copies {
+		out.Led = out.Led || c.Fed && e.Follower.Stale() != nil
+		if c.Group == e.Follower.Store.ClusterID() {
+			out.Applied = max(out.Applied, c.Index)
+		}
+	}
+	out.Hidden = silent && e.Follower.Stale() != nil
+	return out
+}
+
+// Applied implements Source.
+func (e Edge) Applied() uint64 { return e.Follower.Store.Applied() }
