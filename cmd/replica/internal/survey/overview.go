@@ -145,7 +145,7 @@ func count(out *api.Overview, v api.View, clusters []api.ClusterSummary, trouble
 		add(&out.Gateways, g.Programmed == "True")
 	}
 	for _, r := range v.Replicas {
-		add(&out.Replicas, r.Live)
+		add(&out.Replicas, r.Live && r.Trouble == "")
 	}
 	out.Routes = api.Count{Good: routes, Total: routes}
 	for _, t := range troubles {
