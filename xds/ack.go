@@ -325,7 +325,7 @@ func (s *stream) report(now time.Time) {
 	s.advance(now)
 	next := Report{Fleet: s.fleet.name, Proxy: s.id.Proxy, Replica: s.srv.cfg.Replica, Connected: true, Acked: s.acked,
 		Waiting: s.waiting(now), Rejected: s.rejections(), SinceUnix: s.reporter.start.Unix(), Level: s.level,
-		Pod: s.pod, Node: s.node, Zone: s.zone, Envoy: s.envoy}
+		Pod: s.pod, Node: s.node, Zone: s.zone, Envoy: s.envoy, Crashes: s.crashes}
 	last := s.reporter.last
 	if s.reporter.reported && sameReport(last, next) {
 		return

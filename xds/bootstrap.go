@@ -52,6 +52,8 @@ type BootstrapConfig struct {
 	// Zone and Node say where in its cluster Envoy runs, "" = unknown. It prefers the endpoints that are meant for
 	// them.
 	Zone, Node string
+	// Crashes are those of the Envoys that ran before this one, which it reports to the replicas; nil = none.
+	Crashes *Crashes
 }
 
 // DefaultConnections is the value in Envoy's guide for edge proxies. An idle connection takes about 30 KiB, or 60 KiB
@@ -111,6 +113,9 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	}
 	out["stats_eviction_interval"] = "3600s" // removes the metrics of routes that were idle for a whole interval
 	out["overload_manager"] = overloadManager(c)
+	if c.Agent != "" { // its program restarts it, and watches its main thread
+		out["watchdogs"] = object{"worker_watchdog": object{"kill_timeout": "60s"}}
+	}
 	if c.NameServer != 0 {
 		out["typed_dns_resolver_config"] = nameServers(c.Families, socket("127.0.0.1", c.NameServer))
 	} else if c.Families.onlyIPv6() {
@@ -149,6 +154,9 @@ func dynamicResources(c BootstrapConfig) object {
 	}
 	if c.Node != "" {
 		headers = append(headers, object{"key": nodeHeader, "value": c.Node})
+	}
+	if c.Crashes != nil {
+		headers = append(headers, c.Crashes.header())
 	}
 	source := object{"ads": object{}, "resource_api_version": "V3", "initial_fetch_timeout": "0s"}
 	return object{

@@ -157,6 +157,11 @@ func printable(s string) string {
 // Size returns the approximate length of the report as JSON.
 func (r Report) Size() int {
 	n := 256 + len(r.Fleet) + len(r.Proxy) + len(r.Pod) + len(r.Replica) + len(r.Node) + len(r.Zone) + len(r.Envoy)
+	if r.Crashes != nil {
+		for _, c := range r.Crashes.Last {
+			n += 128 + len(c.Cause)
+		}
+	}
 	for _, w := range r.Waiting {
 		n += 64 + len(w.Type) + len(w.Name) + len(w.Why)
 	}

@@ -20,6 +20,8 @@ type Report struct {
 	Zone string `json:"zone,omitempty"`
 	// Envoy is the version that the proxy says it is, such as "1.40.2"; "" = unknown.
 	Envoy string `json:"envoy,omitempty"`
+	// Crashes are those of the Envoys that ran in its pod before this one; nil = there were none.
+	Crashes *Crashes `json:"crashes,omitempty"`
 }
 
 // Name returns what people know the proxy by.

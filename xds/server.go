@@ -266,7 +266,7 @@ func (s *Server) join(id Identity, g grpc.ServerStream) (*stream, error) {
 	}
 	st := newStream(s, f, id, g)
 	st.level, st.agent.expected = levelOf(g), hasAgent(g)
-	st.node, st.zone = placeOf(g, nodeHeader), placeOf(g, zoneHeader)
+	st.node, st.zone, st.crashes = placeOf(g, nodeHeader), placeOf(g, zoneHeader), crashesOf(g)
 	key := proxyKey{name, id.Proxy}
 	if earlier := s.proxies[key]; earlier != nil {
 		earlier.dismissAgent()
@@ -312,7 +312,7 @@ func (s *Server) leave(st *stream) {
 	if newest {
 		s.report(Report{Fleet: key.fleet, Proxy: key.proxy, Replica: s.cfg.Replica, Acked: st.acked,
 			Rejected: st.rejections(), SinceUnix: time.Now().Unix(), Level: st.level, Pod: st.pod,
-			Node: st.node, Zone: st.zone, Envoy: st.envoy})
+			Node: st.node, Zone: st.zone, Envoy: st.envoy, Crashes: st.crashes})
 	}
 }
 

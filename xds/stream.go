@@ -36,6 +36,8 @@ type stream struct {
 	grpc  grpc.ServerStream
 	log   *slog.Logger
 
+	crashes *Crashes // see Report.Crashes
+
 	cut      chan error    // size 1: the error that ends the stream at once
 	sent     int           // bytes of the last frame
 	blocked  *time.Timer   // runs during a send: see transmit

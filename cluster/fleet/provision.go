@@ -65,7 +65,9 @@ type Config struct {
 	// group has.
 	PublishState   func(ctx context.Context, namespace, gateway string, r *State) error
 	PublishedState func(namespace, gateway string) *State
-	Log            *slog.Logger
+	// LastCrash says how the Envoy of the pod with a UID has last ended, "" = it has never crashed. It may be nil.
+	LastCrash func(namespace, gateway, uid string) string
+	Log       *slog.Logger
 }
 
 // Provisioner reconciles the fleets of one member cluster. It only runs on the leader.

@@ -31,7 +31,7 @@ type Phase string
 // Phases. A cluster without one has nothing left to do.
 const (
 	Rolling Phase = "Rolling" // a fleet is being updated
-	Stopped Phase = "Stopped" // that fleet does not become ready
+	Stopped Phase = "Stopped" // that fleet does not become ready, or an Envoy with the new image has crashed
 	Waiting Phase = "Waiting" // it would be this cluster's turn, but for the replicas or an unknown cluster
 	Queued  Phase = "Queued"  // another cluster has its turn
 	Paused  Phase = "Paused"
@@ -77,6 +77,7 @@ func PlanRollout(clusters []Survey, order []string, replicasDiffer bool) map[str
 	clusters = slices.SortedFunc(slices.Values(clusters), func(a, b Survey) int {
 		return cmp.Or(cmp.Compare(rank(order, a.Cluster), rank(order, b.Cluster)), cmp.Compare(a.Cluster, b.Cluster))
 	})
+	addCrashed(clusters)
 	head, fleet, unknown := headOf(clusters)
 	steps := map[string]Step{}
 	for _, c := range clusters {
@@ -110,9 +111,31 @@ func PlanRollout(clusters []Survey, order []string, replicasDiffer bool) map[str
 	return steps
 }
 
+// addCrashed makes the fleets whose Envoys have crashed pending again, if their image would reach further fleets. Envoy
+// is restarted inside its container, so such a fleet may have been ready long ago.
+func addCrashed(clusters []Survey) {
+	if !slices.ContainsFunc(clusters, func(c Survey) bool {
+		return !c.Paused && slices.ContainsFunc(c.Pending, func(f Pending) bool { return f.Outdated && !f.Back })
+	}) {
+		return
+	}
+	for i, c := range clusters {
+		others := slices.DeleteFunc(slices.Clone(c.Pending), func(f Pending) bool {
+			return slices.ContainsFunc(c.Crashed, func(crashed Pending) bool { return crashed.Gateway == f.Gateway })
+		})
+		clusters[i].Pending = append(others, c.Crashed...)
+	}
+}
+
 // headOf returns the fleet whose turn it is, and its cluster. A fleet that is awaited keeps the turn, wherever it is in
-// the order. unknown is a cluster that cannot be read, and may have to come first; "" = there is none.
+// the order, unless another has crashed. unknown is a cluster that cannot be read, and may have to come first; "" =
+// there is none.
 func headOf(ordered []Survey) (cluster string, head Pending, unknown string) {
+	for _, c := range ordered {
+		if !c.Paused && slices.ContainsFunc(c.Pending, func(f Pending) bool { return f.Crashed }) {
+			return c.Cluster, slices.MinFunc(c.Pending, byUrgency), ""
+		}
+	}
 	for _, c := range ordered {
 		if c.Paused {
 			continue
@@ -142,6 +165,8 @@ func headOf(ordered []Survey) (cluster string, head Pending, unknown string) {
 func byUrgency(a, b Pending) int {
 	urgency := func(f Pending) int {
 		switch {
+		case f.Crashed:
+			return -1
 		case f.Awaited:
 			return 0
 		case f.Healthy:

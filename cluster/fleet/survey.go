@@ -13,6 +13,8 @@ type Survey struct {
 	Unknown bool      // its fleets cannot be read at present
 	Proven  bool      // one of its fleets is ready with the image of the installation
 	Pending []Pending // the fleets that are not through the rollout
+	// Crashed are the fleets that have a pod whose Envoy has crashed with the image of the installation.
+	Crashed []Pending
 }
 
 // Pending is a fleet that is outdated, or awaited, or both.
@@ -22,6 +24,7 @@ type Pending struct {
 	Back     bool      // the release of the installation is the one that it had before
 	Awaited  bool      // it was healthy before its turn, and is not yet again
 	Healthy  bool
+	Crashed  bool    // Failure says how an Envoy has crashed
 	Proven   Release // the last one with which it was ready
 	Failure  string  // why it does not become ready, or cannot be updated; "" = no reason is known
 }
@@ -43,6 +46,10 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 		m, target := p.present(g, workload), p.Install.target(g)
 		f := Pending{Gateway: id, Outdated: m.Release != target, Back: m.Release != target && m.Previous == target,
 			Awaited: m.Awaited, Healthy: healthy(workload), Proven: m.proven()}
+		if why := p.crash(id, m, have); why != "" && !f.Outdated {
+			s.Crashed = append(s.Crashed, Pending{Gateway: id, Awaited: true, Crashed: true, Proven: m.Previous,
+				Failure: why})
+		}
 		if !f.Outdated && !f.Awaited {
 			s.Proven = s.Proven || f.Healthy && m.Image != ""
 			continue
@@ -55,6 +62,20 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 		s.Pending = append(s.Pending, f)
 	}
 	return s
+}
+
+// crash returns which pod of a fleet has crashed with the image of its mark, and how, or "" if none has. A crash counts
+// for as long as the pod exists. An image that an EnvoyFleet sets is no part of a rollout.
+func (p *Provisioner) crash(id [2]string, m mark, have []Object) (why string) {
+	for _, o := range have {
+		if p.LastCrash == nil || o.Kind() != kindPod || o.deleting() || m.Image == "" || imageOf(o) != m.Image {
+			continue
+		}
+		if how := p.LastCrash(id[0], id[1], o.uid()); how != "" {
+			why = max(why, "the Envoy of pod "+o.Name()+" "+how) // the same one each time
+		}
+	}
+	return why
 }
 
 // Grant replaces the cluster's turn, and queues the fleets that may now be updated.

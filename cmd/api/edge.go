@@ -36,6 +36,7 @@ func summarizeEdge(v View) Status {
 			s.find("", "proxy %s of %s: %s", p.Proxy, p.Fleet, why)
 		}
 	}
+	s.crashes(v)
 	s.Healthy = len(s.Findings) == 0
 	return s.Status
 }

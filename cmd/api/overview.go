@@ -150,7 +150,8 @@ func (v View) Findings() []Finding {
 				Graph:   &Ref{Cluster: cluster, Kind: "Gateway", Namespace: namespace, Name: name}})
 		}
 	}
-	return out
+	crashes, _ := v.crashFindings()
+	return append(out, crashes...)
 }
 
 func clusterRef(name string) Ref { return Ref{Cluster: name, Kind: "Cluster", Name: name} }

@@ -98,6 +98,7 @@ func Summarize(v View) Status {
 			s.find("", "proxy %s of %s: %s", p.Name(), p.Fleet, why)
 		}
 	}
+	s.crashes(v)
 	s.members(v)
 	s.rollouts(v)
 	s.Healthy = len(s.Findings) == 0

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/crashlog"
 	"github.com/fleetgate/fleetgate/cmd/supervisor"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -177,24 +177,18 @@ func (f *fleets) prepare(ctx context.Context, one *fleet, id xds.Identity) (*sup
 		return nil, err
 	}
 	one.agents = append(one.agents, stop)
-	b, err := xds.Bootstrap(c)
-	if err != nil {
-		return nil, err
-	}
-	if err := atomicfile.WriteUnsynced(filepath.Join(dir, "bootstrap.json"), b, 0o644); err != nil {
-		return nil, err
-	}
 	_ = os.Remove(filepath.Join(dir, adminSocket))
 	name := id.Namespace + "/" + id.Proxy
 	if f.several {
 		name = id.Cluster + "/" + name
 	}
-	return &supervisor.Process{
+	p := &supervisor.Process{
 		Name: name, Path: f.envoy, Dir: dir, Stdout: "access.log", Stderr: "envoy.log",
 		Env: os.Environ(),
-		Args: append([]string{"-c", "bootstrap.json", "--disable-hot-restart", "--concurrency", "2",
+		Args: append([]string{"-c", crashlog.BootstrapFile, "--disable-hot-restart", "--concurrency", "2",
 			"--log-level", "warning"}, podFlags(f.envoy)...),
-	}, nil
+	}
+	return p, new(crashlog.Log).Supervise(p, c, func(err error) { f.say("proxy %s: %v", name, err) })
 }
 
 // podFlags returns the flags with which an Envoy drains and logs as in a pod. By default it would keep each replaced

@@ -46,13 +46,22 @@ func selectedProxies(v api.View) []xds.Report {
 	return slices.DeleteFunc(slices.Clone(v.Proxies), func(p xds.Report) bool { return !fleets[p.Fleet] })
 }
 
+// crashCount returns the number of crashes as kubectl shows restarts.
+func crashCount(c *xds.Crashes, now time.Time) string {
+	if !c.Valid() {
+		return "0"
+	}
+	return fmt.Sprintf("%d (%s ago)", c.Total, table.Age(now, c.Newest().Time.Unix()))
+}
+
 // proxyTable shows for each proxy whether it runs the newest configuration of its fleet.
 func proxyTable(items []xds.Report, now time.Time) *table.Table {
-	t := &table.Table{Head: []string{"FLEET", "PROXY", "STATE", "ACKED", "REPLICA", "AGE"},
+	t := &table.Table{Head: []string{"FLEET", "PROXY", "STATE", "ACKED", "REPLICA", "AGE", "CRASHES"},
 		WideHead: []string{"NODE", "ZONE", "ENVOY", "WHY"}}
 	for _, p := range items {
 		state, why := api.ProxyState(p)
-		t.Add([]string{p.Fleet, p.Name(), state, fmt.Sprint(p.Acked), orNone(p.Replica), table.Age(now, p.SinceUnix)},
+		t.Add([]string{p.Fleet, p.Name(), state, fmt.Sprint(p.Acked), orNone(p.Replica), table.Age(now, p.SinceUnix),
+			crashCount(p.Crashes, now)},
 			orUnknownPlace(p.Node), orUnknownPlace(p.Zone), orUnknownPlace(p.Envoy), orNone(why))
 	}
 	return t

@@ -81,6 +81,12 @@ func describeProxy(p xds.Report, now time.Time) *table.Table {
 	} {
 		t.Add(row)
 	}
+	if p.Crashes.Valid() {
+		t.Add([]string{"Crashes", fmt.Sprint(p.Crashes.Total)})
+		for _, c := range slices.Backward(p.Crashes.Last) {
+			t.Add([]string{"Crash", fmt.Sprintf("%s: it %s", clock(now, c.Time), api.DescribeCrash(c))})
+		}
+	}
 	for _, r := range p.Rejected {
 		t.Add([]string{"Rejected", fmt.Sprintf("%s %s: %s", r.Type, r.Name, r.Message)})
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cmd/internal/agent"
+	"github.com/fleetgate/fleetgate/cmd/internal/crashlog"
 	"github.com/fleetgate/fleetgate/cmd/supervisor"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/xds"
@@ -96,7 +97,12 @@ func (p *pod) run(ctx context.Context) error {
 	}
 	defer func() { _ = checks.Close() }()
 	bootstrap := p.bootstrap(keeper, socket, checks.Socket, names.LocalAddr().(*net.UDPAddr).Port)
-	child, err := p.prepare(bootstrap)
+	crashes, err := crashlog.Open(filepath.Join(p.StateDir, "crashes.json"))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = crashes.Close() }()
+	child, err := p.prepare(bootstrap, crashes)
 	if err != nil {
 		return err
 	}
@@ -115,6 +121,7 @@ func (p *pod) run(ctx context.Context) error {
 		func(map[string]int) {})
 	sup.Keep(work, child)
 	<-stopping.Done()
+	_ = crashes.Close() // a kill during the drain is no crash
 	p.log.Info("draining", "delay", p.DrainDelay.String(), "timeout", p.DrainTimeout.String())
 	w.drain(p.DrainDelay, p.DrainTimeout, p.log)
 	sup.Stop(child)
@@ -145,7 +152,7 @@ func (p *pod) bootstrap(k *enroll.Renewer, socket, agentSocket string, nameServe
 }
 
 // prepare writes Envoy's configuration files, and returns its process.
-func (p *pod) prepare(c xds.BootstrapConfig) (*supervisor.Process, error) {
+func (p *pod) prepare(c xds.BootstrapConfig, crashes *crashlog.Log) (*supervisor.Process, error) {
 	files, err := xds.SecretFiles(c)
 	if err != nil {
 		return nil, err
@@ -155,20 +162,14 @@ func (p *pod) prepare(c xds.BootstrapConfig) (*supervisor.Process, error) {
 			return nil, err
 		}
 	}
-	b, err := xds.Bootstrap(c)
-	if err != nil {
-		return nil, err
-	}
-	file := filepath.Join(p.StateDir, "bootstrap.json")
-	if err := atomicfile.WriteUnsynced(file, b, 0o644); err != nil {
-		return nil, err
-	}
+	file := filepath.Join(p.StateDir, crashlog.BootstrapFile)
 	_ = os.Remove(c.AdminPath) // left by a killed Envoy
-	return &supervisor.Process{Name: "envoy", Path: p.Envoy, Dir: p.StateDir, Env: os.Environ(), Args: []string{
+	child := &supervisor.Process{Name: "envoy", Path: p.Envoy, Dir: p.StateDir, Env: os.Environ(), Args: []string{
 		"-c", file, "--disable-hot-restart", "--concurrency", fmt.Sprint(p.Concurrency), "--log-level", "warning",
 		"--component-log-level", "misc:error", // else it warns of a new field once for each tenant
 		"--drain-time-s", fmt.Sprint(max(1, int(p.DrainTimeout/time.Second))), "--drain-strategy", "immediate",
-	}}, nil
+	}}
+	return child, crashes.Supervise(child, c, func(err error) { p.log.Warn("cannot report a crash", "err", err) })
 }
 
 // memoryLimit returns the memory limit of this container in bytes, 0 = none.

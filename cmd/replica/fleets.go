@@ -67,6 +67,9 @@ func (r *replica) provisionerOf(c *registry.Cluster, authority []byte) *fleet.Pr
 		},
 		All:            func() [][2]string { return r.fleetsOf(c.Name) },
 		PublishedState: func(namespace, gateway string) *fleet.State { return r.fleetState(c.Name, namespace, gateway) },
+		LastCrash: func(namespace, gateway, uid string) string {
+			return r.lastCrash(record.FleetName(c.Name, namespace, gateway), uid)
+		},
 		PublishState: func(ctx context.Context, namespace, gateway string, state *fleet.State) error {
 			return r.storeFleetState(ctx, c.Name, namespace, gateway, state)
 		},

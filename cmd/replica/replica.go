@@ -37,6 +37,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
@@ -74,6 +75,7 @@ type replica struct {
 	leader      *shard.Leader
 	status      *status.Writer
 	acks        *converge.Acks
+	crashes     *crashes.Recorder
 	progress    *converge.Progress
 	versions    *converge.Versions      // nil until this replica has joined
 	peers       *pki.Source             // certificates for connections between replicas
@@ -108,7 +110,7 @@ type replica struct {
 func Run(ctx context.Context, cfg Config) error {
 	level := admin.NewLogLevel(cfg.LogLevel)
 	r := &replica{cfg: cfg, log: cfg.loggerAt(os.Stderr, level), logLevel: level, ready: make(chan struct{}),
-		ended: make(chan error, 1), metrics: metrics.New()}
+		ended: make(chan error, 1), metrics: metrics.New(), crashes: crashes.New()}
 	if err := r.cfg.closeFiles(); err != nil {
 		return err
 	}
@@ -486,7 +488,7 @@ func (r *replica) makeStatus() {
 		r.tracker.Reported(fleet)
 	}
 	r.acks = converge.NewAcks(r.log, converge.Hooks{Changed: r.status.Acked, Reported: reported,
-		RecheckAll: func() { r.reviewStatus(r.pipe.Objects()) }, Received: r.news.Fire})
+		RecheckAll: func() { r.reviewStatus(r.pipe.Objects()) }, Received: r.news.Fire, Crashed: r.crashes.Observe})
 }
 
 // committedPayload returns the committed payload of a record. It stays in use if the record's object makes the compiler
@@ -514,6 +516,7 @@ func (r *replica) lead(ctx context.Context) {
 	run("maintaining pins and rollbacks", r.versions.Maintain)
 	run("writing statuses", func(ctx context.Context) { r.reviewStatus(r.pipe.Objects()); r.writeStatus(ctx) })
 	run("provisioning fleets", func(ctx context.Context) { r.withFleetBundle(ctx, r.provision) })
+	run("recording crashes of Envoy", r.recordCrashes)
 	run("rotating keys", r.rotateKeys)
 	run("following certificates", r.followCertificates)
 	run("selecting the pods of XBackends", r.selectPods)

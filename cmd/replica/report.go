@@ -31,6 +31,10 @@ func (r *replica) report() *shard.Report {
 	out := shard.Report{Held: r.held(), Problems: append(r.manager.Problems(), unusableRecords(r.pipe.SetAside())...)}
 	out.FleetImage = r.cfg.FleetImage
 	out.Problems = append(out.Problems, r.registry.UnconnectedProblems()...)
+	if expires, _ := r.proxies.Expiry(); time.Now().After(expires) {
+		out.Problems = append(out.Problems, shard.Problem{Object: "replica " + r.cfg.Pod, Message: "its certificate " +
+			"for proxies has expired, so no Envoy can connect to it: check its clock, and see its log or --proxy-cert"})
+	}
 	for _, c := range r.registry.List() {
 		state := shard.ClusterReport{Name: c.Name, Synced: r.manager.Synced(c.Name),
 			Fixed: !c.Registered(), Home: c.InCluster, Disconnected: !r.registry.IsFollowing(c.Name)}

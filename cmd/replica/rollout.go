@@ -58,6 +58,9 @@ func (e *envoyRollout) plan() (unfinished bool) {
 	defer e.planning.Unlock()
 	r, now := e.r, time.Now()
 	differ := replicasDiffer(r.db.Replicas(), reports(r.heartbeats(), now), r.cfg.FleetImage)
+	if differ == "" && !r.progress.HasReports(r.leader) { // they may tell of crashes
+		differ = "the leader waits for the replicas to report their proxies"
+	}
 	steps := fleet.PlanRollout(r.surveys(now), r.cfg.RolloutOrder, differ != "")
 	for _, c := range r.registry.List() {
 		step := steps[c.Name]
@@ -130,6 +133,10 @@ func (r *replica) describeStep(cluster string, s fleet.Step, replicasDiffer stri
 	case fleet.Stopped:
 		out.Message = fmt.Sprintf("the new Envoys of Gateway %s do not become ready (%s): fix that, or install the "+
 			"previous image again", out.Gateway, kubeclient.SanitizeText(s.Fleet.Failure)) + howToSkip(cluster)
+		if s.Fleet.Crashed {
+			out.Message = fmt.Sprintf("in Gateway %s, %s with the new image: install the previous image again, or "+
+				"delete the pod if the image is not to blame", out.Gateway, s.Fleet.Failure) + howToSkip(cluster)
+		}
 	case fleet.Queued:
 		out.Message = "cluster " + s.For + " has its turn"
 	case fleet.Paused:

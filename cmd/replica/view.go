@@ -161,7 +161,7 @@ func (r statusView) addAttached(v *api.View, q api.Query, page *admin.Page) {
 // their pods.
 func withoutReplaced(proxies []xds.Report, fleet func(name string) (store.Fleet, bool)) []xds.Report {
 	return slices.DeleteFunc(proxies, func(p xds.Report) bool {
-		if p.Connected {
+		if p.Connected || p.Crashes.Since(time.Now().Add(-time.Minute)) > 0 { // a pod that keeps crashing is not listed
 			return false
 		}
 		state, ok := fleet(p.Fleet)

@@ -27,6 +27,11 @@ type Process struct {
 	Dir            string // working directory, and the directory of its output files
 	Stdout, Stderr string // files in Dir; equal names share one file, "" = this program's own output
 
+	// Watch runs while the process does, until ctx ends. If it returns an error, the process is killed. It may be nil.
+	Watch func(ctx context.Context, pid int) error
+	// Exited is called before each restart, with the error of the process or of Watch. It may be nil.
+	Exited func(reason error, lived time.Duration)
+
 	stop context.CancelFunc
 	done chan struct{}
 }
@@ -84,6 +89,9 @@ func (s *Supervisor) Keep(ctx context.Context, p *Process) {
 			if ctx.Err() != nil {
 				return
 			}
+			if p.Exited != nil {
+				p.Exited(err, time.Since(began))
+			}
 			wait := restartDelay(&backoff, time.Since(began))
 			s.say("%s exited (%v); restarting it in %s; its log is %s", p.Name, err, wait,
 				filepath.Join(p.Dir, p.Stderr))
@@ -122,12 +130,31 @@ func (s *Supervisor) once(ctx context.Context, p *Process) error {
 	defer s.note(p.Name, 0)
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
+	running, exited := context.WithCancel(ctx)
+	defer exited()
 	select {
 	case err := <-ended:
+		return err
+	case err := <-p.watch(running, cmd.Process.Pid):
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		<-ended
 		return err
 	case <-ctx.Done():
 		return s.end(cmd.Process.Pid, ended)
 	}
+}
+
+// watch starts Watch, and returns the channel that receives its error.
+func (p *Process) watch(ctx context.Context, pid int) <-chan error {
+	failed := make(chan error, 1)
+	if p.Watch != nil {
+		go func() {
+			if err := p.Watch(ctx, pid); err != nil {
+				failed <- err
+			}
+		}()
+	}
+	return failed
 }
 
 const stopPatience = 15 * time.Second

@@ -46,6 +46,20 @@ groups:
     annotations:
       summary: Replica {{ $labels.pod }} is not ready.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatereplicanotready
+  - alert: FleetgateReplicaBehind
+    expr: fleetgate_replica_behind == 1
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: Replica {{ $labels.pod }} gets no changes, and sends its Envoys to the others.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatereplicabehind
+  - alert: FleetgateProxiesStranded
+    expr: min_over_time(fleetgate_replica_behind[2m]) == 1 and avg_over_time(fleetgate_xds_streams[2m]) > 0.5
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: Envoys stay with replica {{ $labels.pod }}, which gets no changes.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxiesstranded
   # The volumes of edge replicas have only 1 GiB.
   - alert: FleetgateVolumeFilling
     expr: |-
@@ -139,6 +153,18 @@ groups:
     annotations:
       summary: '{{ $value }} proxies in cluster {{ $labels.cluster }} reject a part of their configuration.'
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxyrejects
+  - alert: FleetgateEnvoyCrashed
+    expr: max by (namespace, cluster, gateway_namespace, gateway) (fleetgate_proxy_recent_crashes) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: An Envoy of Gateway {{ $labels.gateway_namespace }}/{{ $labels.gateway }} has crashed or hung.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateenvoycrashed
+  - alert: FleetgateEnvoysKeepCrashing
+    expr: max by (namespace, cluster, gateway_namespace, gateway) (fleetgate_proxy_recent_crashes) >= 4
+    labels: {severity: critical}
+    annotations:
+      summary: The Envoys of Gateway {{ $labels.gateway_namespace }}/{{ $labels.gateway }} keep crashing.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateenvoyskeepcrashing
   # An object that changes often is pending in many scrapes, but never for long.
   - alert: FleetgateGatewayNotLive
     expr: |-

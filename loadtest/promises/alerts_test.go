@@ -33,6 +33,8 @@ func TestMeasureAlertsFire(t *testing.T) {
 	a.badObjects()
 	a.forgottenActions()
 	a.frozenEnvoy()
+	a.signal(a.pidsOf("default/")[0], syscall.SIGSEGV)
+	a.fires("FleetgateEnvoyCrashed", `gateway="gw"`)
 	a.lostReplicas()
 	row(t, "alerts that fired", "%v", a.prometheus.Fired(t, "1h"))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/changes"
@@ -83,6 +84,8 @@ func entryOf(p store.Past) api.Change {
 		c.Time = time.Unix(p.Time, 0).UTC()
 	}
 	switch {
+	case p.Action != nil && p.Action.Operation == crashes.Operation:
+		c.Kind, c.Name = p.Action.Kind, p.Action.Name
 	case p.Action != nil:
 		c.Kind, c.Name, c.Operation = p.Action.Kind, p.Action.Name, p.Action.Operation
 	case p.Key.Kind == "":

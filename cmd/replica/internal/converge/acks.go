@@ -68,7 +68,8 @@ type Hooks struct {
 	Reported func(fleet string, rejections bool)
 	// all statuses must be recomputed, because proxies that were awaited after a start have not reconnected
 	RecheckAll func()
-	Received   func() // a batch was recorded
+	Received   func()           // a batch was recorded
+	Crashed    func(xds.Report) // a proxy has reported crashes, which may be known already; it may be nil
 }
 
 // Acks holds the reports of proxies: on the leader those of all proxies, and on every replica those of its own streams.
@@ -115,6 +116,11 @@ type proxyReport struct {
 // another replica.
 func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyReport {
 	delete(p.others, session)
+	if r.Crashes.Valid() && (p.Crashes == nil || p.Crashes.Total <= r.Crashes.Total) {
+		p.Crashes = r.Crashes // the stream that ended may be newer than one that still seems live
+	} else if !r.Crashes.Valid() {
+		r.Crashes = nil
+	}
 	switch {
 	case r.Connected && p.Connected && p.session != session:
 		if p.others == nil {
@@ -286,6 +292,11 @@ func (a *Acks) receive(b reportBatch) {
 		delete(a.reporting, b.Session)
 	}
 	a.mu.Unlock()
+	for _, r := range b.Reports {
+		if r.Crashes != nil && a.hooks.Crashed != nil {
+			a.hooks.Crashed(r)
+		}
+	}
 	for fleet, rejections := range fleets {
 		a.hooks.Reported(fleet, rejections)
 	}
@@ -396,6 +407,13 @@ func (a *Acks) All() []xds.Report {
 		return out[i].Fleet < out[j].Fleet || out[i].Fleet == out[j].Fleet && out[i].Proxy < out[j].Proxy
 	})
 	return out
+}
+
+// Crashes returns the crashes that a proxy has reported, or nil.
+func (a *Acks) Crashes(fleet, proxy string) *xds.Crashes {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.proxies[fleet][proxy].Crashes
 }
 
 // converged returns how many proxies of a fleet have ACKed an index. It includes only rejections for which the record

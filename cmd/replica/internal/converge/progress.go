@@ -78,6 +78,12 @@ func (p *Progress) Watch(ctx context.Context, leader *shard.Leader) {
 	})
 }
 
+// HasReports reports whether every live replica has reported its proxies to this leader.
+func (p *Progress) HasReports(leader *shard.Leader) bool {
+	names := slices.Collect(maps.Keys(leader.Live()))
+	return len(names) > 0 && p.Acks.complete(names)
+}
+
 // AwaitReports waits until every live replica has reported its proxies, but not for one that has fallen silent. It
 // returns false if ctx ends first.
 func (p *Progress) AwaitReports(ctx context.Context, leader *shard.Leader) bool {
@@ -85,8 +91,7 @@ func (p *Progress) AwaitReports(ctx context.Context, leader *shard.Leader) bool 
 	defer tick.Stop()
 	deadline := time.Now().Add(2 * shard.Silence)
 	for {
-		names := slices.Collect(maps.Keys(leader.Live()))
-		if len(names) > 0 && p.Acks.complete(names) || time.Now().After(deadline) {
+		if p.HasReports(leader) || time.Now().After(deadline) {
 			return true
 		}
 		select {

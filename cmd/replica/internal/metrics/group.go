@@ -32,6 +32,9 @@ var groupFamilies = []family[Group]{
 		countReplicas, "state"),
 	gauge("fleetgate_proxies", "Only on the leader: proxies that are current, behind, rejected or gone, as in "+
 		"fleetgate proxy list.", countProxies, "cluster", "state"),
+	gauge("fleetgate_proxy_recent_crashes", "Only on the leader: how often the Envoys of a Gateway have crashed or hung "+
+		"in the last ten minutes, at most ten for each pod. Gateways without any have no series.", countCrashes,
+		"cluster", "gateway_namespace", "gateway"),
 	perCluster("fleetgate_proxy_lag_seconds", "Only on the leader: age of the oldest change that a proxy has not "+
 		"acknowledged; 0 = none.", func(c Cluster, emit emit) { emit(c.Lag.Seconds(), c.Name) }),
 	perCluster("fleetgate_member_cluster_paused", "Only on the leader: 1 if a member cluster is paused, else 0.",
@@ -100,6 +103,19 @@ func countProxies(g Group, emit emit) {
 	}
 	for labels, n := range count {
 		emit(n, labels[:]...)
+	}
+}
+
+func countCrashes(g Group, emit emit) {
+	count, since := map[string]int{}, time.Now().Add(-api.RecentCrash)
+	for _, p := range g.Proxies {
+		if n := p.Crashes.Since(since); n > 0 {
+			count[p.Fleet] += n
+		}
+	}
+	for fleet, n := range count {
+		cluster, namespace, name := record.SplitName(fleet)
+		emit(float64(n), cluster, namespace, name)
 	}
 }
 

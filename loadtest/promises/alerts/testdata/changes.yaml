@@ -69,6 +69,38 @@ tests:
       exp_annotations:
         summary: 1 proxies in cluster eu reject a part of their configuration.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxyrejects
+- name: FleetgateEnvoyCrashed
+  interval: 1m
+  input_series:
+  - series: >-
+      fleetgate_proxy_recent_crashes{namespace="fleetgate-system", pod="fleetgate-0", cluster="eu",
+      gateway_namespace="shop", gateway="web"}
+    values: _x6 1+0x3
+  alert_rule_test:
+  - {eval_time: 5m, alertname: FleetgateEnvoyCrashed}
+  - eval_time: 7m
+    alertname: FleetgateEnvoyCrashed
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, cluster: eu, gateway_namespace: shop, gateway: web, severity: warning}
+      exp_annotations:
+        summary: An Envoy of Gateway shop/web has crashed or hung.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateenvoycrashed
+- name: FleetgateEnvoysKeepCrashing
+  interval: 1m
+  input_series:
+  - series: >-
+      fleetgate_proxy_recent_crashes{namespace="fleetgate-system", pod="fleetgate-0", cluster="eu",
+      gateway_namespace="shop", gateway="web"}
+    values: 3+0x5 4+0x3
+  alert_rule_test:
+  - {eval_time: 5m, alertname: FleetgateEnvoysKeepCrashing}
+  - eval_time: 7m
+    alertname: FleetgateEnvoysKeepCrashing
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, cluster: eu, gateway_namespace: shop, gateway: web, severity: critical}
+      exp_annotations:
+        summary: The Envoys of Gateway shop/web keep crashing.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateenvoyskeepcrashing
 - name: FleetgateGatewayNotLive
   interval: 1m
   input_series:

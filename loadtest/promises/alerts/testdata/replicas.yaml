@@ -93,6 +93,40 @@ tests:
       exp_annotations:
         summary: Replica fleetgate-0 is not ready.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatereplicanotready
+- name: FleetgateReplicaBehind
+  interval: 1m
+  input_series:
+  - series: fleetgate_replica_behind{namespace="fleetgate-system", pod="fleetgate-0"}
+    values: 0+0x4 1 0+0x4 1+0x5
+  alert_rule_test:
+  - {eval_time: 10m, alertname: FleetgateReplicaBehind}
+  - eval_time: 15m
+    alertname: FleetgateReplicaBehind
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, pod: fleetgate-0, severity: warning}
+      exp_annotations:
+        summary: Replica fleetgate-0 gets no changes, and sends its Envoys to the others.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatereplicabehind
+- name: FleetgateProxiesStranded
+  interval: 1m
+  input_series:
+  - series: fleetgate_replica_behind{namespace="fleetgate-system", pod="fleetgate-0"}
+    values: 1+0x20
+  - series: fleetgate_xds_streams{namespace="fleetgate-system", pod="fleetgate-0"}
+    values: 0+0x10 2+0x9
+  - series: fleetgate_replica_behind{namespace="fleetgate-system", pod="fleetgate-1"}
+    values: 0+0x20
+  - series: fleetgate_xds_streams{namespace="fleetgate-system", pod="fleetgate-1"}
+    values: 5+0x20
+  alert_rule_test:
+  - {eval_time: 10m, alertname: FleetgateProxiesStranded}
+  - eval_time: 18m
+    alertname: FleetgateProxiesStranded
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, pod: fleetgate-0, severity: critical}
+      exp_annotations:
+        summary: Envoys stay with replica fleetgate-0, which gets no changes.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxiesstranded
 - name: FleetgateVolumeFilling
   interval: 1m
   input_series:

@@ -1,0 +1,50 @@
+package edge
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+// TestSickReplicaEndsTheFeed: the edge replica comes back with the index of its copy, so that it is not taken back.
+func TestSickReplicaEndsTheFeed(t *testing.T) {
+	h := newHome(t, "group")
+	h.add("east")
+	var sick atomic.Bool
+	asked := make(chan uint64, 100)
+	h.feed.Refuse = func() error {
+		if sick.Load() {
+			return errors.New("the disk is full")
+		}
+		return nil
+	}
+	h.feed.Admit = func(_ context.Context, copied uint64) error { asked <- copied; return h.feed.Refuse() }
+	f, stop := h.follow(t.TempDir(), "east")
+	defer stop()
+	<-h.offers
+	if first := <-asked; first != 0 || f.Stale() != nil {
+		t.Fatalf("a new edge replica has index %d, and once it is fed: %v", first, f.Stale())
+	}
+	server := httptest.NewTLSServer(http.HandlerFunc(f.ServeCopy))
+	defer server.Close()
+	siblings := Siblings{Address: strings.TrimPrefix(server.URL, "https://"),
+		TLS: func() (*tls.Config, error) { return h.trust.Clone(), nil }}
+
+	sick.Store(true)
+	if copied := <-asked; copied != h.db.Applied() || f.Stale() == nil {
+		t.Errorf("it came back with index %d of %d, and is stale for %v", copied, h.db.Applied(), f.Stale())
+	}
+	want := Copy{Group: "group", Index: h.db.Applied()}
+	if copies, silent := siblings.Poll(t.Context()); silent || len(copies) != 1 || copies[0] != want {
+		t.Errorf("its siblings see %+v, silent: %v", copies, silent)
+	}
+	server.Close()
+	if copies, silent := siblings.Poll(t.Context()); silent || len(copies) > 0 {
+		t.Errorf("a stopped sibling has %+v, silent: %v", copies, silent)
+	}
+}

@@ -1,0 +1,39 @@
+package crashlog
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cmd/supervisor"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// BootstrapFile is the name of Envoy's bootstrap, in the directory of its process.
+const BootstrapFile = "bootstrap.json"
+
+// Supervise writes the bootstrap of an Envoy, and makes its process end if it hangs. After each crash, it writes the
+// bootstrap again, and calls failed if that is not possible.
+func (l *Log) Supervise(p *supervisor.Process, c xds.BootstrapConfig, failed func(error)) error {
+	write := func() error {
+		c.Crashes = l.Crashes()
+		b, err := xds.Bootstrap(c)
+		if err != nil {
+			return err
+		}
+		return atomicfile.WriteUnsynced(filepath.Join(p.Dir, BootstrapFile), b, 0o644)
+	}
+	socket := c.AdminPath
+	if !filepath.IsAbs(socket) {
+		socket = filepath.Join(p.Dir, socket)
+	}
+	p.Watch = func(ctx context.Context, pid int) error { return l.watchForHang(ctx, pid, socket) }
+	p.Exited = func(reason error, lived time.Duration) {
+		if err := errors.Join(l.exited(reason, lived), write()); err != nil {
+			failed(err)
+		}
+	}
+	return write()
+}

@@ -1,0 +1,58 @@
+package standing
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+)
+
+// source is a replica that can catch up from a certain time on.
+type source struct {
+	others  group.Outlook
+	applied uint64
+	current time.Time
+}
+
+func (s source) Trouble(ctx context.Context) error    { return s.CatchUp(ctx) }
+func (s source) Others(context.Context) group.Outlook { return s.others }
+func (s source) Applied() uint64                      { return s.applied }
+
+func (s source) CatchUp(context.Context) error {
+	if time.Now().Before(s.current) {
+		return errors.New("no leader")
+	}
+	return nil
+}
+
+func TestCheck(t *testing.T) {
+	const never = time.Hour
+	for _, c := range []struct {
+		name           string
+		others         group.Outlook
+		applied        uint64
+		current        time.Duration
+		patience, took time.Duration
+	}{
+		{"a current replica serves at once", group.Outlook{Led: true}, 5, 0, 0, 0},
+		{"so does one whose peers are stopped", group.Outlook{}, 5, never, 0, 0},
+		{"an election is awaited", group.Outlook{Electing: true}, 5, time.Second, 0, time.Second},
+		{"but not for ever", group.Outlook{Electing: true, Applied: 5}, 5, never, 0, startTimeout},
+		{"others have a leader", group.Outlook{Led: true}, 5, never, certainPatience, startTimeout},
+		{"others may have a leader", group.Outlook{Hidden: true}, 5, never, doubtfulPatience, 0},
+		{"another disk is newer", group.Outlook{Applied: 6}, 5, never, doubtfulPatience, 0},
+		{"an empty replica keeps nobody", group.Outlook{}, 0, never, endlessPatience, startTimeout},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			m := &Monitor{Source: source{c.others, c.applied, began.Add(c.current)}}
+			got := m.Check(t.Context()).Referral
+			if got.Patience != c.patience || (got.Reason == "") != (c.patience == 0) || time.Since(began) != c.took {
+				t.Errorf("%s: %+v after %v", c.name, got, time.Since(began))
+			}
+		})
+	}
+}

@@ -1,0 +1,150 @@
+package xds
+
+import (
+	"context"
+	"io"
+	"math/rand/v2"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+var elsewhere = Referral{Reason: "the disk is full", Patience: 4 * time.Second}
+
+func (p *peerOf) referred() {
+	p.t.Helper()
+	<-p.ended
+	if status.Code(p.err) != codes.Unavailable || len(p.toClient) > 0 {
+		p.t.Fatalf("the stream ended with %v, after %d responses", p.err, len(p.toClient))
+	}
+}
+
+// TestStartingProxyIsVetted: a proxy that has versions keeps them in any case, so only one without is checked.
+func TestStartingProxyIsVetted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Refer: func(context.Context) Referral { return elsewhere }})
+		full(s)
+		running := openPipe(t, s)
+		running.toServer <- reconnect(resource.Cluster, map[string]string{"a": "0"})
+		running.expect(resource.Cluster, "a")
+		for range 4 {
+			starting := openPipe(t, s)
+			starting.ask(resource.Cluster)
+			starting.referred()
+			time.Sleep(time.Second)
+		}
+		persistent := openPipe(t, s)
+		persistent.ask(resource.Cluster)
+		persistent.expect(resource.Cluster, "a")
+	})
+}
+
+// TestProxyThatFindsNoBetterReplicaSettles plays a day in which a proxy comes back after random pauses.
+func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
+	for seed := range uint64(50) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		referral := Referral{Reason: "behind", Patience: time.Duration(1+r.IntN(15)) * time.Second}
+		var h handover
+		key, now := proxyKey{"f", "p"}, time.Now()
+		var back, left time.Time // zero back = it is connected
+		var away time.Duration
+		searches := 0
+		for end := now.Add(24 * time.Hour); now.Before(end); now = now.Add(time.Second) {
+			h.update(referral, now)
+			switch pause := time.Duration(r.IntN(10)) * time.Second; {
+			case back.IsZero() && h.sendsOn(key, referral, now):
+				back, left = now.Add(pause), now
+				searches++
+			case back.IsZero() || now.Before(back):
+			case h.turnsAway(key, referral, now):
+				back = now.Add(pause)
+			default:
+				if took := now.Sub(left); took > referral.Patience+10*time.Second ||
+					searches == 1 && took < referral.Patience {
+					t.Fatalf("seed %d: search %d took %v, with a patience of %v", seed, searches, took, referral.Patience)
+				}
+				back, away = time.Time{}, away+now.Sub(left)
+			}
+		}
+		if most := int(24*time.Hour/longestStay) + 7; searches > most || searches < most*9/10 || away > time.Hour/2 {
+			t.Fatalf("seed %d: %d searches, which took %v", seed, searches, away)
+		}
+	}
+}
+
+func TestSettledProxyLeavesOnceABetterReplicaIsKnown(t *testing.T) {
+	var h handover
+	key, now := proxyKey{"f", "p"}, time.Now()
+	if !h.sendsOn(key, elsewhere, now) || h.turnsAway(key, elsewhere, now.Add(5*time.Second)) {
+		t.Fatal("it did not settle")
+	}
+	now = now.Add(6 * time.Second)
+	certain := Referral{Reason: "others are current", Patience: time.Minute}
+	if h.sendsOn(key, elsewhere, now) || !h.sendsOn(key, certain, now) ||
+		!h.turnsAway(key, certain, now.Add(5*time.Second)) {
+		t.Error("a stronger referral must begin a whole search, and only that")
+	}
+}
+
+// balance forwards each connection to the address that is in target at that time.
+func balance(t *testing.T, target *atomic.Value) string {
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = lis.Close() })
+	pass := func(to, from net.Conn) { _, _ = io.Copy(to, from); _ = to.Close() }
+	go func() {
+		for {
+			client, err := lis.Accept()
+			if err != nil {
+				return
+			}
+			server, err := net.Dial("tcp", target.Load().(string))
+			if err != nil {
+				_ = client.Close()
+				continue
+			}
+			go pass(client, server)
+			go pass(server, client)
+		}
+	}()
+	return lis.Addr().String()
+}
+
+// TestRealEnvoyIsHandedOverBehindALoadBalancer: with one address, Envoy would open its next stream on the same
+// connection. No request may fail meanwhile.
+func TestRealEnvoyIsHandedOverBehindALoadBalancer(t *testing.T) {
+	a := newAuthority(t)
+	config, secure := Config{Gate: true, GateTimeout: time.Minute}, a.serverTLS()
+	sick, well := newWorld(t, config, secure), newWorld(t, config, secure)
+	one, two, port := backend(t, "one"), backend(t, "two"), uint32(freeport.Take(t))
+	for _, w := range []*world{sick, well} {
+		w.apply(7, clusterOf("a", "1"), endpointsOf("a", "1", one), listenerOf("l", "1", "rc", port),
+			routeOf("rc", "1", "a"))
+	}
+	well.apply(8, endpointsOf("a", "2", two))
+	var target atomic.Value
+	target.Store(sick.addr)
+	startEnvoy(t, &world{addr: balance(t, &target)}, a, Identity{Cluster: "c", Namespace: "ns", Gateway: "gw",
+		Proxy: "pod-1"})
+	sick.await("pod-1", "the first configuration", func(r Report) bool { return r.Acked == 7 })
+	get(t, port)
+	stop, done := make(chan struct{}), make(chan error, 1)
+	go func() { done <- load(port, stop) }()
+	target.Store(well.addr)
+	sick.srv.HandOver(Referral{Reason: "the disk is full", Patience: time.Hour})
+	well.await("pod-1", "the newer endpoints", func(r Report) bool { return r.Acked == 8 })
+	close(stop)
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+}
