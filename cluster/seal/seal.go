@@ -44,10 +44,12 @@ type material struct {
 // Load reads a key file: 64 hex digits for each key, one key a line.
 func Load(file string) (*Key, error) {
 	b, err := os.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("reading the seal key: %w; copy it from another replica, or for a new group "+
+			"create one with: head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n' > FILE", err)
+	}
 	if err != nil {
-		return nil, fmt.Errorf(
-			"reading the seal key: %w; create one with: head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \\n' > FILE",
-			err)
+		return nil, fmt.Errorf("reading the seal key: %w; correct that, and leave the file as it is", err)
 	}
 	k, err := Parse(b)
 	if err != nil {

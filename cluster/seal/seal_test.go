@@ -59,6 +59,9 @@ func TestKeyFileThatIsNoKeySaysWhatToDo(t *testing.T) {
 	if _, err := Load(file); err == nil || !strings.Contains(err.Error(), "create one with") {
 		t.Errorf("missing file: %v", err)
 	}
+	if _, err := Load(filepath.Dir(file)); err == nil || strings.Contains(err.Error(), "create one") {
+		t.Errorf("a file that cannot be read must not be overwritten: %v", err)
+	}
 	if err := os.WriteFile(file, []byte("abc"), 0o600); err != nil {
 		t.Fatal(err)
 	}
