@@ -114,6 +114,9 @@ func diagnose(self hello, answers []hello, recovery func(pod string) string) dia
 		return diagnosis{Text: "waiting for the leader's first message"}
 	}
 	voters, all := best.Voters, append([]hello{self}, answers...)
+	if moved := misplaced(voters, all); len(moved) > 1 { // they are swapped, not lost
+		return diagnosis{Text: strings.Join(moved, ", ") + ": give each replica its own volume"}
+	}
 	var gone, silent []string
 	for _, id := range voters {
 		i := slices.IndexFunc(all, func(h hello) bool { return peer.PodOf(h.ID) == peer.PodOf(id) })
@@ -136,6 +139,19 @@ func diagnose(self hello, answers []hello, recovery func(pod string) string) dia
 				len(silent), len(voters), strings.Join(silent, ", "), recovery(peer.PodOf(best.ID)))}
 	}
 	return diagnosis{Text: "an election is in progress"}
+}
+
+// misplaced describes the voters whose disks answer under the name of another replica.
+func misplaced(voters []string, answers []hello) (moved []string) {
+	disk := func(id string) string { return strings.TrimPrefix(id, peer.PodOf(id)) }
+	for _, h := range answers {
+		i := slices.IndexFunc(voters, func(id string) bool { return disk(id) == disk(h.ID) })
+		if i >= 0 && h.ClusterID != "" && !slices.Contains(voters, h.ID) {
+			moved = append(moved, fmt.Sprintf("%s has the volume of %s", peer.PodOf(h.ID), peer.PodOf(voters[i])))
+		}
+	}
+	slices.Sort(moved)
+	return moved
 }
 
 // setTrouble stores a diagnosis for Trouble, and logs it if it is new.

@@ -51,3 +51,13 @@ func TestNewReplicaReportsNoLostDisks(t *testing.T) {
 		t.Errorf("no disk was lost, and it says: %s", got.Text)
 	}
 }
+
+func TestSwappedVolumesAreNotCalledLost(t *testing.T) {
+	self := hello{ID: "a-1", ClusterID: "g", Voters: []string{"a-1", "b-2", "c-3"}}
+	got := diagnose(self, []hello{{ID: "b-3", ClusterID: "g"}, {ID: "c-2", ClusterID: "g"}},
+		func(string) string { return "recover" })
+	want := diagnosis{Text: "b has the volume of c, c has the volume of b: give each replica its own volume"}
+	if got != want {
+		t.Errorf("got %+v", got)
+	}
+}
