@@ -113,6 +113,7 @@ func TestStoreCheck(t *testing.T) {
 	d.keeps("store check wrong", exitFindings, "not a store")
 	d.keeps("store check used", exitFailed, "--data-dir")
 
+	d.write("restored/store.restore.new/store.db", "what a killed restore has left")
 	d.run("restore good --passphrase-file passphrase --yes --data-dir restored", exitFine, "")
 	intact := d.read("restored/store.restore/store.db")
 	d.write("data/store/store.db", intact)

@@ -113,7 +113,7 @@ func (o restoreOptions) confirm(t terminal) error {
 
 func (o restoreOptions) intoState(ctx context.Context, t terminal, b *backup.Backup) error {
 	layout := dev.Layout(o.state)
-	if err := replica.CheckUnused(o.state); err != nil {
+	if err := replica.CheckUnused(o.state); err != nil && !replica.DataDir(layout.DataDir()).RestoreInterrupted() {
 		return err
 	}
 	if err := o.writeFiles(t, b, layout.DataDir(), layout.KeyFile); err != nil {

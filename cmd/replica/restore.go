@@ -50,14 +50,23 @@ func (d DataDir) RecordRestore(user string) error {
 	return admin.Leave(d.actions(), "restore", user, admin.Restored)
 }
 
-// CheckUnused returns an error unless a directory is missing or empty.
+// unfinishedRestore is what RequestRestore leaves behind if its process is killed. The next one replaces it.
+const unfinishedRestore = "store.restore.new"
+
+// RestoreInterrupted reports whether the directory holds an unfinished restore, and nothing else.
+func (d DataDir) RestoreInterrupted() bool {
+	_, err := os.Stat(filepath.Join(string(d), unfinishedRestore))
+	return err == nil && CheckUnused(string(d)) == nil
+}
+
+// CheckUnused returns an error unless a directory is missing or empty, apart from an unfinished restore.
 func CheckUnused(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, e := range entries {
-		if e.Name() != "lost+found" { // the root of a new volume has it
+		if e.Name() != "lost+found" && e.Name() != unfinishedRestore { // the root of a new volume has the first
 			return fmt.Errorf("%w: %s is not empty; name a new directory", group.ErrHasState, dir)
 		}
 	}
