@@ -76,7 +76,7 @@ oldest: $(GO) $(ENVOY) $(KUBE) ## The first lab on the oldest supported Kubernet
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestMeasureOldestVersions$$' ./loadtest/promises/lab
 
 measure: build tools ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
-	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m -v -run '^TestMeasure' ./translate/assemble ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -timeout 24h ./cluster/sim -sim.owners -sim.seeds $(or $(SEEDS),10000)
 	$(FUZZ)
 

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -14,7 +12,6 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
-	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
@@ -46,12 +43,8 @@ type boots struct {
 // openBoots loads the boot IDs of a disk and adds one for this start.
 func openBoots(file string) (*boots, error) {
 	b := &boots{file: file}
-	raw, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(raw, b)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s: %w", ErrDamaged, file, err)
+	if err := readJSON(file, b); err != nil {
+		return nil, err
 	}
 	if b.Seen == nil {
 		b.Seen = map[string]string{}
@@ -61,13 +54,7 @@ func openBoots(file string) (*boots, error) {
 	return b, b.save()
 }
 
-func (b *boots) save() error {
-	raw, err := json.Marshal(b)
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(b.file, raw, 0o600)
-}
+func (b *boots) save() error { return writeJSON(b.file, b) }
 
 // own returns the boot IDs of this disk.
 func (b *boots) own() []string {

@@ -20,7 +20,29 @@ import (
 
 var errDiverged = errors.New("this replica's state differs from that of the majority")
 
-const callHash = "group/hash"
+const (
+	callHash     = "group/hash"
+	callContents = "group/contents" // earlier releases refuse it, and so count as not knowing their hash
+)
+
+// comparison compares one kind of hash between the replicas.
+type comparison struct {
+	*Group
+	call    string
+	what    string                    // the name of the hash
+	hashAt  func(index uint64) string // "" = it is not known
+	pending chan uint64               // see soon
+}
+
+// comparisonsOf returns the comparisons of a replica. The state hash covers the changes that it has applied. The hash
+// of the contents also reveals values that were lost later, while an earlier release kept no inventory of them.
+func comparisonsOf(g *Group) []*comparison {
+	all := []*comparison{{g, callHash, "state hash", g.cfg.Store.HashAt, make(chan uint64, 1)}}
+	if s, ok := g.cfg.Store.(checkedStore); ok {
+		all = append(all, &comparison{g, callContents, "hash of the contents", s.ContentsAt, make(chan uint64, 1)})
+	}
+	return all
+}
 
 // compared is the state hash of a replica at an index.
 type compared struct {
@@ -28,20 +50,27 @@ type compared struct {
 	Hash  string `json:"hash"`
 }
 
-// compareSoon schedules a comparison of the states at an index.
+// compareSoon schedules all comparisons of the states at an index.
 func (g *Group) compareSoon(index uint64) {
+	for _, c := range g.comparisons {
+		c.soon(index)
+	}
+}
+
+// soon schedules a comparison of the states at an index.
+func (c *comparison) soon(index uint64) {
 	select {
-	case g.compares <- index:
+	case c.pending <- index:
 	default: // a comparison is pending already, and a difference persists
 	}
 }
 
-// compareStates runs the comparisons that compareSoon schedules.
-func (g *Group) compareStates(ctx context.Context) {
+// run runs the comparisons that soon schedules.
+func (c *comparison) run(ctx context.Context) {
 	for {
 		select {
-		case index := <-g.compares:
-			g.compare(ctx, index)
+		case index := <-c.pending:
+			c.compare(ctx, index)
 		case <-ctx.Done():
 			return
 		}
@@ -52,23 +81,23 @@ func (g *Group) compareStates(ctx context.Context) {
 const compareFor = 15 * time.Second
 
 // compare asks all voters for their state hash at an index until a majority agrees on one.
-func (g *Group) compare(ctx context.Context, index uint64) {
+func (c *comparison) compare(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, compareFor)
 	defer cancel()
-	mine := g.cfg.Store.HashAt(index)
+	mine := c.hashAt(index)
 	if mine == "" {
 		return
 	}
 	for ; ctx.Err() == nil; pause(ctx, time.Second) {
-		hashes, voters := g.hashes(ctx, compared{index, mine})
+		hashes, voters := c.hashes(ctx, compared{index, mine})
 		switch hash := agreed(hashes, voters); {
 		case hash == "":
 			continue
 		case hash != mine:
-			g.ReplaceState(fmt.Errorf("%w: the majority's state hash at index %d is %s, this replica's is %s",
-				errDiverged, index, hash, mine))
+			c.ReplaceState(fmt.Errorf("%w: the majority's %s at index %d is %s, this replica's is %s",
+				errDiverged, c.what, index, hash, mine))
 		case len(slices.Compact(slices.Sorted(slices.Values(hashes)))) > 1:
-			g.log.Error("the state of a replica differs from that of the majority: it fetches the majority's", "index",
+			c.log.Error("the state of a replica differs from that of the majority: it fetches the majority's", "index",
 				index, "hashes", hashes)
 		}
 		return
@@ -87,7 +116,7 @@ func agreed(hashes []string, voters int) string {
 }
 
 // hashes returns the state hash of this replica and those of the voters that know theirs, and the number of voters.
-func (g *Group) hashes(ctx context.Context, mine compared) (known []string, voters int) {
+func (c *comparison) hashes(ctx context.Context, mine compared) (known []string, voters int) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	body, err := json.Marshal(mine)
@@ -97,16 +126,16 @@ func (g *Group) hashes(ctx context.Context, mine compared) (known []string, vote
 	known = []string{mine.Hash}
 	var mu sync.Mutex
 	var wait sync.WaitGroup
-	for _, s := range g.servers() {
+	for _, s := range c.servers() {
 		if s.Suffrage != raft.Voter {
 			continue
 		}
 		voters++
-		if string(s.ID) == g.id {
+		if string(s.ID) == c.id {
 			continue
 		}
 		wait.Go(func() {
-			out, err := g.calls.Call(ctx, peer.HostPort(string(s.Address)), string(s.ID), callHash, body)
+			out, err := c.calls.Call(ctx, peer.HostPort(string(s.Address)), string(s.ID), c.call, body)
 			var theirs string
 			if err != nil || json.Unmarshal(out, &theirs) != nil || theirs == "" {
 				return
@@ -120,16 +149,16 @@ func (g *Group) hashes(ctx context.Context, mine compared) (known []string, vote
 	return known, voters
 }
 
-// handleHash answers hashes. If the states differ, this replica starts a comparison as well, because the caller may be
+// handle answers hashes. If the states differ, this replica starts a comparison as well, because the caller may be
 // right.
-func (g *Group) handleHash(_ context.Context, _ string, body []byte) ([]byte, error) {
+func (c *comparison) handle(_ context.Context, _ string, body []byte) ([]byte, error) {
 	var theirs compared
 	if err := json.Unmarshal(body, &theirs); err != nil {
 		return nil, fmt.Errorf("state hash: %w", err)
 	}
-	mine := g.cfg.Store.HashAt(theirs.Index)
+	mine := c.hashAt(theirs.Index)
 	if mine != "" && mine != theirs.Hash {
-		g.compareSoon(theirs.Index)
+		c.soon(theirs.Index)
 	}
 	return json.Marshal(mine)
 }

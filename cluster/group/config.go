@@ -115,6 +115,8 @@ type Config struct {
 	// tells an operator how to recover the group on a replica; default: run fleetgate recover there
 	Recovery func(pod string) string
 
+	Keys func() []string // returns the fingerprints of the keys that open the state; nil = there are none
+
 	Fatal func(error) // called once if this replica must stop; default: log and exit
 
 	Network Network   // nil = TCP and the system's resolver
@@ -162,6 +164,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.ScaledAway == nil {
 		c.ScaledAway = func(string) bool { return false }
+	}
+	if c.Keys == nil {
+		c.Keys = func() []string { return nil }
 	}
 	if c.Recovery == nil {
 		c.Recovery = func(pod string) string { return "run `fleetgate recover` on " + pod }

@@ -1,10 +1,11 @@
 package group
 
 import (
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/bits"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,17 @@ import (
 
 // formatVersion is the version of the directory's layout.
 const formatVersion = 1
+
+// Files of a directory.
+const (
+	incarnationFile = "incarnation"
+	membershipFile  = "group.json"
+	bootsFile       = "boots.json"
+	receivedFile    = "received.json"
+)
+
+// rejoinAdvice ends the errors about a damaged directory.
+const rejoinAdvice = "empty the data directory; the replica then rejoins the group"
 
 // server identifies a member.
 type server struct {
@@ -102,50 +114,92 @@ func (d *directory) file(name string) string { return filepath.Join(d.path, name
 
 // incarnation returns the first eight hex digits of a UUID that lives as long as this disk.
 func (d *directory) incarnation() (string, error) {
-	file := d.file("incarnation")
-	raw, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		raw = []byte(uuid.NewString())
-		err = atomicfile.Write(file, raw, 0o600)
+	id, err := d.readIncarnation()
+	if err == nil && id == "" {
+		id = uuid.NewString()
+		err = atomicfile.Write(d.file(incarnationFile), []byte(id), 0o600)
 	}
 	if err != nil {
 		return "", fmt.Errorf("reading the incarnation of the data directory: %w", err)
 	}
+	return id[:8], nil
+}
+
+// readIncarnation returns the whole UUID, "" if the disk has none yet.
+func (d *directory) readIncarnation() (string, error) {
+	file := d.file(incarnationFile)
+	raw, err := os.ReadFile(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
 	id, err := uuid.Parse(strings.TrimSpace(string(raw)))
 	if err != nil {
-		return "", fmt.Errorf("%w: %s: %v: empty the data directory; the replica then rejoins the group", ErrDamaged,
-			file, err)
+		return "", fmt.Errorf("%w: %s: %v: %s", ErrDamaged, file, err, rejoinAdvice)
 	}
-	return id.String()[:8], nil
+	return id.String(), nil
+}
+
+// storedMembership is the content of membershipFile.
+type storedMembership struct {
+	membership
+	// Incarnation repeats incarnationFile, which has no room for a checksum. Earlier releases do not write it.
+	Incarnation string `json:"incarnation,omitempty"`
 }
 
 func (d *directory) membership() (membership, error) {
-	m := membership{Version: formatVersion}
-	raw, err := os.ReadFile(d.file("group.json"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return m, nil
+	m, err := d.storedMembership()
+	return m.membership, err
+}
+
+func (d *directory) storedMembership() (storedMembership, error) {
+	m := storedMembership{membership: membership{Version: formatVersion}}
+	err := readJSON(d.file(membershipFile), &m)
+	// A newer format may compute its checksum differently, so a mismatch counts only if one bit explains the version.
+	flipped := bits.OnesCount(uint(m.Version^formatVersion)) == 1 //nolint:gosec // only the bits matter
+	if m.Version > formatVersion && (err == nil || errors.Is(err, errChecksum) && !flipped) {
+		return m, fmt.Errorf("%s: %w: it has format %d, this build supports up to %d: run the newer version here",
+			d.path, ErrNewer, m.Version, formatVersion)
 	}
 	if err != nil {
 		return m, fmt.Errorf("reading the group membership: %w", err)
-	}
-	if err := json.Unmarshal(raw, &m); err != nil {
-		return m, fmt.Errorf("%w: %s: %v: empty the data directory; the replica then rejoins the group", ErrDamaged,
-			d.file("group.json"), err)
-	}
-	if m.Version > formatVersion {
-		return m, fmt.Errorf("%s: %w: it has format %d, this build supports up to %d: run the newer version here",
-			d.path, ErrNewer, m.Version, formatVersion)
 	}
 	return m, nil
 }
 
 func (d *directory) save(m membership) error {
-	raw, err := json.MarshalIndent(m, "", "  ")
-	if err != nil {
-		return err
+	incarnation, err := d.readIncarnation()
+	if err == nil {
+		err = writeJSON(d.file(membershipFile), storedMembership{m, incarnation})
 	}
-	if err := atomicfile.Write(d.file("group.json"), raw, 0o600); err != nil {
+	if err != nil {
 		return fmt.Errorf("writing the group membership: %w", err)
 	}
 	return nil
+}
+
+// addChecksum rewrites the membership if an earlier release wrote it. After a failure, the next start tries again.
+func (d *directory) addChecksum() {
+	if m, err := d.storedMembership(); err == nil && m.ClusterID != "" && m.Incarnation == "" {
+		_ = d.save(m.membership)
+	}
+}
+
+// check reads the small files, and changes nothing. It may return ErrNewer or ErrDamaged.
+func (d *directory) check() error {
+	m, err := d.storedMembership()
+	if err != nil {
+		return err
+	}
+	incarnation, err := d.readIncarnation()
+	if err != nil {
+		return err
+	}
+	if m.Incarnation != "" && m.Incarnation != incarnation {
+		return fmt.Errorf("%w: %s is not the one that %s names: %s", ErrDamaged, d.file(incarnationFile),
+			membershipFile, rejoinAdvice)
+	}
+	return cmp.Or(readJSON(d.file(bootsFile), new(boots)), readJSON(d.file(receivedFile), new([]received)))
 }

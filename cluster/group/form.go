@@ -68,6 +68,7 @@ type hello struct {
 	Members    []string  `json:"members,omitempty"` // host:port of all members, as far as it knows
 	Leaving    bool      `json:"leaving,omitempty"` // it is stopping for good: see Leave
 	Trouble    diagnosis `json:"trouble,omitzero"`  // why it sees no leader
+	Keys       []string  `json:"keys,omitempty"`    // see Config.Keys
 }
 
 // position is a place in the log.
@@ -620,7 +621,7 @@ func (g *Group) hello() hello {
 	m := g.membership()
 	h := hello{ID: g.id, Address: g.addr, ClusterID: m.ClusterID, Generation: m.Generation, Initial: m.Initial,
 		Applied: g.cfg.Store.Applied(),
-		Last:    lastOf(g.raft), Votes: g.guard.member.Load(), Leaving: g.leaving.Load()}
+		Last:    lastOf(g.raft), Votes: g.guard.member.Load(), Leaving: g.leaving.Load(), Keys: g.cfg.Keys()}
 	h.Trouble, _ = g.trouble.Load().(diagnosis)
 	for _, s := range g.servers() {
 		h.Members = append(h.Members, peer.HostPort(string(s.Address)))

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/fleetgate/fleetgate/cluster/group/internal/logmeta"
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
@@ -32,6 +33,7 @@ type Group struct {
 
 	dir       *directory
 	wal       *wal.WAL
+	logMeta   logmeta.Store
 	raft      *raft.Raft
 	guard     *guard
 	endpoint  *peer.Port
@@ -46,10 +48,10 @@ type Group struct {
 	timing    sync.Mutex  // held while Raft's timeouts are changed
 	sawLeader atomic.Bool // since this process started
 
-	won        bool // this process has won the Marker; used only by form
-	boots      *boots
-	introduced introducedPeers
-	compares   chan uint64 // see compareSoon
+	won         bool // this process has won the Marker; used only by form
+	boots       *boots
+	introduced  introducedPeers
+	comparisons []*comparison
 
 	disk diskState
 
@@ -67,6 +69,7 @@ type Group struct {
 	damaged              error // why this replica's state must be replaced
 	full, hung, broken   error // why this replica is unfit; see Unfit
 	unlogged, unwritable error // also that: the last write of the log has failed, or the last probe of the volume
+	irreparable          error // see Irreparable
 	onLead               []func(context.Context)
 	leadership           *leadership
 
@@ -94,9 +97,10 @@ func Open(ctx context.Context, c Config) (*Group, error) {
 	if c.Store == nil {
 		return nil, fmt.Errorf("%w: Store is missing", ErrSettings)
 	}
-	g := &Group{fitness: make(chan struct{}, 1), compares: make(chan uint64, 1), cfg: c, log: c.Logger,
+	g := &Group{fitness: make(chan struct{}, 1), cfg: c, log: c.Logger,
 		inFlight: semaphore.NewWeighted(maxInFlight), verifying: semaphore.NewWeighted(maxVerifying),
 		stopping: make(chan struct{}), backoff: newBackoff(c.Heartbeat, c.MaxHeartbeat)}
+	g.comparisons = comparisonsOf(g)
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	if err := g.open(ctx); err != nil {
 		return nil, errors.Join(err, g.shutdown(false))
@@ -153,6 +157,9 @@ func (g *Group) open(ctx context.Context) (err error) {
 
 // identify determines this replica's ID and the group that its disk belongs to.
 func (g *Group) identify() error {
+	if err := g.dir.check(); err != nil {
+		return err
+	}
 	incarnation, err := g.dir.incarnation()
 	if err != nil {
 		return err
@@ -161,7 +168,7 @@ func (g *Group) identify() error {
 	if g.member, err = g.dir.membership(); err != nil {
 		return err
 	}
-	if g.boots, err = openBoots(g.dir.file("boots.json")); err != nil {
+	if g.boots, err = openBoots(g.dir.file(bootsFile)); err != nil {
 		return err
 	}
 	for _, other := range []string{g.cfg.ClusterID, g.cfg.Store.ClusterID()} {
@@ -173,6 +180,7 @@ func (g *Group) identify() error {
 		return fmt.Errorf("%s: %w: the store holds a group's state, but the record of the group membership is "+
 			"missing: empty both to rejoin", g.cfg.Dir, ErrDamaged)
 	}
+	g.dir.addChecksum()
 	return nil
 }
 
@@ -206,7 +214,7 @@ func (g *Group) openLogs(w watchdog) (raft.LogStore, error) {
 		files = fs.New()
 	}
 	var err error
-	if g.wal, err = OpenLog(path, files, g.cfg.SegmentSize, g.log); err != nil {
+	if g.wal, err = openLog(path, &g.logMeta, files, g.cfg.SegmentSize, g.log); err != nil {
 		return nil, err
 	}
 	last, err := g.wal.LastIndex()
@@ -254,6 +262,9 @@ func (g *Group) checkLog(last uint64) error {
 // start starts Raft and everything that watches it.
 func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	snaps := &snapshots{dir: g.dir, machine: g.machine, logs: logs, corrupt: g.ReplaceState}
+	if _, err := snaps.List(); err != nil { // Raft would drop the kind of the error
+		return err
+	}
 	past, err := raft.HasExistingState(logs, stable, snaps)
 	if err != nil {
 		return fmt.Errorf("checking for existing Raft state: %w", err)
@@ -281,7 +292,10 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	}))
 	g.calls.Handle(peer.CallHello, g.handleHello)
 	g.calls.Handle(peer.CallJoin, g.handleJoin)
-	g.calls.Handle(callHash, g.handleHash)
+	for _, c := range g.comparisons {
+		g.calls.Handle(c.call, c.handle)
+		g.work.Go(func() { c.run(g.ctx) })
+	}
 	g.calls.Handle(callLeave, g.handleLeave)
 	g.HandleAction(callRemove, g.handleRemove)
 	g.calls.Handle(callPropose, g.handlePropose)
@@ -299,7 +313,8 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	g.work.Go(func() { g.becomeReady(g.ctx) })
 	g.work.Go(func() { g.watchFreeSpace(g.ctx) })
 	g.work.Go(func() { g.probeVolume(g.ctx) })
-	g.work.Go(func() { g.compareStates(g.ctx) })
+	g.work.Go(func() { g.watchStore(g.ctx) })
+	g.work.Go(func() { g.scrub(g.ctx) })
 	return nil
 }
 

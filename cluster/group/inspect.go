@@ -1,10 +1,12 @@
 package group
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	"github.com/fleetgate/fleetgate/cluster/group/internal/logmeta"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
@@ -19,9 +21,13 @@ func CheckStore(storeDir string) (store.Summary, error) {
 }
 
 // CheckDirectory checks that the files in a stopped replica's Config.Dir fit a store of the given group. It writes
-// nothing, and therefore does not open the log. It may return ErrNewer or ErrDamaged.
+// nothing, and therefore reads no entry of the log. It may return ErrNewer or ErrDamaged.
 func CheckDirectory(dir, group string) error {
-	m, err := (&directory{path: dir}).membership()
+	d := &directory{path: dir}
+	if err := cmp.Or(d.check(), asDamaged(logmeta.Check(d.file("raft")))); err != nil {
+		return err
+	}
+	m, err := d.membership()
 	if err != nil {
 		return err
 	}

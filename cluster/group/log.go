@@ -8,18 +8,22 @@ import (
 	"syscall"
 
 	wal "github.com/hashicorp/raft-wal"
-	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"github.com/fleetgate/fleetgate/cluster/group/internal/logmeta"
 )
 
 // OpenLog opens the log in a directory, which it creates if necessary. The log consists of files of the given size in
 // bytes. The errors say what to do; ErrDamaged means that the log must be replaced.
 func OpenLog(path string, files types.VFS, segmentSize int, log *slog.Logger) (*wal.WAL, error) {
+	return openLog(path, &logmeta.Store{}, files, segmentSize, log)
+}
+
+func openLog(path string, meta *logmeta.Store, files types.VFS, segmentSize int, log *slog.Logger) (*wal.WAL, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the log's directory: %w", err)
 	}
-	meta := &metadb.BoltMetaDB{}
 	out, err := wal.Open(path, wal.WithLogger(bridge(log)), wal.WithMetaStore(meta), wal.WithSegmentSize(segmentSize),
 		wal.WithSegmentFiler(segments{segment.NewFiler(path, files), path, files}))
 	if err == nil {
@@ -32,6 +36,5 @@ func OpenLog(path string, files types.VFS, segmentSize int, log *slog.Logger) (*
 		return nil, fmt.Errorf("opening the log in %s: %w: correct that and restart; leave the data directory as it is",
 			path, err)
 	}
-	return nil, fmt.Errorf("%w: the log in %s: %w: empty the data directory; the replica then rejoins the group",
-		ErrDamaged, path, err)
+	return nil, fmt.Errorf("%w: the log in %s: %w: %s", ErrDamaged, path, err, rejoinAdvice)
 }

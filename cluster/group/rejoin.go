@@ -86,6 +86,11 @@ func SetAside(ctx context.Context, c Config) (bool, error) {
 	return true, nil
 }
 
+// aloneAdvice says what to do about a damaged replica that has no others.
+const aloneAdvice = "there is no other replica to fetch the state from: stop this one, move its data directory away, " +
+	"run `fleetgate restore` if there is a backup, and start it. Without a backup it compiles its clusters again, and " +
+	"loses the history, the rollbacks and the registrations of clusters"
+
 // AwaitReplacement marks a state that cannot even be opened, and waits until the group can do without it, so that
 // SetAside moves it away. If there are no other replicas to fetch a state from, it returns reason.
 func AwaitReplacement(ctx context.Context, c Config, reason error) error {
@@ -94,7 +99,7 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 		return err
 	}
 	if len(c.others()) == 0 {
-		return reason
+		return fmt.Errorf("%w; %s", reason, aloneAdvice)
 	}
 	if err := MarkDamaged(c.Dir, reason); err != nil {
 		return errors.Join(reason, err)
@@ -204,7 +209,11 @@ func (g *Group) checkAlone(ctx context.Context) error {
 // at once. A replica that is alone keeps its state and its vote, because it has no peer to fetch another state from.
 func (g *Group) ReplaceState(reason error) {
 	if g.isOnlyMember() {
-		g.log.Error("this replica's state is damaged, and there is no other copy", "reason", reason)
+		g.log.Error("this replica's state is damaged, and there is no other copy", "reason", reason, "remedy",
+			aloneAdvice)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.irreparable = fmt.Errorf("%w; %s", reason, aloneAdvice)
 		return
 	}
 	g.setUnfit(&g.damaged, fmt.Errorf("the state of this replica is replaced once the group has a majority without "+
@@ -215,6 +224,29 @@ func (g *Group) ReplaceState(reason error) {
 	if err := MarkDamaged(g.cfg.Dir, reason); err != nil {
 		g.log.Error("cannot mark the state as damaged", "err", err)
 	}
+}
+
+// Irreparable returns the damage of a replica that has no others, with the remedy, or nil if there is none. Such a
+// replica stays fit, because nothing could take its place.
+func (g *Group) Irreparable() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.irreparable
+}
+
+// HoldsKeysOfGroup reports whether the group has a leader, and a member of it uses no key that this replica lacks; see
+// Config.Keys. Values that this replica cannot open then come from an old volume rather than from a wrong key.
+func HoldsKeysOfGroup(ctx context.Context, c Config) bool {
+	c, err := c.withDefaults()
+	if err != nil {
+		return false
+	}
+	own := c.Keys()
+	answers, _ := survey(ctx, c, c.others())
+	return slices.ContainsFunc(answers, func(h hello) bool {
+		return h.Leader != "" && h.Applied > 0 && len(h.Keys) > 0 &&
+			!slices.ContainsFunc(h.Keys, func(key string) bool { return !slices.Contains(own, key) })
+	})
 }
 
 // damage returns the reason why this replica's state must be replaced, nil if there is none.

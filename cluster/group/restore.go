@@ -123,6 +123,10 @@ func adopt(c Config, dir *directory) error {
 		return err
 	}
 	db, err := store.Open(restoreDir(c.StoreDir), store.Options{Logger: c.Logger})
+	if errors.Is(err, store.ErrCorrupt) {
+		return fmt.Errorf("its copy in %s is damaged: empty the data directory, and restore the backup again",
+			restoreDir(c.StoreDir))
+	}
 	if err != nil {
 		return err
 	}
@@ -135,11 +139,7 @@ func adopt(c Config, dir *directory) error {
 	if err := errors.Join(err, db.Close()); err != nil {
 		return err
 	}
-	snapshot, err := json.Marshal([]received{{Index: index, Term: restoredTerm}})
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(atomicfile.Write(dir.file("received.json"), snapshot, 0o600),
+	if err := errors.Join(writeJSON(dir.file(receivedFile), []received{{Index: index, Term: restoredTerm}}),
 		dir.save(membership{Version: formatVersion, Pod: c.Pod, ClusterID: group, Joined: true,
 			Generation: uint64(time.Now().UnixMilli())}), os.RemoveAll(c.StoreDir)); err != nil {
 		return err

@@ -2,7 +2,6 @@ package group
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
@@ -78,8 +76,7 @@ func (s *snapshots) term(index uint64) (uint64, error) {
 
 // received returns the last snapshots that leaders sent, oldest first.
 func (d *directory) received() (all []received) {
-	raw, err := os.ReadFile(d.file("received.json"))
-	if err != nil || json.Unmarshal(raw, &all) != nil {
+	if readJSON(d.file(receivedFile), &all) != nil {
 		return nil
 	}
 	return all
@@ -185,11 +182,7 @@ func (a *incomingSnapshot) Close() error {
 	all := slices.DeleteFunc(a.s.dir.received(),
 		func(r received) bool { return r.Index != a.s.machine.store.Applied() })
 	// keep the term of the current store until the new snapshot is restored, which may fail any number of times
-	raw, err := json.Marshal(append(all, a.at))
-	if err != nil {
-		return err
-	}
-	return errors.Join(a.file.Sync(), a.file.Close(), atomicfile.Write(a.s.dir.file("received.json"), raw, 0o600))
+	return errors.Join(a.file.Sync(), a.file.Close(), writeJSON(a.s.dir.file(receivedFile), append(all, a.at)))
 }
 
 func (a *incomingSnapshot) Cancel() error {

@@ -45,7 +45,7 @@ func (s *Store) Apply(entries []Entry) ([]Result, error) {
 	}
 	var results []Result
 	var events []Event
-	err := s.db().Update(func(tx *bolt.Tx) (err error) {
+	err := s.handle.update(s.mem, func(tx *bolt.Tx) (err error) {
 		s.mu.Lock() // released before the commit: see Store
 		defer s.mu.Unlock()
 		results, events, err = s.mem.apply(tx, entries)
@@ -98,7 +98,7 @@ func (m *memory) apply(tx *bolt.Tx, entries []Entry) ([]Result, []Event, error) 
 func (st *step) entry(e Entry) (Result, error) {
 	var res Result
 	if e.Config != nil {
-		if err := st.tx.Bucket(bucketMeta).Put(metaConfig, e.Config); err != nil {
+		if err := st.m.sums.put(st.tx, bucketMeta, metaConfig, e.Config); err != nil {
 			return res, fmt.Errorf("storing the configuration: %w", err)
 		}
 	}
@@ -161,17 +161,16 @@ func (st *step) command(c Command) (Result, error) {
 
 // write puts or deletes one value and adds the change to the digest.
 func (st *step) write(bucket, key []byte, v any) error {
-	b := st.tx.Bucket(bucket)
 	st.digest = append(append(st.digest, bucket...), key...)
 	if v == nil {
-		return b.Delete(key)
+		return st.m.sums.put(st.tx, bucket, key, nil)
 	}
 	data, err := frame(v)
 	if err != nil {
 		return err
 	}
 	st.digest = append(st.digest, data[:4]...)
-	return b.Put(key, data)
+	return st.m.sums.put(st.tx, bucket, key, data)
 }
 
 // fence returns why a put must be rejected, or "" if it may be applied.
@@ -248,6 +247,9 @@ func (st *step) get(k Key) (*Record, error) {
 		return r, nil
 	}
 	r, err := readRecord(st.tx, k)
+	if err == nil && r == nil && st.m.exists.Has(k) {
+		return nil, corrupt(k.String() + " is lost")
+	}
 	if err == nil {
 		st.seen[k] = r
 	}

@@ -164,7 +164,8 @@ func unframe(name string, b []byte, v any) error {
 
 func corrupt(name string) error {
 	return fmt.Errorf("%s: %w; this replica fetches the state from the other replicas. If there are none, stop it, "+
-		"move its data directory away and start it", name, ErrCorrupt)
+		"move its data directory away and start it, after fleetgate restore if there is a backup", name,
+		ErrCorrupt)
 }
 
 // encodeKey encodes a key. Each part is length-prefixed, so that a-b/c never equals a/b-c, and the records of one

@@ -29,7 +29,7 @@ func (s *Store) ApplyCopy(c Copy) error {
 		return s.failed
 	}
 	event := Event{Index: c.Index}
-	err := s.db().Update(func(tx *bolt.Tx) error {
+	err := s.handle.update(s.mem, func(tx *bolt.Tx) error {
 		s.mu.Lock() // released before the commit: see Store
 		defer s.mu.Unlock()
 		event.Reset = s.mem.clusterID != c.Group || s.mem.applied > c.Index
@@ -49,7 +49,11 @@ func (s *Store) ApplyCopy(c Copy) error {
 // undoCopy reloads the memory from the file after an update has failed, for example because the disk is full. Unlike a
 // log entry, an update can be skipped: the next one is computed from what the file contains.
 func (s *Store) undoCopy(reason error) error {
-	m, err := load(s.db(), nil)
+	var m *memory
+	err := s.viewVerified(func(*bolt.Tx) error { return nil })
+	if err == nil {
+		m, err = s.handle.load(nil)
+	}
 	if err != nil {
 		s.failed = errors.Join(reason, err)
 		return s.failed
@@ -67,7 +71,7 @@ func (st *step) copy(c Copy) error {
 		}
 	}
 	whole := Shard{ID: copyShard, Cluster: c.Cluster, Epoch: 1, Swept: true, Complete: true}
-	if st.m.shards[copyShard] != whole {
+	if st.m.shards[copyShard] != whole && c.Index != 0 { // only a group can complete a salvaged copy
 		st.event.Completed = c.Cluster
 		if err := st.writeFlags(whole); err != nil {
 			return err

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
-	berrors "go.etcd.io/bbolt/errors"
 )
 
 // FileName is the name of the store's file in its directory.
@@ -27,75 +25,59 @@ type Summary struct {
 	Clusters  []Cluster // sorted by name
 }
 
-// damage is ErrCorrupt without the advice for a running replica.
-type damage string
-
-func (d damage) Error() string      { return string(d) }
-func (damage) Is(target error) bool { return target == ErrCorrupt }
-
 // Inspect reads and decodes every value of a store's file, and never writes to it. It may return ErrInUse, ErrNewer or
 // ErrCorrupt. The file need not have a name any more.
 func Inspect(f *os.File) (s Summary, err error) {
-	info, err := f.Stat()
-	if err != nil {
-		return s, err
-	}
-	var found error
-	unreadable := recoverDamage("", func() error {
-		found = viewFile(f, info.Size(), func(tx *bolt.Tx) error { return s.read(tx, info.Size()) })
-		return nil
+	err = whileLocked(f, func() error {
+		if err := auditFile(f); err != nil {
+			return err
+		}
+		return viewFile(f, s.read)
 	})
-	if unreadable != nil {
-		return s, damage("a page of the store cannot be read")
-	}
-	return s, found
+	return s, err
 }
 
-// viewFile runs a read transaction on an open file of the given size.
-func viewFile(f *os.File, size int64, read func(*bolt.Tx) error) error {
-	if size < 4*4096 { // bbolt begins with four pages, and would try to write them
-		return damage(fmt.Sprintf("the file has only %d bytes: it is truncated, or not a store", size))
+var errLocked = fmt.Errorf("%w; stop that process first, or choose another --data-dir", ErrInUse)
+
+// whileLocked calls read while no process has the file open for writing. Like bbolt, it waits up to a second for that.
+func whileLocked(f *os.File, read func() error) error {
+	const tries = 20
+	for try := 0; ; try++ {
+		err := syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
+		switch {
+		case err == nil:
+			defer func() { _ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) }()
+			return read()
+		case !errors.Is(err, syscall.EWOULDBLOCK):
+			return fmt.Errorf("locking the store: %w", err)
+		case try == tries:
+			return errLocked
+		}
+		time.Sleep(time.Second / tries)
 	}
+}
+
+// viewFile runs a read transaction on an open file that has passed auditFile.
+func viewFile(f *os.File, read func(*bolt.Tx) error) error {
 	duplicate := func(string, int, os.FileMode) (*os.File, error) { // bbolt closes its file
 		fd, err := syscall.Dup(int(f.Fd()))
 		return os.NewFile(uintptr(fd), f.Name()), err
 	}
 	db, err := bolt.Open(f.Name(), 0, &bolt.Options{Timeout: time.Second, ReadOnly: true, OpenFile: duplicate})
-	switch {
-	case errors.Is(err, berrors.ErrTimeout):
-		return fmt.Errorf("%w; stop that process first", ErrInUse)
-	case errors.Is(err, berrors.ErrInvalid), errors.Is(err, berrors.ErrChecksum),
-		errors.Is(err, berrors.ErrVersionMismatch):
-		return damage("the file is not a store, or its first pages are overwritten")
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("opening the store: %w", err)
 	}
-	defer func() {
-		_ = db.Close()
-		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // f shares the lock of its duplicate
-	}()
+	defer func() { _ = db.Close() }()
 	return db.View(read)
 }
 
-func (s *Summary) read(tx *bolt.Tx, size int64) error {
-	if tx.Size() > size {
-		return damage(fmt.Sprintf("the store is truncated: it has %d of %d bytes", size, tx.Size()))
-	}
+func (s *Summary) read(tx *bolt.Tx) error {
 	if err := s.readMeta(tx); err != nil {
 		return err
-	}
-	for _, name := range [][]byte{bucketRecords, bucketEndpoints, bucketShards, bucketSeqs, bucketReplicas,
-		bucketFleets, bucketPins, bucketIdentities} { // the first release had no others
-		if tx.Bucket(name) == nil {
-			return damage(fmt.Sprintf("the store has no bucket %q", name))
-		}
 	}
 	return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
 		if bytes.Equal(name, bucketMeta) {
 			return nil
-		}
-		if !slices.ContainsFunc(dataBuckets, func(known []byte) bool { return bytes.Equal(known, name) }) {
-			return damage(fmt.Sprintf("the store has an unknown bucket %q", name))
 		}
 		return s.readBucket(name, b)
 	})
@@ -118,12 +100,7 @@ func (s *Summary) readMeta(tx *bolt.Tx) (err error) {
 }
 
 func (s *Summary) readBucket(name []byte, b *bolt.Bucket) error {
-	var last []byte
 	return b.ForEach(func(k, v []byte) error {
-		if bytes.Compare(last, k) >= 0 || b.Get(k) == nil { // a search also reads the keys of branch pages
-			return damage(fmt.Sprintf("the keys of bucket %q are out of order after %q", name, last))
-		}
-		last = k
 		err := s.readValue(name, k, v)
 		if errors.Is(err, ErrCorrupt) {
 			return damage(fmt.Sprintf("%q in bucket %q does not match its checksum or its key", k, name))
@@ -161,10 +138,6 @@ func (s *Summary) readValue(bucket, k, v []byte) (err error) {
 		_, err = decodeAt(bucket, k, v, func(p *Pin) []byte { return p.encode() })
 	case string(bucketIdentities):
 		_, err = decodeAt(bucket, k, v, func(i *identityValue) []byte { return i.Key.stored() })
-	default:
-		if !intact(v) {
-			err = ErrCorrupt
-		}
 	}
 	return err
 }

@@ -75,7 +75,7 @@ func (st *step) raise(level int) error {
 	}
 	st.m.level, st.event.LevelRaised = level, true
 	st.digest = append(append(st.digest, metaFormat...), byte(level))
-	return st.tx.Bucket(bucketMeta).Put(metaFormat, []byte{byte(level)})
+	return st.m.sums.put(st.tx, bucketMeta, metaFormat, []byte{byte(level)})
 }
 
 // readLevel returns the level of a file, or ErrNewer.
@@ -88,9 +88,13 @@ func readLevel(tx *bolt.Tx) (int, error) {
 	case v == nil:
 		return format.Oldest, nil
 	case len(v) != 1 || v[0] > format.Newest:
-		return 0, newer(fmt.Sprintf("it has format level %v, this build supports up to %d", v, format.Newest))
+		return 0, newerLevel(v)
 	}
 	return format.Reported(int(v[0])), nil
+}
+
+func newerLevel(level []byte) error {
+	return newer(fmt.Sprintf("it has format level %v, this build supports up to %d", level, format.Newest))
 }
 
 func newer(why string) error {

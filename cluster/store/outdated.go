@@ -28,14 +28,14 @@ func (c Cluster) Reclaims(origin string) bool {
 // member cluster has been read again. Endpoints and secrets are served even before that, so their records are deleted,
 // with those of the backends that would be served without endpoints. The first sweep compiles them again.
 func MarkOutdated(dir string) error {
-	db, err := openFile(filepath.Join(dir, FileName))
+	h, err := openFile(filepath.Join(dir, FileName))
 	if err != nil {
 		return err
 	}
-	err = db.Update(func(tx *bolt.Tx) error {
+	err = rewriteFile(h.db, func(tx *bolt.Tx) error {
 		return errors.Join(releaseShards(tx), dropPerishable(tx), detachClusters(tx))
 	})
-	if err := errors.Join(err, db.Close()); err != nil {
+	if err := errors.Join(err, h.db.Close()); err != nil {
 		return fmt.Errorf("preparing the store of a backup: %w", err)
 	}
 	return nil

@@ -2,84 +2,94 @@ package store
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
 	"path/filepath"
-	"time"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
+
+// salvaged lists the buckets with the data for proxies. Shards record which clusters are complete, and members how to
+// reach the API servers that authenticate proxies.
+var salvaged = [][]byte{bucketRecords, bucketEndpoints, bucketPins, bucketShards, bucketMembers}
 
 // Salvage copies what is still readable of the data for proxies from a damaged store, in directory from, to a new store
 // in directory to. A replica serves proxies from the copy until it has received the group's state. The copy must never
 // become the state of a group member, because any part of it may be missing. If the page that lists the buckets is
 // damaged, nothing can be read.
+//
+// Unless the records are provably all there, no cluster with routes is complete in the copy (Shard.Complete), so no
+// proxy gets these routes. One of them might answer the requests of a lost route that demands a password. Such a copy
+// has no applied index either, so that its replica sends proxies elsewhere.
 func Salvage(from, to string) error {
 	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, 0o700)); err != nil {
 		return fmt.Errorf("salvaging the store: %w", err)
 	}
-	db, err := openFile(filepath.Join(to, "store.db"))
+	damaged, err := os.Open(filepath.Join(from, FileName))
+	if err != nil {
+		return fmt.Errorf("salvaging the store: %w", err)
+	}
+	defer func() { _ = damaged.Close() }()
+	h, err := openFile(filepath.Join(to, FileName))
 	if err != nil {
 		return err
 	}
-	db.NoSync = true
-	path := filepath.Join(from, "store.db")
-	for _, bucket := range [][]byte{bucketRecords, bucketEndpoints, bucketPins, bucketShards, bucketMembers} {
-		// shards record which clusters are complete, and members how to reach the API servers that authenticate proxies
-		for _, step := range []func(*bolt.Cursor, bool) ([]byte, []byte){forwards, backwards} {
-			// a damaged page ends the scan, so scan from both ends
-			values := map[string][]byte{}
-			// on an error, keep the values read before it
-			_ = recoverDamage(path, func() error { return readIntact(path, bucket, step, values) })
-			err = errors.Join(err, db.Update(func(tx *bolt.Tx) error {
-				for k, v := range values {
-					if err := tx.Bucket(bucket).Put([]byte(k), v); err != nil {
-						return err
-					}
-				}
-				return nil
-			}))
+	tree, doubt := boltfile.Read(damaged)
+	doubt = cmp.Or(doubt, audit(tree, [][]byte{bucketRecords, bucketPins, bucketShards}))
+	err = rewriteFile(h.db, func(tx *bolt.Tx) error {
+		if err := copyIntact(tree, tx); err != nil {
+			return err
 		}
-	}
-	return errors.Join(err, db.Close())
-}
-
-func forwards(c *bolt.Cursor, begin bool) ([]byte, []byte) {
-	if begin {
-		return c.First()
-	}
-	return c.Next()
-}
-
-func backwards(c *bolt.Cursor, begin bool) ([]byte, []byte) {
-	if begin {
-		return c.Last()
-	}
-	return c.Prev()
-}
-
-// readIntact collects the intact values of a bucket, until it reaches a page that cannot be read.
-func readIntact(path string, bucket []byte, step func(*bolt.Cursor, bool) ([]byte, []byte),
-	values map[string][]byte) error {
-	db, err := openBolt(path, &bolt.Options{Timeout: time.Second, ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = db.Close() }()
-	return db.View(func(tx *bolt.Tx) error {
-		b := tx.Bucket(bucket)
-		if b == nil {
-			return nil
-		}
-		c := b.Cursor()
-		for k, v := step(c, true); k != nil; k, v = step(c, false) {
-			if belongs(bucket, k, v) {
-				values[string(k)] = bytes.Clone(v)
+		if doubt != nil {
+			if withheld, err := withholdRoutes(tx); withheld || err != nil {
+				return err
 			}
 		}
+		if meta, _, _ := metaOf(tree); intact(meta[string(metaState)]) {
+			return tx.Bucket(bucketMeta).Put(metaState, meta[string(metaState)])
+		}
 		return nil
+	})
+	return errors.Join(err, h.db.Close())
+}
+
+// copyIntact copies the intact values on all pages that can be reached.
+func copyIntact(tree boltfile.Tree, tx *bolt.Tx) (failed error) {
+	_ = tree.Walk(func(name string, _ uint64) boltfile.Visitor { // it is known to be damaged
+		if !includes(salvaged, name) {
+			return nil
+		}
+		return func(k, v []byte) error {
+			if failed == nil && belongs([]byte(name), k, v) {
+				failed = tx.Bucket([]byte(name)).Put(bytes.Clone(k), bytes.Clone(v))
+			}
+			return nil
+		}
+	})
+	return failed
+}
+
+// withholdRoutes marks the clusters that have routes as incomplete, and reports whether there are any.
+func withholdRoutes(tx *bolt.Tx) (bool, error) {
+	routed := map[string]bool{}
+	if err := scan(tx, func(r *Record) error {
+		if r.Key.Kind == record.KindRoute {
+			routed[r.Key.Cluster] = true
+		}
+		return nil
+	}); err != nil {
+		return false, err
+	}
+	return len(routed) > 0, changeAll(tx, bucketShards, func(r *Shard) bool {
+		r.Complete = r.Complete && !routed[r.Cluster]
+		return true
 	})
 }
 
@@ -100,25 +110,9 @@ func belongs(bucket, k, v []byte) bool {
 	return unframe("", v, &r) == nil && bytes.Equal(recordKey(&r), k)
 }
 
-// checkValues verifies the checksum of every value, so that no damaged copy is sent to another replica.
-func checkValues(tx *bolt.Tx) error {
-	for _, bucket := range dataBuckets {
-		err := tx.Bucket(bucket).ForEach(func(k, v []byte) error {
-			if !intact(v) {
-				return corrupt(fmt.Sprintf("%s %q", bucket, k))
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // intact reports whether the checksum of a framed value is correct.
 func intact(framed []byte) bool {
-	return len(framed) >= 4 && string(checksum(framed[4:])) == string(framed[:4])
+	return len(framed) >= 4 && crc32.Checksum(framed[4:], crcPoly) == binary.BigEndian.Uint32(framed)
 }
 
 func checksum(b []byte) []byte {

@@ -13,17 +13,14 @@ import (
 )
 
 // WriteSnapshot streams the whole file as of one index, followed by its SHA-256 sum, and returns that index. It returns
-// ErrCorrupt before it writes the first byte if a value fails its checksum. It does not block the log.
+// ErrCorrupt before it writes the first byte if the store is damaged. It does not block the log.
 func (s *Store) WriteSnapshot(w io.Writer) (index uint64, err error) {
-	err = s.view(func(tx *bolt.Tx) error {
+	err = s.viewVerified(func(tx *bolt.Tx) error {
 		meta, err := readMeta(tx)
 		if err != nil {
 			return err
 		}
 		index = meta.Applied
-		if err := checkValues(tx); err != nil {
-			return err
-		}
 		h := sha256.New()
 		if _, err := tx.WriteTo(io.MultiWriter(w, h)); err != nil {
 			return fmt.Errorf("streaming the store: %w", err)
@@ -49,37 +46,37 @@ func (s *Store) Restore(r io.Reader) error {
 	if err := receive(tmp, r); err != nil {
 		return errors.Join(err, os.Remove(tmp))
 	}
-	db, m, err := openSnapshot(tmp)
+	h, m, err := openSnapshot(tmp)
 	if err != nil {
 		return errors.Join(fmt.Errorf("checking the received snapshot: %w", err), os.Remove(tmp))
 	}
 	if err := atomicfile.Rename(tmp, s.path); err != nil {
 		s.failed = err // it is unknown which file the next start will find, so nothing may be applied to either
-		return errors.Join(err, db.Close())
+		return errors.Join(err, h.db.Close())
 	}
-	s.swap(db, m)
+	s.swap(h, m)
 	return nil
 }
 
-func openSnapshot(path string) (*bolt.DB, *memory, error) {
-	db, err := openFile(path)
+func openSnapshot(path string) (*handle, *memory, error) {
+	h, err := openFile(path)
 	if err != nil {
 		return nil, nil, err
 	}
-	m, err := load(db, nil)
+	m, err := h.load(nil)
 	if err != nil {
-		return nil, nil, errors.Join(err, db.Close())
+		return nil, nil, errors.Join(err, h.db.Close())
 	}
-	return db, m, nil
+	return h, m, nil
 }
 
 // swap installs another file and its memory, and closes the old file after its last reader.
-func (s *Store) swap(db *bolt.DB, m *memory) {
+func (s *Store) swap(h *handle, m *memory) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open.Lock()
 	old := s.handle
-	s.handle = &handle{db: db}
+	s.handle = h
 	s.open.Unlock()
 	s.closing.Go(func() {
 		old.readers.Wait()

@@ -28,6 +28,7 @@ type memory struct {
 	clusterID string
 	level     int // see package format
 	hash      [32]byte
+	sums      sums // of the file as of applied
 	applied   uint64
 	journal   journal
 	recent    []hashedIndex     // the newest state hashes, oldest first
@@ -37,8 +38,9 @@ type memory struct {
 
 // hashedIndex is the state hash at an index.
 type hashedIndex struct {
-	index uint64
-	hash  string
+	index    uint64
+	hash     string
+	contents string // see Store.ContentsAt
 }
 
 // recentHashes is how many state hashes are kept for checks that arrive late.
@@ -124,7 +126,7 @@ func (r *Record) rollsBackTo(k Key) bool {
 
 // recordHash stores the state hash at the applied index.
 func (m *memory) recordHash() {
-	m.recent = append(m.recent, hashedIndex{m.applied, fmt.Sprintf("%x", m.hash[:8])})
+	m.recent = append(m.recent, hashedIndex{m.applied, fmt.Sprintf("%x", m.hash[:8]), m.sums.contents(m.level)})
 	if len(m.recent) >= 2*recentHashes {
 		m.recent = slices.Clone(m.recent[recentHashes:])
 	}
@@ -132,14 +134,19 @@ func (m *memory) recordHash() {
 
 // hashAt returns the state hash at an index, if it is still known.
 func (m *memory) hashAt(index uint64) (hash string, ok bool) {
+	h, ok := m.hashesAt(index)
+	return h.hash, ok
+}
+
+func (m *memory) hashesAt(index uint64) (hashedIndex, bool) {
 	i, ok := slices.BinarySearchFunc(m.recent, index, func(h hashedIndex,
 		index uint64) int {
 		return cmp.Compare(h.index, index)
 	})
 	if !ok {
-		return "", false
+		return hashedIndex{}, false
 	}
-	return m.recent[i].hash, true
+	return m.recent[i], true
 }
 
 // pinsOf returns the pins of a record, sorted by fleet.

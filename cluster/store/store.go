@@ -12,7 +12,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"sort"
 	"sync"
@@ -21,7 +20,6 @@ import (
 	bolt "go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
-	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/parallel"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -72,10 +70,6 @@ type Options struct {
 	Visit func(*Record)
 }
 
-// initialMap is the initial size of the memory map. It uses address space, not memory. While the file fits, it can grow
-// without waiting for readers to finish.
-const initialMap = 1 << 30
-
 // errClosed is returned to readers after Close.
 var errClosed = errors.New("the store is closed")
 
@@ -88,10 +82,12 @@ type Store struct {
 	path string
 	log  *slog.Logger
 
+	suspect chan struct{} // tells Watch that a reader has met damage
+
 	writing sync.Mutex // held by writers of the file; acquired before mu
 	failed  error      // guarded by writing; the memory may be ahead of the file for good, so nothing more is applied
 
-	open    sync.RWMutex // guards handle and closed; held only briefly
+	open    sync.RWMutex // guards handle and closed, which change only under writing too; held only briefly
 	handle  *handle
 	closed  bool
 	closing sync.WaitGroup // replaced files that still have readers
@@ -103,13 +99,6 @@ type Store struct {
 	change  chan struct{} // closed and replaced whenever events are published
 }
 
-// handle is an open file with its readers. It is closed after the last of them, so that a restore blocks no reader.
-// (bbolt's own Close waits for readers, and blocks new ones meanwhile.)
-type handle struct {
-	db      *bolt.DB
-	readers sync.WaitGroup
-}
-
 // Open opens or creates the store in dir. It may return ErrInUse, ErrNewer or ErrCorrupt.
 func Open(dir string, opts Options) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -119,130 +108,23 @@ func Open(dir string, opts Options) (*Store, error) {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Store{path: filepath.Join(dir, "store.db"), log: opts.Logger, subs: map[*subscription]bool{},
-		change: make(chan struct{})}
-	if err := checkPages(s.path); err != nil {
-		return nil, err
-	}
-	db, err := openFile(s.path)
+		change: make(chan struct{}), suspect: make(chan struct{}, 1)}
+	h, err := openFile(s.path)
 	if err != nil {
 		return nil, err
 	}
 	if err := os.Remove(s.restorePath()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		// a crash during Restore leaves it behind
-		return nil, errors.Join(fmt.Errorf("removing an unfinished snapshot: %w", err), db.Close())
+		return nil, errors.Join(fmt.Errorf("removing an unfinished snapshot: %w", err), h.db.Close())
 	}
-	err = recoverDamage(s.path, func() (err error) { s.mem, err = load(db, opts.Visit); return err })
-	if err != nil {
-		return nil, errors.Join(err, db.Close())
+	if s.mem, err = h.load(opts.Visit); err != nil {
+		return nil, errors.Join(err, h.db.Close())
 	}
-	s.handle, s.applied = &handle{db: db}, s.mem.applied
+	s.handle, s.applied = h, s.mem.applied
 	return s, nil
 }
 
 func (s *Store) restorePath() string { return s.path + ".restore" }
-
-// checkPages reads every key of an existing file. bbolt checks all pages when it opens a file for writing, but in a
-// separate goroutine, where a damaged page ends the process with a stack trace that names neither the file nor a
-// remedy.
-func checkPages(path string) error {
-	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
-		return nil // the file does not exist yet, or opening it returns the error
-	}
-	return recoverDamage(path, func() error {
-		db, err := openBolt(path, &bolt.Options{Timeout: time.Second, ReadOnly: true})
-		if err != nil {
-			return err
-		}
-		err = db.View(func(tx *bolt.Tx) error {
-			if _, err := readLevel(tx); err != nil { // a newer layout would look like damage
-				return fmt.Errorf("%s: %w", path, err)
-			}
-			return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
-				var last []byte
-				return b.ForEach(func(k, v []byte) error {
-					if bytes.Compare(last, k) >= 0 || v == nil { // no bucket contains other buckets
-						return corrupt(fmt.Sprintf("%s: bucket %s after %q", path, name, last))
-					}
-					last = k
-					return nil
-				})
-			})
-		})
-		return errors.Join(err, db.Close())
-	})
-}
-
-// recoverDamage runs f, and converts bbolt's reactions to a damaged page (a panic, or a read beyond the file) into an
-// error.
-func recoverDamage(path string, f func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if p := recover(); p != nil {
-			err = corrupt(fmt.Sprintf("%s: %v", path, p))
-		}
-	}()
-	return f()
-}
-
-func openBolt(path string, o *bolt.Options) (*bolt.DB, error) {
-	db, err := bolt.Open(path, 0o600, o)
-	if errors.Is(err, berrors.ErrTimeout) {
-		return nil, fmt.Errorf("%s: %w; stop that process first, or choose another --data-dir", path, ErrInUse)
-	}
-	if errors.Is(err, berrors.ErrInvalid) || errors.Is(err, berrors.ErrChecksum) {
-		return nil, corrupt(fmt.Sprintf("%s: %v", path, err))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("opening %s: %w", path, err)
-	}
-	return db, nil
-}
-
-func openFile(path string) (db *bolt.DB, err error) {
-	err = recoverDamage(path, func() (err error) {
-		db, err = openBolt(path, &bolt.Options{Timeout: time.Second, NoFreelistSync: true,
-			FreelistType: bolt.FreelistMapType, InitialMmapSize: initialMap})
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	if err := createBuckets(db); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), db.Close())
-	}
-	return db, nil
-}
-
-// createBuckets creates the buckets that a new or older file lacks. It writes nothing to other files.
-func createBuckets(db *bolt.DB) error {
-	var missing [][]byte
-	err := db.View(func(tx *bolt.Tx) error {
-		missing = slices.DeleteFunc(append([][]byte{bucketMeta}, dataBuckets...),
-			func(b []byte) bool { return tx.Bucket(b) != nil })
-		_, err := readLevel(tx)
-		return err
-	})
-	if err != nil || len(missing) == 0 {
-		return err
-	}
-	return db.Update(func(tx *bolt.Tx) error {
-		for _, b := range missing {
-			if _, err := tx.CreateBucket(b); err != nil {
-				return fmt.Errorf("creating bucket %s: %w", b, err)
-			}
-		}
-		if meta := tx.Bucket(bucketMeta); meta.Get(metaFormat) == nil {
-			return meta.Put(metaFormat, []byte{format.Oldest})
-		}
-		return nil
-	})
-}
-
-// load rebuilds the memory by one scan.
-func load(db *bolt.DB, visit func(*Record)) (*memory, error) {
-	m := newMemory()
-	return m, db.View(func(tx *bolt.Tx) error { return m.read(tx, visit) })
-}
 
 // read fills an empty memory from a transaction.
 func (m *memory) read(tx *bolt.Tx, visit func(*Record)) error {
@@ -255,6 +137,9 @@ func (m *memory) read(tx *bolt.Tx, visit func(*Record)) error {
 	}
 	m.applied, m.version, m.epoch, m.clusterID = meta.Applied, meta.TableVersion, meta.Epoch, meta.ClusterID
 	copy(m.hash[:], meta.Hash)
+	if err := m.sums.read(tx); err != nil {
+		return err
+	}
 	m.recordHash()
 	for _, b := range [][]byte{bucketRecords, bucketEndpoints} {
 		err := each(tx, b, recordKey, func(_ []byte, r *Record) {
@@ -278,7 +163,6 @@ func (m *memory) read(tx *bolt.Tx, visit func(*Record)) error {
 		each(tx, bucketFleets, func(f *Fleet) []byte { return []byte(f.Name) },
 			func(_ []byte, f *Fleet) { m.fleets[f.Name] = *f }),
 		each(tx, bucketPins, func(p *Pin) []byte { return p.encode() }, func(_ []byte, p *Pin) { m.setPin(*p, true) }),
-		checkIdentities(tx),
 		each(tx, bucketMembers, func(c *Cluster) []byte { return []byte(c.Name) },
 			func(_ []byte, c *Cluster) { m.clusters[c.Name] = *c }),
 	)
@@ -290,7 +174,7 @@ func recordKey(r *Record) []byte { return encodeKey(r.Key) }
 // covers only the value. It is nil for buckets whose values do not contain their key.
 //
 // Values are decoded in batches on all cores, and passed to f in order. This goroutine copies them first, because only
-// it recovers from a fault while reading the file (recoverDamage).
+// it recovers from a fault while reading the file (handle.guard).
 func each[T any](tx *bolt.Tx, bucket []byte, at func(*T) []byte, f func(key []byte, v *T)) error {
 	const atOnce = 1 << 20 // bytes
 	type entry struct {
@@ -358,7 +242,7 @@ func putMeta(tx *bolt.Tx, m *memory) error {
 	if err != nil {
 		return err
 	}
-	return tx.Bucket(bucketMeta).Put(metaState, b)
+	return m.sums.put(tx, bucketMeta, metaState, b)
 }
 
 func seqKey(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }
@@ -385,15 +269,13 @@ func readRecord(tx *bolt.Tx, k Key) (*Record, error) {
 	return r, nil
 }
 
-// db returns the current file. Only a caller that holds writing may use it without view.
-func (s *Store) db() *bolt.DB {
-	s.open.RLock()
-	defer s.open.RUnlock()
-	return s.handle.db
+// view runs a read transaction on the current file.
+func (s *Store) view(f func(*bolt.Tx) error) error {
+	return s.withHandle(func(h *handle) error { return h.view(f) })
 }
 
-// view runs a read transaction on the current file, and keeps the file open until it ends.
-func (s *Store) view(f func(*bolt.Tx) error) error {
+// withHandle calls f with the current file, and keeps the file open until f returns.
+func (s *Store) withHandle(f func(*handle) error) error {
 	s.open.RLock()
 	if s.closed {
 		s.open.RUnlock()
@@ -403,7 +285,14 @@ func (s *Store) view(f func(*bolt.Tx) error) error {
 	h.readers.Add(1)
 	s.open.RUnlock()
 	defer h.readers.Done()
-	return h.db.View(f)
+	err := f(h)
+	if errors.Is(err, ErrCorrupt) {
+		select {
+		case s.suspect <- struct{}{}:
+		default:
+		}
+	}
+	return err
 }
 
 // Close ends all subscriptions, and closes the file after its last reader. Closing the store again is a no-op.
@@ -488,7 +377,8 @@ func scanNamespaces(tx *bolt.Tx, cluster string, want func(namespace string) boo
 	return nil
 }
 
-// Snapshot calls f for every record with its pins, as of one index, and returns that index.
+// Snapshot calls f for every record with its pins, as of one index, and returns that index. It returns ErrCorrupt
+// before the first call if any part of the store is damaged.
 func (s *Store) Snapshot(f func(Change) error) (index uint64, err error) { return s.snapshot(scan, f) }
 
 // SnapshotCluster is like Snapshot, but only for the records of one member cluster.
@@ -500,7 +390,7 @@ func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uin
 
 func (s *Store) snapshot(scan func(*bolt.Tx, func(*Record) error) error, f func(Change) error) (index uint64,
 	err error) {
-	err = s.view(func(tx *bolt.Tx) error {
+	err = s.viewVerified(func(tx *bolt.Tx) error {
 		meta, err := readMeta(tx)
 		if err != nil {
 			return err
@@ -657,16 +547,6 @@ func identitiesOf(tx *bolt.Tx, cluster string) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// checkIdentities verifies the checksum of each identity.
-func checkIdentities(tx *bolt.Tx) error {
-	return tx.Bucket(bucketIdentities).ForEach(func(k, v []byte) error {
-		if !intact(v) {
-			return corrupt(fmt.Sprintf("identity %q", k))
-		}
-		return nil
-	})
-}
-
 // ClusterID returns the group's ID, or "" before bootstrap.
 func (s *Store) ClusterID() string {
 	s.mu.RLock()
@@ -692,7 +572,7 @@ func (s *Store) Config() ([]byte, error) {
 func (s *Store) SetConfig(b []byte) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	return s.db().Update(func(tx *bolt.Tx) error { return tx.Bucket(bucketMeta).Put(metaConfig, b) })
+	return s.handle.update(s.mem, func(tx *bolt.Tx) error { return s.mem.sums.put(tx, bucketMeta, metaConfig, b) })
 }
 
 // StateHash returns the applied index and its rolling hash, which is equal on all replicas at the same index.

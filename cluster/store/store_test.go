@@ -461,3 +461,6 @@ func TestDrainedReplicaStaysDrained(t *testing.T) {
 		t.Error("a replica stays drained")
 	}
 }
+
+// db returns the file of a store, for changes that the store does not know of.
+func (s *Store) db() *bolt.DB { return s.handle.db }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/shard"
 )
 
 // salvageDelay is how long a replica with a damaged store waits before it serves proxies from the readable part. If
@@ -55,4 +57,39 @@ func (r *replica) serveReadable(ctx context.Context, dir string) (stop func(), e
 		r.db = nil
 		remove()
 	}, err
+}
+
+// predatesKeys reports whether records are sealed with a key that the group has dropped, as on a volume from before a
+// rotation.
+func (r *replica) predatesKeys(ctx context.Context, config group.Config, records []*store.Record) bool {
+	unopened := func(rec *store.Record) bool { return r.checkSealed(rec) != nil }
+	return slices.ContainsFunc(records, unopened) && group.HoldsKeysOfGroup(ctx, config)
+}
+
+// awaitNewerState closes the store, and waits until it can be replaced by the group's state.
+func (r *replica) awaitNewerState(ctx context.Context, config group.Config) error {
+	err := r.db.Close()
+	if r.db = nil; err != nil {
+		return err
+	}
+	return group.AwaitReplacement(ctx, config, errors.New("the volume is from before a rotation of the seal key"))
+}
+
+// sealFingerprints identifies the keys with which this replica opens secrets.
+func (r *replica) sealFingerprints() (fingerprints []string) {
+	if r.key == nil {
+		return nil
+	}
+	for _, key := range r.key.Split() {
+		fingerprints = append(fingerprints, key.Fingerprint())
+	}
+	return fingerprints
+}
+
+// damageProblems returns the damage that only an operator can repair.
+func (r *replica) damageProblems() []shard.Problem {
+	if err := r.group.Irreparable(); err != nil {
+		return []shard.Problem{{Object: "Replica " + r.cfg.Pod, Message: err.Error()}}
+	}
+	return nil
 }

@@ -283,6 +283,12 @@ func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
 		visit := func(rec *store.Record) { records = append(records, rec) }
 		var err error
 		r.db, err = store.Open(config.StoreDir, store.Options{Logger: r.log, Visit: visit})
+		if err == nil && r.predatesKeys(ctx, config, records) {
+			if err := r.awaitNewerState(ctx, config); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if !errors.Is(err, store.ErrCorrupt) {
 			return records, err
 		}
@@ -302,8 +308,8 @@ func (r *replica) checkSealed(rec *store.Record) error {
 		return nil // an unreadable record is set aside, and affects no other
 	}
 	if _, err := r.key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !r.awaitsResealing() {
-		return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file)",
-			rec.Key, err)
+		return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file). "+
+			"If it has that key, its volume is older, and is replaced once the others have a leader", rec.Key, err)
 	}
 	return nil
 }
@@ -775,7 +781,7 @@ func (r *replica) groupConfig() group.Config {
 		Dir: filepath.Join(r.cfg.DataDir, "raft"), StoreDir: filepath.Join(r.cfg.DataDir, "store"), Pod: r.cfg.Pod,
 		Advertise: r.cfg.Advertise, Listen: r.cfg.RaftListen, Peers: r.cfg.Peers,
 		Certs: r.peers, Logger: r.log, Heartbeat: r.cfg.HeartbeatTimeout, Fatal: r.stopFor, ScaledAway: r.scaledAway,
-		Recovery: r.cfg.howToRecover,
+		Recovery: r.cfg.howToRecover, Keys: r.sealFingerprints,
 	}
 	if r.db != nil {
 		cfg.Store = r.db

@@ -30,6 +30,7 @@ func (p *reporter) next(fresh shard.Report, now time.Time) *shard.Report {
 func (r *replica) report() *shard.Report {
 	out := shard.Report{Held: r.held(), Problems: append(r.manager.Problems(), unusableRecords(r.pipe.SetAside())...)}
 	out.FleetImage = r.cfg.FleetImage
+	out.Problems = append(out.Problems, r.damageProblems()...)
 	out.Problems = append(out.Problems, r.registry.UnconnectedProblems()...)
 	if expires, _ := r.proxies.Expiry(); time.Now().After(expires) {
 		out.Problems = append(out.Problems, shard.Problem{Object: "replica " + r.cfg.Pod, Message: "its certificate " +

@@ -1,0 +1,52 @@
+package group
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+)
+
+// The last object in each JSON file of a directory ends with the field "checksum": the CRC-32 of all bytes before the
+// field. Earlier releases ignore it, and drop it when they write the file.
+const checksumField = `,"checksum":"`
+
+// errChecksum means that a file is valid JSON, but not what was written.
+var errChecksum = fmt.Errorf("%w: a file does not match its checksum", ErrDamaged)
+
+// writeJSON replaces a file. v is an object with at least one field, or a list of such objects.
+func writeJSON(file string, v any) error {
+	raw, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	end := bytes.LastIndexByte(raw, '}')
+	return atomicfile.Write(file, slices.Concat(raw[:end], checksumOf(raw[:end]), raw[end:]), 0o600)
+}
+
+func checksumOf(b []byte) []byte {
+	return fmt.Appendf(nil, `%s%08x"`, checksumField, crc32.ChecksumIEEE(b))
+}
+
+// readJSON decodes a file into v, and leaves v as it is if there is none. It may return ErrDamaged. With errChecksum,
+// v is filled nevertheless.
+func readJSON(file string, v any) error {
+	raw, err := os.ReadFile(file)
+	if os.IsNotExist(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(raw, v); err != nil {
+		return fmt.Errorf("%w: %s: %v: %s", ErrDamaged, file, err, rejoinAdvice)
+	}
+	if at := bytes.LastIndex(raw, []byte(checksumField)); at >= 0 && !bytes.HasPrefix(raw[at:], checksumOf(raw[:at])) {
+		return fmt.Errorf("%w: %s: %s", errChecksum, file, rejoinAdvice)
+	}
+	return nil
+}
