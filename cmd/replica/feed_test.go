@@ -53,7 +53,9 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 			req.Header.Set("Authorization", "Bearer "+c.token)
 		}
 		got := httptest.NewRecorder()
-		r.edgeFeed(pods).ServeHTTP(got, req)
+		feed := r.edgeFeed(pods)
+		feed.Admit = nil // this replica has no store
+		feed.ServeHTTP(got, req)
 		if got.Code != c.want {
 			t.Errorf("%s: %d %s, want %d", c.name, got.Code, got.Body, c.want)
 		}
