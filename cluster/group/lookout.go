@@ -33,6 +33,7 @@ func (l *Lookout) Close() { l.client.Disconnect() }
 type Outlook struct {
 	Led      bool   // one of them has a leader, which is not this replica
 	Hidden   bool   // those that are silent are a majority, which may have a leader
+	Absent   bool   // they are a majority together with those that seem to be stopped
 	Electing bool   // with this replica, those that have answered are a majority
 	Applied  uint64 // the highest index that one of them has applied
 }
@@ -65,11 +66,14 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 			replies <- reply{h, err, slices.Contains(voters, address)}
 		}()
 	}
-	silent, answered := 0, 1
+	silent, absent, answered := 0, 0, 1
 	for range others {
 		switch r := <-replies; {
 		case r.err != nil:
-			if r.votes && !isStopped(r.err) {
+			if !r.votes {
+				continue
+			}
+			if absent++; !isStopped(r.err) {
 				silent++
 			}
 		case r.fresh() || group != "" && r.ClusterID != group:
@@ -81,12 +85,13 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 			}
 		}
 	}
-	out.Hidden, out.Electing = silent >= majority(len(voters)), answered >= majority(len(voters))
+	need := majority(len(voters))
+	out.Hidden, out.Absent, out.Electing = silent >= need, absent >= need, answered >= need
 	return out
 }
 
 // isStopped reports whether the error of a call shows that the replica does not run: nothing listens on its port, or
-// its pod has no name. A partition causes timeouts and unreachable hosts instead.
+// its pod has no name. A partition usually causes timeouts and unreachable hosts instead.
 func isStopped(err error) bool {
 	var dns *net.DNSError
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, &dns) && dns.IsNotFound

@@ -42,8 +42,8 @@ func (r *replica) admitEdge(ctx context.Context, copied uint64) error {
 
 // referEdges implements edge.Feed.Refuse.
 func (r *replica) referEdges() error {
-	if reason := r.standing.Standing().Referral.Reason; reason != "" {
-		return errors.New(reason)
+	if to := r.standing.Standing().Referral; to.Patience > 0 { // an edge replica cannot just look, and come back
+		return errors.New(to.Reason)
 	}
 	return nil
 }

@@ -100,6 +100,9 @@ func (m *Member) CatchUp(ctx context.Context) error {
 func (m *Member) Others(ctx context.Context) group.Outlook {
 	var voters []string
 	if g := m.Group(); g != nil {
+		if leader, _ := g.Leader(); leader != "" && leader != g.ID() { // its heartbeats arrive, whatever else does
+			return group.Outlook{Led: true}
+		}
 		for _, member := range g.Members() {
 			if member.Voter {
 				voters = append(voters, member.Address)

@@ -45,6 +45,9 @@ const (
 const (
 	// pollTimeout is how long another replica may take to answer. It covers a new connection at a round trip of 300 ms.
 	pollTimeout = 1500 * time.Millisecond
+	// absentFor is how long proxies stay while the others seem to be stopped. A firewall that rejects connections looks
+	// the same, so they are then sent to try each once.
+	absentFor = 30 * time.Second
 	// startTimeout is how long a starting proxy waits for an election to end, or for this replica to catch up.
 	startTimeout = 3 * time.Second
 )
@@ -95,10 +98,17 @@ func (m *Monitor) Standing() Standing {
 
 // Run checks the standing every second, and passes each referral to handOver, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
+	well := time.Now()
 	loop.Every(ctx, time.Second, func() {
 		var s Standing
-		if trouble := m.Source.Trouble(ctx); trouble != nil {
-			s = decide(trouble, m.others(ctx), m.Source.Applied())
+		if trouble := m.Source.Trouble(ctx); trouble == nil {
+			well = time.Now()
+		} else {
+			others := m.others(ctx)
+			s = decide(trouble, others, m.Source.Applied())
+			if s.Referral.Reason == "" && others.Absent && time.Since(well) > absentFor {
+				s.Referral.Reason = fmt.Sprintf("%v; a firewall may hide the replicas that seem to be stopped", trouble)
+			}
 		}
 		if ctx.Err() == nil {
 			m.store(s)
@@ -111,7 +121,7 @@ func (m *Monitor) store(s Standing) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch was := m.last.Referral; {
-	case s.Referral.Patience > was.Patience:
+	case s.Referral.Patience > was.Patience || s.Referral.Reason != "" && was.Reason == "":
 		m.Log.Warn("this replica sends its proxies to the others", "why", s.Referral.Reason)
 	case s.Referral.Reason == "" && was.Reason != "":
 		m.Log.Info("this replica takes proxies again", "current", s.Trouble == nil)

@@ -3,11 +3,13 @@ package standing
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 // source is a replica that can catch up from a certain time on.
@@ -55,4 +57,23 @@ func TestCheck(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestProxiesLookForReplicasThatSeemStoppedOnlyAfterAWhile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		m := &Monitor{Source: source{group.Outlook{Absent: true}, 5, began.Add(time.Hour)},
+			Log: slog.New(slog.DiscardHandler)}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		m.Run(ctx, func(r xds.Referral) {
+			if r.Reason != "" {
+				cancel()
+			}
+		})
+		if took := time.Since(began); took < absentFor || took > absentFor+2*time.Second ||
+			m.Standing().Referral.Patience != 0 {
+			t.Errorf("%+v after %v", m.Standing(), took)
+		}
+	})
 }
