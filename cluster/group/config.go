@@ -115,6 +115,9 @@ type Config struct {
 	// tells an operator how to recover the group on a replica; default: run fleetgate recover there
 	Recovery func(pod string) string
 
+	// Accepted returns store.Command.Accepted for a command that this leader appends. It must not block, and may be nil.
+	Accepted func(store.Command) []uint64
+
 	Keys func() []string // returns the fingerprints of the keys that open the state; nil = there are none
 
 	Fatal func(error) // called once if this replica must stop; default: log and exit

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 const (
@@ -127,6 +128,9 @@ func (g *Group) applyHere(ctx context.Context, raw []byte) (store.Result, error)
 	if err != nil { // in the log, it would stop every replica, or the older ones, at every start
 		return store.Result{}, fmt.Errorf("proposal: %w", err)
 	}
+	if raw, err = g.withAccepted(cmd, raw); err != nil {
+		return store.Result{}, err
+	}
 	weight := int64(len(raw))
 	if err := g.inFlight.Acquire(ctx, weight); err != nil {
 		return store.Result{}, err
@@ -154,6 +158,17 @@ func (g *Group) applyHere(ctx context.Context, raw []byte) (store.Result, error)
 	default:
 		return store.Result{}, fmt.Errorf("the state machine returned an unexpected %T", answer)
 	}
+}
+
+// withAccepted adds to an encoded command what proxies have accepted of its records.
+func (g *Group) withAccepted(cmd store.Command, raw []byte) ([]byte, error) {
+	if g.cfg.Accepted == nil || g.level() < format.Proven {
+		return raw, nil
+	}
+	if cmd.Accepted = g.cfg.Accepted(cmd); len(cmd.Accepted) == 0 {
+		return raw, nil
+	}
+	return store.EncodeCommand(cmd)
 }
 
 // asSentinel wraps Raft's errors in those of this package.

@@ -28,6 +28,11 @@ type Record struct {
 	Prepared *Content  `cbor:",omitempty"`
 	// Absent means that the object is deleted. Cur only stands in for it, and the record ends with its rollback.
 	Absent bool `cbor:",omitempty" level:"3"`
+	// Unproven means that proxies are not known to have accepted Prev. Proven is then the last content that they have
+	// accepted, nil = none. It is not served until a pin makes it Prev.
+	Unproven bool     `cbor:",omitempty" level:"7"`
+	Proven   *Content `cbor:",omitempty" level:"7"`
+	ProvenAt uint64   `cbor:",omitempty" level:"7"` // index at which Proven was written
 }
 
 // Rollback is an earlier content that an operator wants to be served.
@@ -135,6 +140,10 @@ type Command struct {
 	Level   *LevelCommand   `cbor:",omitempty" level:"2"`
 	Rewrite *RewriteCommand `cbor:",omitempty" level:"2"`
 	Action  *ActionCommand  `cbor:",omitempty" level:"5"`
+
+	// Accepted has, for each operation of Put or for Pin, the index up to which proxies have accepted its record; 0 or
+	// missing = unknown. Only the leader sets it.
+	Accepted []uint64 `cbor:",omitempty" level:"7"`
 }
 
 // PutCommand writes records of one shard. It is idempotent by (Shard, Epoch, Seq): a Seq that is not above the last

@@ -29,6 +29,8 @@ type step struct {
 	digest []byte // of what this entry changed
 	event  *Event
 	seen   map[Key]*Record // records as this transaction sees them
+
+	accepted []uint64 // see Command.Accepted
 }
 
 // Apply applies entries in one transaction, which also writes the applied index. It skips entries at or below the
@@ -122,6 +124,7 @@ func (st *step) entry(e Entry) (Result, error) {
 }
 
 func (st *step) command(c Command) (Result, error) {
+	st.accepted = c.Accepted
 	switch {
 	case c.Put != nil:
 		return st.put(c.Put)
@@ -134,7 +137,7 @@ func (st *step) command(c Command) (Result, error) {
 	case c.Fleet != nil:
 		return Result{}, st.fleet(*c.Fleet)
 	case c.Pin != nil:
-		return Result{}, st.pin(*c.Pin, true)
+		return Result{}, st.reject(*c.Pin)
 	case c.Unpin != nil:
 		return Result{}, st.pin(*c.Unpin, false)
 	case c.Bootstrap != nil:
@@ -223,7 +226,7 @@ func (st *step) put(p *PutCommand) (Result, error) {
 		case len(op.Content.Payload) > MaxRecord: // reject it alone: the rest of the batch may be unrelated
 			res.TooLarge = append(res.TooLarge, op.Key)
 		default:
-			err = st.set(p, op)
+			err = st.set(p, op, st.acceptedAt(i))
 		}
 		if err == nil && st.seen[op.Key] != old {
 			err = st.remember(p, i, old)
@@ -266,7 +269,7 @@ func (st *step) save(r *Record) error {
 }
 
 // set writes the content of one record. The last content that was live is kept as Prev until the new one is live.
-func (st *step) set(p *PutCommand, op Op) error {
+func (st *step) set(p *PutCommand, op Op, accepted uint64) error {
 	old, err := st.get(op.Key)
 	if err != nil {
 		return err
@@ -279,14 +282,8 @@ func (st *step) set(p *PutCommand, op Op) error {
 			return nil
 		}
 		next.Created, next.Rollback = old.Created, old.Rollback
-		next.Prev, next.PrevAt = old.Prev, old.PrevAt
-		if b := old.Rollback; b != nil { // Cur is what an operator does not want
-			if b.Resolved == 0 || st.m.live(old.Key, &b.Content) {
-				next.Prev, next.PrevAt = new(b.Content), b.Index()
-			}
-		} else if st.m.live(old.Key, &old.Cur) {
-			prev := old.Cur
-			next.Prev, next.PrevAt = &prev, old.Modified
+		if err := st.succeed(next, old, accepted); err != nil {
+			return err
 		}
 		st.m.unindex(old)
 	}
@@ -314,10 +311,8 @@ func (st *step) remove(k Key) (refused bool, err error) {
 		stale = append(stale, rr)
 	}
 	for _, rr := range stale {
-		next := *rr
-		next.Prev, next.PrevAt = nil, 0
 		st.m.unindex(rr)
-		if err := st.save(&next); err != nil {
+		if err := st.save(rr.without(k)); err != nil {
 			return false, err
 		}
 	}

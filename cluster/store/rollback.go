@@ -108,7 +108,7 @@ func (st *step) replaceEarlier(p *PutCommand, op Op) error {
 		back := *b
 		back.Content, back.Resolved = c, st.index
 		if next.Rollback = &back; !st.m.live(k, &c) && st.m.live(k, &b.Content) {
-			next.Prev, next.PrevAt = new(b.Content), b.Index()
+			next = *next.withPrev(new(b.Content), b.Index())
 		}
 		err = st.note(r, Past{Time: p.Time, Note: "still rolled back", Became: &c})
 	case r.Prev != nil && r.Prev.Hash == hash:

@@ -84,7 +84,7 @@ func (m *memory) unindex(r *Record) {
 // Contents iterates over all contents of a record, the newest one first.
 func (r *Record) Contents() iter.Seq[*Content] {
 	return func(yield func(*Content) bool) {
-		if !yield(&r.Cur) || r.Prev != nil && !yield(r.Prev) {
+		if !yield(&r.Cur) || r.Prev != nil && !yield(r.Prev) || r.Proven != nil && !yield(r.Proven) {
 			return
 		}
 		for _, c := range r.earlier() {

@@ -783,6 +783,9 @@ func (r *replica) groupConfig() group.Config {
 		Certs: r.peers, Logger: r.log, Heartbeat: r.cfg.HeartbeatTimeout, Fatal: r.stopFor, ScaledAway: r.scaledAway,
 		Recovery: r.cfg.howToRecover, Keys: r.sealFingerprints,
 	}
+	if r.progress != nil {
+		cfg.Accepted = r.progress.Accepted
+	}
 	if r.db != nil {
 		cfg.Store = r.db
 	}

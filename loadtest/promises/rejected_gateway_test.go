@@ -6,8 +6,10 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/http"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
@@ -25,6 +27,36 @@ func TestRejectedGateway(t *testing.T) {
 	r.serves("/", "a-")
 	r.save("gateway.yaml", good)
 	r.programmed()
+}
+
+// TestRejectionAfterQuickEditsKeepsTheAcceptedVersion: a second bad edit arrives before any Envoy has seen the first.
+func TestRejectionAfterQuickEditsKeepsTheAcceptedVersion(t *testing.T) {
+	r := start(t, map[string]string{"gateway.yaml": base, "web.yaml": backend("default", "a") + "---\n" +
+		route("default", "web", "/", "a")}, "--replicas", "1")
+	r.until("the route is live", soon, func() bool { return r.awaitView().live("default", "web", 1) })
+	envoys := r.pidsOf("default/")
+	for _, pid := range envoys {
+		r.signal(pid, syscall.SIGSTOP)
+		defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }()
+	}
+	for generation := range int64(2) {
+		taken := freeport.Take(t)
+		occupy(t, fmt.Sprint("127.0.0.1:", taken))
+		r.save("gateway.yaml", strings.ReplaceAll(base, "PORT", strconv.Itoa(r.port))+
+			fmt.Sprintf("  - {name: two, protocol: HTTP, port: %d}\n", taken))
+		r.until("the edit is committed", soon, func() bool { return r.awaitView().Gateways[0].Generation == generation+2 })
+	}
+	for _, pid := range envoys {
+		r.signal(pid, syscall.SIGCONT)
+	}
+	r.says("the previous version is still served", "status")
+	r.save("web.yaml", backend("default", "a")+"---\n"+route("default", "web", "/moved", "a"))
+	r.until("a later change of the route is served", soon, func() bool {
+		moved, _ := r.get("/moved")
+		former, _ := r.get("/")
+		return moved == http.StatusOK && former == http.StatusNotFound
+	})
+	r.says("the previous version is still served", "status")
 }
 
 // TestTenantIsBlamedForItsPort: Envoy cannot open a port that only ListenerSets name, few or many. They are rejected,

@@ -75,8 +75,10 @@ const (
 	Claims = 6
 	// Notices lets the record of a route say which settings are limited. Older replicas would report a problem.
 	Notices = 6
+	// Proven lets a record keep the last version that proxies have accepted, and the log say which that is.
+	Proven = 7
 	// Newest is the highest level that this build supports.
-	Newest = 6
+	Newest = 7
 )
 
 // Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.

@@ -44,7 +44,7 @@ func TestMeasureUpgradeWithPolicies(t *testing.T) {
 		})
 	}
 	stopKnocking()
-	u.records("level-6")
+	u.records("level-7")
 	u.speaksWith(u.release.Image)
 }
 

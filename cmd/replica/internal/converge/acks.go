@@ -110,12 +110,16 @@ type proxyReport struct {
 	// last reports of its other streams, by session: a stream that broke silently is still reported as connected after
 	// the proxy has moved to another replica
 	others map[string]xds.Report
+	clean  uint64 // the highest index that it has ACKed while it rejected nothing
 }
 
 // with returns p updated by a session's report. The report of a stream that ended does not hide a live stream to
 // another replica.
 func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyReport {
 	delete(p.others, session)
+	if len(r.Rejected) == 0 && r.Connected {
+		p.clean = max(p.clean, r.Acked)
+	}
 	if r.Crashes.Valid() && (p.Crashes == nil || p.Crashes.Total <= r.Crashes.Total) {
 		p.Crashes = r.Crashes // the stream that ended may be newer than one that still seems live
 	} else if !r.Crashes.Valid() {
@@ -131,9 +135,9 @@ func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyRepo
 		return p
 	case !r.Connected:
 		r.Acked = max(r.Acked, p.Acked)
-		return proxyReport{r, session, now, p.others}.withoutStream()
+		return proxyReport{r, session, now, p.others, p.clean}.withoutStream()
 	}
-	return proxyReport{r, session, now, p.others}
+	return proxyReport{r, session, now, p.others, p.clean}
 }
 
 // withoutStream returns p after its stream has ended: the report of another stream, if there is one.

@@ -1,0 +1,122 @@
+package converge
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// Accepted returns store.Command.Accepted for a command that the leader is about to append. It waits for nothing.
+func (p *Progress) Accepted(c store.Command) []uint64 {
+	var keys []store.Key
+	switch {
+	case c.Pin != nil:
+		keys = append(keys, c.Pin.Key)
+	case c.Put != nil:
+		for _, op := range c.Put.Ops {
+			keys = append(keys, op.Key)
+		}
+	}
+	var out []uint64
+	for i, k := range keys {
+		if !store.KeepsProven(k.Kind) {
+			continue
+		}
+		if index := p.acceptedOf(k); index > 0 {
+			out = append(append(out, make([]uint64, i-len(out))...), index)
+		}
+	}
+	return out
+}
+
+// acceptedOf returns the index up to which all fleets that run a record have accepted it. Fleets without proxies do
+// not count, and if there are only such fleets, it returns 0.
+func (p *Progress) acceptedOf(k store.Key) uint64 {
+	lowest := uint64(math.MaxUint64)
+	for _, fleet := range p.fleetsOf(k) {
+		if index, blamed, counts := p.Acks.accepted(fleet, k); counts && blamed {
+			lowest = min(lowest, index)
+		} else if counts {
+			lowest = min(lowest, p.Pipeline.Reaches(fleet, index))
+		}
+	}
+	if lowest == math.MaxUint64 {
+		return 0
+	}
+	return lowest
+}
+
+// fleetsOf returns the fleets that may run the stored content of a Gateway, a ListenerSet or a route. It reads the
+// store, because the assembled state is locked during each step.
+func (p *Progress) fleetsOf(k store.Key) (fleets []string) {
+	if k.Kind == record.KindGateway {
+		return []string{record.FleetName(k.Cluster, k.Namespace, k.Name)}
+	}
+	var v struct {
+		Parent  record.Parent // of a ListenerSet
+		Parents []record.Parent
+		Scope   string
+	}
+	if r, err := p.Store.Get(k); err != nil || r == nil || record.Unmarshal(r.Cur.Payload, &v) != nil {
+		return nil
+	}
+	switch {
+	case k.Kind == record.KindListenerSet:
+		return []string{record.FleetName(k.Cluster, v.Parent.Namespace, v.Parent.Name)}
+	case v.Scope != "": // any Gateway may accept it by default
+		return p.Acks.fleetsIn(k.Cluster)
+	}
+	for _, parent := range v.Parents {
+		of := store.Key{Cluster: k.Cluster, Namespace: parent.Namespace, Kind: record.KindGateway, Name: parent.Name}
+		if parent.Kind != "Gateway" {
+			of.Kind = record.KindListenerSet
+		}
+		fleets = append(fleets, p.fleetsOf(of)...)
+	}
+	return fleets
+}
+
+// fleetsIn returns the fleets of a member cluster that have reported proxies.
+func (a *Acks) fleetsIn(cluster string) []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.DeleteFunc(slices.Collect(maps.Keys(a.proxies)),
+		func(fleet string) bool { return !strings.HasPrefix(fleet, record.Join(cluster, "")) })
+}
+
+// accepted returns the highest index at which at least half of a fleet's connected proxies have accepted a record, so
+// a proxy that is stuck holds nothing back. blamed means that one of them rejects the record, and counts that it
+// has proxies.
+func (a *Acks) accepted(fleet string, k store.Key) (index uint64, blamed, counts bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var indexes []uint64
+	since := a.now().Add(-presenceTimeout)
+	for _, r := range a.proxies[fleet] {
+		switch {
+		case !r.Connected || r.at.Before(since):
+		case blames(r.Rejected, k): // its ACKs pass over what it rejects
+			indexes, blamed = append(indexes, r.clean), true
+		default:
+			indexes = append(indexes, r.Acked)
+		}
+	}
+	if len(indexes) == 0 {
+		return 0, false, false
+	}
+	slices.Sort(indexes)
+	return indexes[len(indexes)/2], blamed, true
+}
+
+func blames(rejections []xds.Rejection, k store.Key) bool {
+	return slices.ContainsFunc(rejections, func(r xds.Rejection) bool {
+		_, suspect := r.Parts[assemble.PartID(k)]
+		return suspect
+	})
+}
