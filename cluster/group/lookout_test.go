@@ -9,7 +9,7 @@ import (
 func TestLookoutTellsStoppedReplicasFromSilentOnes(t *testing.T) {
 	ns := nodes(t, 3)
 	startAll(t, ns)
-	leader(t, ns...).mustWrite("a", 1)
+	leader(t, ns...).prepare()
 	id := ns[0].ClusterID()
 	ns[0].kill()
 	lookout, err := NewLookout(ns[0].cfg)
