@@ -16,6 +16,8 @@ import (
 // cache is the last known state of one member cluster. It feeds controllers that start; running controllers get the
 // same events.
 type cache struct {
+	proofs proofs
+
 	mu      sync.Mutex
 	objects map[event.Ref]*event.Compact
 	counts  map[string]uint64 // number of objects that count as load, by namespace

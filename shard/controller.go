@@ -46,6 +46,8 @@ type Controller struct {
 	log      *slog.Logger
 	count    func(routes int)
 	hears    func() bool // whether the changes of the cluster reach this session
+	paused   func() bool // see Config.Paused
+	ticket   ticket
 
 	current   atomic.Bool   // the first sweep of this controller is committed
 	committed atomic.Uint64 // index of its last proposal
@@ -65,6 +67,8 @@ type Controller struct {
 	wake     chan struct{}
 
 	level         int // the format level that the compiler writes
+	trust         trust
+	doubted       bool // events have arrived after a sweep, and before trust was complete
 	outdated      []outdatedRollback
 	seq           uint64
 	sending       sync.WaitGroup // proposals in flight
@@ -92,10 +96,11 @@ func newController(shard store.Shard, m *Manager) *Controller {
 	c := &Controller{
 		sweepReported: shard.Swept, revision: m.cfg.Revision, stamped: revision(shard.Compiler),
 		shard: shard, session: m.cfg.Session, db: m.cfg.Store, propose: m.cfg.Proposer, guard: m.cfg.Guard,
-		log:   m.cfg.Logger.With("shard", shard.ID, "cluster", shard.Cluster, "epoch", shard.Epoch),
-		count: func(n int) { m.compiled.Add(uint64(n)) },
-		hears: func() bool { return m.cfg.Hears == nil || m.cfg.Hears(shard.Cluster) },
-		dirty: map[store.Key]bool{}, wake: make(chan struct{}, 1), resync: true,
+		log:    m.cfg.Logger.With("shard", shard.ID, "cluster", shard.Cluster, "epoch", shard.Epoch),
+		count:  func(n int) { m.compiled.Add(uint64(n)) },
+		hears:  func() bool { return m.cfg.Hears == nil || m.cfg.Hears(shard.Cluster) },
+		paused: func() bool { return m.cfg.Paused != nil && m.cfg.Paused(shard.Cluster) },
+		dirty:  map[store.Key]bool{}, wake: make(chan struct{}, 1), resync: true,
 		tooLarge: map[store.Key]bool{}, pending: newPending(), authors: map[event.Ref]string{},
 		fastPath: newFastPath(), turn: turn{all: m.turns}, placed: map[store.Key]bool{},
 		earlier: map[store.Key]bool{}, level: m.cfg.Store.Level(),
@@ -270,7 +275,9 @@ func (c *Controller) stop(ctx context.Context) error {
 func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	c.turn.begin()
 	defer c.turn.end()
+	earned := c.earnedTrust() // before take, which then returns all events that the proof covers
 	events, dirty, resync, synced, draining := c.take()
+	c.raiseTrust(earned, len(events) > 0)
 	if draining && c.sent.result == nil {
 		c.setDrained()
 	}
@@ -295,10 +302,22 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	if !c.swept || ctx.Err() != nil {
 		return -1, nil
 	}
-	if err := c.compileEarlier(); err != nil {
-		return -1, err
+	return c.write(ctx, draining)
+}
+
+// write sends endpoints ahead of the log, and proposes the next batch. Nothing else acts on a controller's view, and it
+// does so only as far as that view is trusted. Its results are those of work.
+func (c *Controller) write(ctx context.Context, draining bool) (next time.Duration, err error) {
+	if c.trust == trustNothing {
+		c.hurryProof()
+		return -1, nil
 	}
-	c.endOutdated(ctx)
+	if c.trust == trustAll {
+		if err := c.compileEarlier(); err != nil {
+			return -1, err
+		}
+		c.endOutdated(ctx)
+	}
 	now := time.Now()
 	if !c.hears() {
 		c.fastPath.sentAt = now // replicas take what is sent again as current
@@ -324,6 +343,9 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	next = cmp.Or(c.fastPath.next(now, c.pending), time.Hour)
 	if len(c.onDemand.held) > 0 {
 		next = min(next, answerPatience/10)
+	}
+	if c.trust != trustAll {
+		next = min(next, resumePoll)
 	}
 	return next, nil
 }
@@ -595,6 +617,10 @@ func lostWithCRD(records []store.Key) string {
 func (c *Controller) batch(now time.Time) (ops []store.Op, all bool) {
 	held := false
 	ops, left := c.pending.choose(func(op store.Op) bool {
+		if !c.mayWrite(op) {
+			held = held || !c.sweepReported || c.recompiling()
+			return false
+		}
 		held = held || c.onDemand.held[op.Key] && !c.waived(now, op.Key)
 		return !c.onDemand.held[op.Key] && !c.fastPath.delays(now, op)
 	})

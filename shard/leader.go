@@ -45,6 +45,7 @@ type Heartbeat struct {
 	Table   uint64            // version of the shard table that the session follows
 	Running map[uint64]uint64 // shards that it compiles, with their epochs
 	Reads   []string          // member clusters that it has read completely and whose changes reach it
+	Lost    []string          `json:",omitempty"` // those that it has read completely, but of which it may miss changes now
 
 	assumed bool // a new leader has made it up for an owner in the table, and knows nothing else about the session
 }
@@ -88,6 +89,7 @@ type Leader struct {
 
 	settled      View                         // the last view that needed no change, without Shards; used by Run only
 	unread       unreadClusters               // used by Run only
+	sick         sickSessions                 // used by Run only
 	stalled      stalledSessions              // used by Run only
 	version      uint64                       // of the table when it was last read; used by Run only
 	changed      time.Time                    // when the table was last seen to change; used by Run only
@@ -267,6 +269,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 		Drained: map[uint64]uint64{}, Stopped: stoppedShards(version, shards, live), Vacated: l.vacated(live)}
 	v.Epoch = l.Store.Epoch()
 	v.Troubled, v.Unread = l.recentlyTroubled(shards, v.Stopped), l.unread.update(live, l.Now())
+	v.Sick = l.sick.update(live, l.Store.Applied())
 	l.avoidUnresponsive(&v, live)
 	avoidOlderCompilers(&v, live)
 	l.vacateOutdated(&v, live)
@@ -308,12 +311,12 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	l.Logger.Info("shard table changed", "version", res.Table, "shards", len(cmd.Shards), "deleted", len(cmd.Delete))
 }
 
-// avoidUnresponsive keeps further shards away from sessions that are stalled or whose heartbeat is overdue. It also
-// takes back the shards that stalled sessions do not compile yet.
+// avoidUnresponsive keeps further shards away from sessions that are stalled or sick, or whose heartbeat is overdue. It
+// also takes back the shards that stalled sessions do not compile yet.
 func (l *Leader) avoidUnresponsive(v *View, live map[string]Heartbeat) {
 	stalled := l.stalled.update(live, v.Version)
 	for s, b := range live {
-		if stalled[s] || l.Now().Sub(b.Heard) > overdue+b.Grace {
+		if stalled[s] || v.Sick[s] || l.Now().Sub(b.Heard) > overdue+b.Grace {
 			v.Troubled[s] = true
 		}
 	}
@@ -365,8 +368,10 @@ func (l *Leader) vacated(live map[string]Heartbeat) map[string]bool {
 // handOver hands leadership to a replica that reads clusters that this one cannot read, or to any other if this one is
 // drained for maintenance.
 func (l *Leader) handOver(ctx context.Context, live map[string]Heartbeat, v View) {
-	to := successor(l.Session, live, v.Unread[l.Session], v.Vacated)
-	if l.HandOver == nil || to == "" || l.Now().Sub(l.lastHandOver) < unreadFor {
+	well := maps.Clone(live)
+	maps.DeleteFunc(well, func(s string, _ Heartbeat) bool { return v.Sick[s] && s != l.Session })
+	to := successor(l.Session, well, v.Unread[l.Session], v.Vacated)
+	if l.HandOver == nil || to == "" || l.Now().Sub(l.lastHandOver) < lostFor {
 		return
 	}
 	l.lastHandOver = l.Now()

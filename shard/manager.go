@@ -42,6 +42,12 @@ type Config struct {
 	Logger    *slog.Logger
 	// Hears reports whether changes of a member cluster currently reach this session; nil = they always do.
 	Hears func(cluster string) bool
+	// CatchUp returns nil once the source of a member cluster has delivered every change that the cluster had when
+	// CatchUp was called (member.Prover). nil = what Observe gets is always current.
+	CatchUp func(ctx context.Context, cluster string, urgent <-chan struct{}) error
+	// Paused reports whether events of a member cluster, other than those of endpoints, are withheld between its source
+	// and Observe; nil = they never are.
+	Paused func(cluster string) bool
 	// SendEndpoints sends endpoints ahead of the log, without blocking; nil = endpoints travel only through the log.
 	SendEndpoints func([]EndpointUpdate)
 	// Corrupt is called when a controller finds a record that fails its checksum; nil = ignored.
@@ -61,8 +67,9 @@ type Manager struct {
 	table   uint64 // version of the shard table that running follows
 	rates   changeRates
 
-	turns  *turns
-	asking sync.Mutex // held while a source is told of requests, so that it sees changes in order
+	proving sync.WaitGroup
+	turns   *turns
+	asking  sync.Mutex // held while a source is told of requests, so that it sees changes in order
 }
 
 type running struct {
@@ -95,8 +102,12 @@ func (m *Manager) Heartbeat() Heartbeat {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range slices.Sorted(maps.Keys(m.caches)) {
-		if m.caches[c].isSynced() && (m.cfg.Hears == nil || m.cfg.Hears(c)) {
+		switch {
+		case !m.caches[c].isSynced():
+		case (m.cfg.Hears == nil || m.cfg.Hears(c)) && m.caches[c].proofs.overdue(b.Taken) == nil:
 			b.Reads = append(b.Reads, c)
+		default:
+			b.Lost = append(b.Lost, c)
 		}
 	}
 	b.Table = m.table
@@ -108,8 +119,8 @@ func (m *Manager) Heartbeat() Heartbeat {
 	return b
 }
 
-// Problems returns the shards that this session owns but does not compile, and the objects whose changes the log
-// refused.
+// Problems returns the shards that this session owns but does not compile, the objects whose changes the log refused,
+// and the clusters of which it cannot prove that it is current.
 func (m *Manager) Problems() (out []Problem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,7 +132,7 @@ func (m *Manager) Problems() (out []Problem) {
 				Message: fmt.Sprintf("changes in some namespaces are not compiled (shard %d): %s", id, r.stopped)})
 		}
 	}
-	return out
+	return append(out, m.unproven()...)
 }
 
 // Compiled returns the number of routes that this session has compiled.
@@ -199,6 +210,11 @@ func (m *Manager) Drained() map[uint64]uint64 {
 func (m *Manager) cacheOf(cluster string) *cache {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	return m.cacheLocked(cluster)
+}
+
+// cacheLocked is cacheOf for a caller that holds mu.
+func (m *Manager) cacheLocked(cluster string) *cache {
 	c := m.caches[cluster]
 	if c == nil {
 		c = newCache()
@@ -212,6 +228,9 @@ func (m *Manager) cacheOf(cluster string) *cache {
 func (m *Manager) Forget(cluster string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if c := m.caches[cluster]; c != nil {
+		c.proofs.forget()
+	}
 	delete(m.caches, cluster)
 }
 
@@ -219,6 +238,9 @@ func (m *Manager) Forget(cluster string) {
 func (m *Manager) Run(ctx context.Context) {
 	events, cancel := m.cfg.Store.Subscribe()
 	defer cancel()
+	defer m.proving.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	defer m.stopAll()
 	m.mu.Lock()
 	clear(m.running) // a Run that has panicked has stopped them
@@ -299,22 +321,24 @@ func (m *Manager) reconcile(ctx context.Context) {
 			r.ctl.drain()
 		}
 	}
+	tickets := map[string]ticket{} // one proof serves all shards of a cluster that move together
 	for id, r := range mine {
-		if m.running[id] == nil {
-			m.running[id] = m.start(ctx, r)
+		if m.running[id] != nil {
+			continue
 		}
+		if _, ok := tickets[r.Cluster]; !ok {
+			tickets[r.Cluster] = m.requestProof(ctx, r.Cluster)
+		}
+		m.running[id] = m.start(ctx, r, tickets[r.Cluster])
 	}
 }
 
 // start starts a controller for a shard. The caller holds mu.
-func (m *Manager) start(ctx context.Context, shard store.Shard) *running {
+func (m *Manager) start(ctx context.Context, shard store.Shard, proof ticket) *running {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &running{shard: shard, cancel: cancel, done: make(chan struct{}), ctl: newController(shard, m)}
-	c := m.caches[shard.Cluster]
-	if c == nil {
-		c = newCache()
-		m.caches[shard.Cluster] = c
-	}
+	r.ctl.ticket = proof
+	c := m.cacheLocked(shard.Cluster)
 	go func() {
 		defer close(r.done)
 		m.keepRunning(ctx, r, c)
@@ -380,7 +404,7 @@ func (m *Manager) failed(r *running, err error) {
 // machine ignores numbers that it has already seen under this epoch.
 func (m *Manager) restart(r *running, before *Controller) *Controller {
 	next := newController(r.shard, m)
-	next.seq = before.seq
+	next.seq, next.ticket, next.trust = before.seq, before.ticket, before.trust
 	next.fastPath.seq, next.fastPath.sent = before.fastPath.seq, before.fastPath.sent
 	m.mu.Lock()
 	defer m.mu.Unlock()

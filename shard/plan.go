@@ -30,6 +30,7 @@ type View struct {
 	Troubled map[string]bool              // sessions that get no further shards while others can take them
 	Outdated map[string]bool              // the same, because another session has a newer compiler
 	Unread   map[string]map[string]bool   // session -> clusters that it cannot read although other sessions can
+	Sick     map[string]bool              // sessions that are unfit, or do not apply the log
 	Vacated  map[string]bool              // sessions of replicas that are drained for maintenance
 	MayMove  bool                         // shards of live sessions may begin to move
 	Rested   bool                         // the table has rested for restTime; small loads need not wait for that
@@ -280,12 +281,15 @@ func (p *planner) replaceDead() {
 }
 
 // replaceStopped moves shards that their owners do not compile, or cannot read, to sessions without such a problem.
+// It does not wait for them to drain.
 func (p *planner) replaceStopped() {
 	for _, r := range p.sorted() {
-		if !p.view.Stopped[r.ID] && !p.view.Unread[r.Owner][r.Cluster] || !p.mayChange(r) || !p.live[r.Owner] {
+		unable := p.unable(r.Owner, r.Cluster)
+		if !p.view.Stopped[r.ID] && !unable || !p.mayChange(r) || !p.live[r.Owner] {
 			continue
 		}
-		if to := p.lightest(r.Cluster); !p.unsuitable(to, r.Cluster) {
+		to := p.lightest(r.Cluster)
+		if !p.unsuitable(to, r.Cluster) || unable && !p.unable(to, r.Cluster) && !p.view.Vacated[to] {
 			p.assign(r, to)
 		}
 	}
@@ -293,7 +297,12 @@ func (p *planner) replaceStopped() {
 
 // unsuitable reports whether a session is a bad choice for shards of a cluster.
 func (p *planner) unsuitable(session, cluster string) bool {
-	return p.view.Troubled[session] || p.view.Vacated[session] || p.view.Unread[session][cluster]
+	return p.view.Troubled[session] || p.view.Vacated[session] || p.unable(session, cluster)
+}
+
+// unable reports whether a session is known not to compile the changes of a cluster.
+func (p *planner) unable(session, cluster string) bool {
+	return p.view.Sick[session] || p.view.Unread[session][cluster]
 }
 
 // sameReplica returns the current session of the replica that a dead session belonged to, or "".
@@ -308,10 +317,13 @@ func (p *planner) sessionOf(replica string) string {
 	return p.view.Sessions[i]
 }
 
-// lightest returns the session with the lowest load. It returns an outdated session only if no other is suitable, and
-// an unsuitable one only if all are.
+// lightest returns the session with the lowest load. It returns an outdated session only if no other is suitable, an
+// unsuitable one only if all are, and one that is unable last of all.
 func (p *planner) lightest(cluster string) string {
 	trouble := func(s string) int {
+		if p.unable(s, cluster) {
+			return 3
+		}
 		if p.unsuitable(s, cluster) {
 			return 2
 		}

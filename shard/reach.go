@@ -10,13 +10,18 @@ import (
 // session that can. A session that has just started may still be listing objects.
 const unreadFor = 10 * time.Second
 
+// lostFor replaces unreadFor for a session that had read the cluster. It is longer than the replicas differ in finding
+// an API server again that has restarted.
+const lostFor = 3 * time.Second
+
 // unreadClusters tracks which live sessions cannot read which member clusters.
 type unreadClusters struct {
 	since map[string]map[string]time.Time // session -> member cluster -> when it was first found unreadable
 }
 
 // update takes the current heartbeats. It returns, by session, the clusters that the session has been unable to read
-// for unreadFor although another session reads them. If no session reads a cluster, its shards stay where they are.
+// for unreadFor or lostFor, although another session reads them. If no session reads a cluster, its shards stay where
+// they are.
 func (r *unreadClusters) update(live map[string]Heartbeat, now time.Time) (unread map[string]map[string]bool) {
 	read := map[string]bool{}
 	for _, b := range live {
@@ -37,7 +42,7 @@ func (r *unreadClusters) update(live map[string]Heartbeat, now time.Time) (unrea
 				at = now
 			}
 			since[s][c] = at
-			if now.Sub(at) >= unreadFor {
+			if now.Sub(at) >= unreadFor || now.Sub(at) >= lostFor && slices.Contains(b.Lost, c) {
 				unread[s][c] = true
 			}
 		}

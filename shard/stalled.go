@@ -6,7 +6,7 @@ import "time"
 const stalledAfter = time.Second
 
 // stalledSessions finds sessions that send heartbeats but do not learn of changes of the shard table, because they do
-// not apply the log: their disk is full, for example. Such a session continues to compile the shards that it has.
+// not apply the log: their disk is full, for example. Such a session keeps the shards that it has until it is sick.
 type stalledSessions struct {
 	last map[string]progress // by session
 }
@@ -14,7 +14,7 @@ type stalledSessions struct {
 // progress is the index that a session had applied when it last made progress, or last knew the newest table.
 type progress struct {
 	applied uint64
-	at      time.Time // by the session's clock
+	at      time.Time // by the session's clock, except in sickSessions
 }
 
 // update takes the current heartbeats and the version of the table. It returns the stalled sessions.

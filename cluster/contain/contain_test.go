@@ -51,6 +51,8 @@ var uncontained = map[string]string{
 	"shard.send":                     "it only sends a call or a proposal, or waits",
 	"shard.endOutdated":              "it only sends a call or a proposal, or waits",
 	"directory.identifyUnlessStale":  "it only sends a call or a proposal, or waits",
+	"shard.requestProof":             "it only sends a call or a proposal, or waits",
+	"kube.replay":                    "it only sends a call or a proposal, or waits",
 	"replica.Serve":                  "it sees no object",
 	"converge.disconnectDeletedPods": "it sees no object",
 	"directory.newPortableWatcher":   "it sees no object",

@@ -58,10 +58,11 @@ func Reflect(ctx context.Context, kind string, listWatch cache.ListerWatcher, in
 }
 
 // Reflect keeps a store up to date with what listWatch returns, until ctx ends. It logs nothing: ListWatch reports the
-// outcome of each request.
+// outcome of each request. The store never goes back to an earlier state, unless the cluster does.
 func (l *Link) Reflect(ctx context.Context, kind string, listWatch cache.ListerWatcher, into cache.ReflectorStore) {
 	quiet, pace := klog.Logger{}, &pacer{link: l}
-	r := cache.NewReflectorWithOptions(observed(cache.ToListerWatcherWithContext(listWatch), pace.observe), nil, into,
+	requests := observed(consistent(cache.ToListerWatcherWithContext(listWatch)), pace.observe)
+	r := cache.NewReflectorWithOptions(requests, nil, into,
 		cache.ReflectorOptions{Name: kind, TypeDescription: kind, Logger: &quiet,
 			Clock: pacedClock{wait: func() { pace.wait(ctx) }}})
 	for ctx.Err() == nil {
@@ -69,6 +70,24 @@ func (l *Link) Reflect(ctx context.Context, kind string, listWatch cache.ListerW
 			_ = r.ListAndWatchWithContext(klog.NewContext(ctx, quiet)) // reported by ListWatch
 		})
 		pace.wait(ctx)
+	}
+}
+
+// consistent returns a ListerWatcher whose lists, streamed or not, name no resourceVersion, and so return the newest
+// state. A reflector asks for "0" or for the last version that it saw, and the cache of an API server that lags then
+// answers with older objects than this replica or another one has acted on.
+func consistent(next cache.ListerWatcherWithContext) *cache.ListWatch {
+	return &cache.ListWatch{
+		ListWithContextFunc: func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+			o.ResourceVersion, o.ResourceVersionMatch = "", ""
+			return next.ListWithContext(ctx, o)
+		},
+		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
+			if o.SendInitialEvents != nil {
+				o.ResourceVersion = ""
+			}
+			return next.WatchWithContext(ctx, o)
+		},
 	}
 }
 

@@ -39,6 +39,15 @@ type Source interface {
 	Problems() []Problem
 }
 
+// Prover is a Source that can prove that its view is current. A view never goes back, unless the cluster itself does.
+type Prover interface {
+	// CatchUp returns nil once the sink of Run has received every change that the cluster had when CatchUp was called.
+	// It may take a slower way that costs less, until urgent is closed.
+	CatchUp(ctx context.Context, urgent <-chan struct{}) error
+	// Connected reports whether changes currently reach the Source. If they do not, Problems has the reason.
+	Connected() bool
+}
+
 // OnDemandSource is a Source that does not read all objects: it reads Secrets and ConfigMaps only when another object
 // refers to them.
 type OnDemandSource interface {

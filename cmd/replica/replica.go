@@ -462,7 +462,7 @@ func (r *replica) build() {
 	r.manager = shard.NewManager(shard.Config{SendEndpoints: r.broadcaster.Send, Corrupt: r.group.ReplaceState,
 		Session: r.session, Store: r.db, Proposer: r.group, Logger: r.log, Guard: shard.Guard{Share: 0.5, Min: 10},
 		Request: r.registry.Request, SlicesFollow: r.registry.SlicesFollow, Hears: r.registry.IsFollowing,
-		Addresses: r.registry.ConfiguredAddresses,
+		Addresses: r.registry.ConfiguredAddresses, CatchUp: r.registry.CatchUp, Paused: r.registry.IsPaused,
 		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.key.Seal, Version: r.key.Version,
 			Committed: r.committedPayload, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
 			Limits: r.cfg.Limits.ofNamespaces()},

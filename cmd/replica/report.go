@@ -38,7 +38,8 @@ func (r *replica) report() *shard.Report {
 	}
 	for _, c := range r.registry.List() {
 		state := shard.ClusterReport{Name: c.Name, Synced: r.manager.Synced(c.Name),
-			Fixed: !c.Registered(), Home: c.InCluster, Disconnected: !r.registry.IsFollowing(c.Name)}
+			Fixed: !c.Registered(), Home: c.InCluster,
+			Disconnected: !r.registry.IsFollowing(c.Name) || r.manager.IsUnproven(c.Name)}
 		if r.feed != nil {
 			state.Edges = r.feed.Followers(c.Name)
 		}

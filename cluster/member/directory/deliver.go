@@ -58,6 +58,7 @@ func (r *runner) flush(ctx context.Context) (again bool) {
 	r.forgetStatus(gone, len(r.unknown) == 0 && (cleared || synced && !r.synced))
 	r.saveBackup(synced && !r.synced)
 	r.synced = synced
+	r.markDelivered(attempt)
 	return len(r.unsent) > 0
 }
 

@@ -45,6 +45,7 @@ func (t *tree) read(now time.Time, at place, p pending) {
 	delete(t.pending, at)
 	content, info, err := t.load(at.path)
 	t.bytes += len(content)
+	t.noteStarved(now, at, err)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		t.absentFile(now, at, p)

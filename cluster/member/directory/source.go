@@ -65,8 +65,10 @@ type Source struct {
 	cfg    Config
 	log    *slog.Logger
 	status *statusDir
+	asked  chan struct{} // holds a token after a call of CatchUp
 
-	mu            sync.Mutex // guards the fields below; only Run writes them
+	mu            sync.Mutex // guards the fields below; only Run writes them, except for requests
+	requests      []*proof   // calls of CatchUp that Run has not begun to answer
 	files         *tree
 	delivered     map[member.Ref]delivered
 	problems      []member.Problem // cached result of Problems
@@ -105,7 +107,7 @@ func New(cfg Config) (*Source, error) {
 	return &Source{
 		cfg: cfg, log: cfg.Logger.With("cluster", cfg.Name), status: &statusDir{dir: cfg.StatusDir},
 		files:     newTree(cfg.Dirs, cfg.StatusDir, cfg.MaxFile),
-		delivered: map[member.Ref]delivered{},
+		delivered: map[member.Ref]delivered{}, asked: make(chan struct{}, 1),
 	}, nil
 }
 
@@ -155,6 +157,7 @@ func (d *Source) run(ctx context.Context, sink func([]member.Event, bool),
 	d.mu.Unlock()
 	r := &runner{Source: d, watcher: w, queue: fresh, sink: sink, unsent: map[member.Ref]bool{},
 		unknown: map[member.Ref]bool{}, patience: patience}
+	defer r.abandonProofs()
 	return r.loop(ctx)
 }
 
@@ -171,6 +174,7 @@ type runner struct {
 	rescan  <-chan time.Time
 	// patience is how long a request for identities runs at least before it is cancelled as stale.
 	patience time.Duration
+	proofs   []*proof
 }
 
 func (r *runner) loop(ctx context.Context) error {
@@ -183,7 +187,9 @@ func (r *runner) loop(ctx context.Context) error {
 			r.update(nil)
 			continue
 		}
-		if again := r.flush(ctx); !again {
+		r.beginProofs()
+		again := r.flush(ctx)
+		if requested := r.finishProofs(); !again && !requested {
 			r.processNext(ctx.Done(), nil, r.nextDue())
 		}
 	}
@@ -204,6 +210,7 @@ func (r *runner) processNext(stop <-chan struct{}, giveUp <-chan time.Time, due 
 		return true
 	case <-r.queue.ready:
 		r.update(r.queue.take())
+	case <-r.asked:
 	case <-timer:
 		r.update(nil)
 	case <-r.rescan:

@@ -25,8 +25,9 @@ type tree struct {
 	behind     bool           // update has reached readAtOnce before it read all files that are due
 	bytes      int            // read by the current call of update
 	watched    map[string]bool
-	unwatched  []string       // found directories that the caller must watch
-	neverValid map[place]bool // invalid since they were first seen, and without a backup: their objects are unknown
+	unwatched  []string        // found directories that the caller must watch
+	neverValid map[place]bool  // invalid since they were first seen, and without a backup: their objects are unknown
+	starved    map[place]error // files that this process could not read, although others may
 	backup     *backup
 	good       map[place][]byte // valid contents to back up; nil = delete the backup
 }
@@ -76,6 +77,7 @@ func newTree(dirs []string, status string, maxFile int64) *tree {
 		skip: absolute(status), maxFile: maxFile, inventory: newInventory(), known: map[place]known{},
 		pending: map[place]pending{},
 		first:   map[place]bool{}, neverValid: map[place]bool{}, watched: map[string]bool{},
+		starved: map[place]error{},
 	}
 	for _, dir := range dirs {
 		t.roots = append(t.roots, &root{path: filepath.Clean(dir)})

@@ -23,13 +23,8 @@ func (r *runner) relistCrowded(now time.Time) {
 	}
 	r.relisted = now
 	for f := range r.crowded {
-		switch {
-		case !r.current(f):
-		case f.only != nil:
-			r.stopSingle(f)
-		default:
-			f.stop()
-			r.followIn(place{f.kind, f.in}, f.version)
+		if r.current(f) {
+			r.restart(f)
 		}
 	}
 	clear(r.crowded)

@@ -120,10 +120,15 @@ func (r *runner) relevant(k *kind, o member.Object) bool {
 	if k.name != kindCRD {
 		return true
 	}
-	_, ours := slices.BinarySearch(definitions, o.GetName())
+	ours := isOurDefinition(o.GetName())
 	if ours {
 		r.rediscover()
 	}
+	return ours
+}
+
+func isOurDefinition(name string) bool {
+	_, ours := slices.BinarySearch(definitions, name)
 	return ours
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/types"
@@ -51,6 +52,10 @@ type follower struct {
 	// Only the loop uses these.
 	failures int  // of requests, since it last worked
 	awaited  bool // it was started for events that wait for its list
+	refused  bool // its last request was forbidden, or its kind was not found
+	tooLarge bool // its last list has exceeded the budget
+	started  time.Time
+	revision string // resourceVersion up to which its changes were processed, "" = none
 
 	reading
 
@@ -64,18 +69,23 @@ type follower struct {
 func (f *follower) start(ctx context.Context, a *api, running *sync.WaitGroup) {
 	ctx, f.stop = context.WithCancel(ctx)
 	f.pace = rate.NewLimiter(changesPerSecond, changesAtOnce)
-	f.ended = ctx.Done()
-	namespace, name := f.in, ""
-	if !f.kind.namespaced { // the place is a single Namespace, or the whole cluster
-		namespace, name = "", f.in
-	}
-	if f.only != nil {
-		namespace, name = f.only.Namespace, f.only.Name
-	}
+	f.ended, f.started = ctx.Done(), time.Now()
+	namespace, name := f.selects()
 	running.Go(func() {
 		a.link.Reflect(ctx, f.kind.name, a.listWatch(f.arriving, f.kind, f.version, namespace, name, f.report), f)
 		_ = f.arriving.Release()
 	})
+}
+
+// selects returns the namespace and the name to which the follower's requests are limited, "" = all.
+func (f *follower) selects() (namespace, name string) {
+	switch {
+	case f.only != nil:
+		return f.only.Namespace, f.only.Name
+	case !f.kind.namespaced: // the place is a single Namespace, or the whole cluster
+		return "", f.in
+	}
+	return f.in, ""
 }
 
 func (f *follower) report(err error) { f.put(delta{failed: err, result: true}) }

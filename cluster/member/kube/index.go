@@ -48,6 +48,7 @@ type reading struct {
 	via    *index // nil = the object has a watch of its own
 	due    bool   // it must be read, or read again
 	active bool   // a request is in flight
+	floor  string // the answer to that request is not older than this resourceVersion
 }
 
 // indexOf returns the index that serves a requested object, and starts it if necessary. It returns nil if the object
@@ -215,13 +216,16 @@ func (r *runner) runIndexes(now time.Time) {
 
 func (r *runner) startReads(x *index) {
 	for len(x.queue) > 0 && r.reads < parallelReads {
-		f, revision := x.queue[0], x.revision
+		f := x.queue[0]
 		x.queue[0], x.queue = nil, x.queue[1:]
 		if !r.current(f) {
 			continue
 		}
-		changed := f.synced
-		f.due, f.active = false, true
+		changed, revision := f.synced, x.revision
+		if revision != "" && kubeclient.IsOlder(revision, f.revision) { // another API server has answered the last read
+			revision = f.revision
+		}
+		f.due, f.active, f.floor = false, true, revision
 		r.reads++
 		r.running.Go(func() {
 			err := contain.Call(r.log, "reading an object by name", func() error {
@@ -262,6 +266,7 @@ func (f *follower) readOnce(ctx context.Context, a *api, revision string, change
 	}
 	d := delta{whole: true, size: f.arriving.Size()}
 	if err == nil {
+		d.revision = list.(metav1.ListInterface).GetResourceVersion()
 		err = meta.EachListItem(list, func(in runtime.Object) error {
 			if changed {
 				d.by = lastManager(in)

@@ -93,6 +93,7 @@ func (r *runner) followWanted() {
 			f.stop()
 			delete(r.single, ref)
 		}
+		delete(r.answered, ref)
 		r.note(nameOf(ref), nil)
 	}
 	for ref := range unfollowed {
@@ -166,6 +167,7 @@ func (r *runner) applySingle(ref member.Ref, objects []member.Object, by string)
 	if had && len(objects) == 0 && !r.checkIdentity() {
 		return
 	}
+	r.answered[ref] = true
 	if len(objects) == 0 {
 		r.mu.Lock()
 		r.kept[k].drop(id)

@@ -67,6 +67,8 @@ func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synce
 	}
 	r.dropUnscoped()
 	r.running.Go(func() { contain.Keep(ctx, r.log, "discovering kinds", func(context.Context) { r.discover() }) })
+	r.running.Go(func() { contain.Keep(ctx, r.log, "probing watches", r.probe) })
+	r.running.Go(func() { contain.Keep(ctx, r.log, "auditing watches", r.audit) })
 	for _, k := range kinds {
 		if !k.custom && !k.byName {
 			r.follow(k, k.versions[0])
@@ -84,9 +86,10 @@ func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synce
 }
 
 // recheck returns a channel that fires when the loop must run without a new event: to check the identity of the cluster
-// or unconfirmed deletions again, or to relist objects that did not fit into the budget.
+// or unconfirmed deletions again, to find a watch that holds up a proof, or to relist objects that did not fit into the
+// budget.
 func (r *runner) recheck() <-chan time.Time {
-	if r.wrongCluster {
+	if r.wrongCluster || len(r.openProofs()) > 0 {
 		return time.After(reconfirm)
 	}
 	for _, k := range kinds {
@@ -144,6 +147,7 @@ func (r *runner) waitAndProcess() {
 		case !r.current(d.from):
 		case d.flood:
 			r.flooding[d.from] = true
+		case !r.advance(d):
 		case d.from.feeds != nil:
 			r.handleIndex(d.from.feeds, d)
 		case d.result:
@@ -162,6 +166,7 @@ func (r *runner) waitAndProcess() {
 	r.confirm()
 	r.fetchMissingBackends()
 	r.deliver()
+	r.prove(time.Now())
 }
 
 // current reports whether a follower is still in use. Deltas of a stopped follower are stale.

@@ -41,9 +41,10 @@ type Source struct {
 	identified chan struct{} // closed when uid is set
 
 	// Only the loop uses these. They outlast a Run, as its events do.
-	unknown    map[*kind]bool // kinds that were reported as unknown
-	postponed  []member.Event // not delivered by the last Run
-	accessLost bool           // the CRD of AccessPolicies was missing, and they have not been listed since
+	unknown    map[*kind]bool      // kinds that were reported as unknown
+	answered   map[member.Ref]bool // requested objects of which a version, or the absence, was delivered
+	postponed  []member.Event      // not delivered by the last Run
+	accessLost bool                // the CRD of AccessPolicies was missing, and they have not been listed since
 
 	mu       sync.Mutex // guards the fields below; only the loop writes versions, missing, hidden and synced
 	uid      types.UID  // of the cluster; once set, it never changes
@@ -57,11 +58,13 @@ type Source struct {
 	problems    map[string]string        // what failed -> explanation
 	ownStatuses map[member.Ref]ownStatus // not written, because the cluster is read-only
 	unreadable  map[member.Ref]string    // why objects have stand-ins; only the loop writes it
+	proofs      []*proof                 // calls of CatchUp that may still wait
 	recorder    events.EventRecorder     // nil = not running
 }
 
 var (
 	_ member.Source         = (*Source)(nil)
+	_ member.Prover         = (*Source)(nil)
 	_ member.OnDemandSource = (*Source)(nil)
 	_ member.Requester      = (*Source)(nil)
 	_ member.DeletionHolder = (*Source)(nil)
@@ -87,7 +90,7 @@ func New(c kubeclient.Cluster, hold func(context.Context) (bool, error)) (*Sourc
 		budget: kubeclient.NewBudget(c.MaxObjects, c.MaxBytes),
 		writes: flowcontrol.NewTokenBucketRateLimiter(writesPerSecond, writesAtOnce),
 		kept:   map[*kind]*kept{}, versions: map[*kind]string{}, missing: map[*kind]bool{},
-		unknown: map[*kind]bool{}, hidden: map[string]bool{},
+		unknown: map[*kind]bool{}, hidden: map[string]bool{}, answered: map[member.Ref]bool{},
 		requests: newRequests(), problems: map[string]string{},
 		ownStatuses: map[member.Ref]ownStatus{}, unreadable: map[member.Ref]string{},
 	}
@@ -124,11 +127,13 @@ func (s *Source) Problems() []member.Problem {
 	return slices.Concat(out, s.kindProblems(), s.unreadableProblems())
 }
 
-// Connected reports whether the API server answers and belongs to the known cluster.
+// Connected implements member.Prover. It reports whether the API server answers, belongs to the known cluster, and
+// keeps its watches current.
 func (s *Source) Connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.problems[noteCluster] == "" && s.problems[noteDiscovery] == ""
+	return s.problems[noteCluster] == "" && s.problems[noteDiscovery] == "" && s.problems[noteWatches] == "" &&
+		s.problems[noteAudit] == ""
 }
 
 // kindProblems returns the kinds that the cluster does not serve although it should. The caller holds mu.
@@ -158,6 +163,8 @@ func (s *Source) kindProblems() []member.Problem {
 const (
 	noteCluster   = "the cluster"
 	noteDiscovery = "discovery"
+	noteWatches   = "watches"
+	noteAudit     = "the watch of one kind"
 )
 
 // note records the outcome of an operation, and logs when it changes.
@@ -195,6 +202,8 @@ func explain(err error) string {
 			"overloaded, and whether it can be reached from here"
 	case errors.Is(err, kubeclient.ErrSilent):
 		remedy = "Check whether a proxy or load balancer in front of its API server buffers streamed responses"
+	case errors.Is(err, errLagging):
+		remedy = "Check the way from this replica to the API server, and from that to its etcd"
 	case errors.Is(err, kubeclient.ErrUnusable):
 		remedy = "A correction takes effect without a restart"
 	case errors.Is(err, kubeclient.ErrFull):

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -94,8 +95,30 @@ func (r *Registry) IsFollowing(cluster string) bool {
 	if c == nil || c.failure.Load() != nil {
 		return false
 	}
-	s, isServer := c.Source.(*kube.Source)
-	return !isServer || s.Connected()
+	s, ok := c.Source.(member.Prover)
+	return ok && s.Connected()
+}
+
+// CatchUp implements shard.Config.CatchUp.
+func (r *Registry) CatchUp(ctx context.Context, cluster string, urgent <-chan struct{}) error {
+	c := r.Get(cluster)
+	if c == nil {
+		return errors.New("this replica does not have that member cluster")
+	}
+	s, ok := c.Source.(member.Prover)
+	if !ok {
+		return errors.New("its source cannot tell whether it is current")
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.life, cancel)()
+	return s.CatchUp(ctx, urgent)
+}
+
+// IsPaused implements shard.Config.Paused.
+func (r *Registry) IsPaused(cluster string) bool {
+	c := r.Get(cluster)
+	return c != nil && c.valve.closed.Load()
 }
 
 // restartDelay is the delay before a failed source is restarted.

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/fleetgate/fleetgate/translate/event"
 )
@@ -10,6 +11,7 @@ import (
 // endpoints: traffic must not be sent to pods that are gone.
 type valve struct {
 	deliver func(events []event.Event, synced bool)
+	closed  atomic.Bool // paused, for readers that must not wait for mu
 
 	mu       sync.Mutex // held while deliver is called, so that events stay in order
 	paused   bool
@@ -55,4 +57,5 @@ func (v *valve) pause(on bool) {
 	if v.paused != on {
 		v.paused, v.withheld, v.at = on, nil, map[event.Ref]int{}
 	}
+	v.closed.Store(on)
 }

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"errors"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+)
+
+// advance records how far a follower has come, and reports whether its delta is to be processed. One that would move
+// the view back is not: the view may be ahead of a watch, because of a proof or of an object that was read by name.
+func (r *runner) advance(d delta) bool {
+	f := d.from
+	switch {
+	case d.result:
+		f.refused, f.tooLarge = isRefusal(d.failed), f.tooLarge || errors.Is(d.failed, kubeclient.ErrFull)
+		return true
+	case d.revision == "":
+		return true
+	case !kubeclient.IsOlder(d.revision, f.revision):
+		f.revision, f.tooLarge = d.revision, false
+		return d.whole || !r.overtaken(d)
+	case d.whole: // the list was slow, or etcd was restored: a list that begins now is right in both cases
+		r.restart(f)
+	}
+	return false
+}
+
+// isRefusal reports whether an error means that no replica can read a kind or an object.
+func isRefusal(err error) bool { return apierrors.IsForbidden(err) || apierrors.IsNotFound(err) }
+
+// overtaken reports whether a later version is known of the object that a watch has reported as changed or deleted.
+func (r *runner) overtaken(d delta) bool {
+	if d.from.feeds != nil {
+		return false
+	}
+	id := d.lost
+	if id == nil {
+		id = new(keyOf(d.changed))
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := r.kept[d.from.kind]
+	o := known.objects[*id]
+	_, doubted := known.gone[*id] // it may be from before a restore of etcd
+	return o != nil && !doubted && kubeclient.IsOlder(d.revision, o.ResourceVersion)
+}
+
+// restart replaces a follower with one that begins with a list.
+func (r *runner) restart(f *follower) {
+	switch {
+	case f.feeds != nil:
+		r.stopIndex(f.feeds)
+		r.startIndex(f.feeds)
+	case f.only != nil:
+		r.stopSingle(f)
+		r.followSingle(*f.only)
+		r.inbox.signal() // it may have joined an index
+	default:
+		f.stop()
+		r.followIn(place{f.kind, f.in}, f.version)
+	}
+}

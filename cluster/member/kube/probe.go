@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kube
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+)
+
+// A watch whose packets are dropped, or whose API server has lost touch with etcd, looks like that of a quiet cluster.
+// So a Source keeps starting a watch of one Namespace, which takes the same way and must deliver that object at once.
+//
+// The watch of a single kind can stand still too, for example with the API server's cache of that kind. So the Source
+// also proves that it is current for one kind after the other, which restarts such a watch.
+
+const (
+	probeEvery   = 2 * time.Second
+	probeTimeout = 5 * time.Second
+	auditTimeout = 30 * time.Second // enough to list a kind again
+)
+
+var errLagging = errors.New("the API server does not deliver changes in time")
+
+// probe notes whether watches are current, until ctx ends.
+func (r *runner) probe(ctx context.Context) {
+	for awaitProbe(ctx) {
+		if err := r.probeOnce(ctx); ctx.Err() == nil {
+			r.note(noteWatches, err)
+		}
+	}
+}
+
+// awaitProbe waits for the time of the next probe. It reports false if ctx ends first.
+func awaitProbe(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(probeEvery):
+		return true
+	}
+}
+
+// audit checks the kinds in turn, until ctx ends. It stays with one that does not catch up.
+func (r *runner) audit(ctx context.Context) {
+	for i := 0; awaitProbe(ctx); {
+		r.mu.Lock()
+		synced := r.synced
+		r.mu.Unlock()
+		if !synced {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, auditTimeout)
+		late := r.catchUp(limited, kinds[i].name, nil) != nil && limited.Err() != nil // followers report other errors
+		cancel()
+		if !late {
+			r.note(noteAudit, nil)
+			i = (i + 1) % len(kinds)
+		} else if ctx.Err() == nil && r.Connected() {
+			r.note(noteAudit, fmt.Errorf("%s: %w", kinds[i].name, errLagging))
+		}
+	}
+}
+
+// probeOnce returns errLagging if a new watch does not deliver the newest state in time. The followers report all other
+// errors.
+func (r *runner) probeOnce(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	name := metav1.NamespaceSystem
+	if readable := r.scope.Load().Namespaces; len(readable) > 0 {
+		name = readable[0]
+	}
+	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: name}
+	// A streamed list begins only when the API server's cache has caught up with etcd.
+	err := r.api.firstEvent(ctx, f, metav1.ListOptions{SendInitialEvents: new(true), AllowWatchBookmarks: true,
+		ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan})
+	if err != nil && !apierrors.IsTimeout(err) && name == metav1.NamespaceSystem { // the server cannot stream lists
+		err = r.api.firstEvent(ctx, f, metav1.ListOptions{})
+	}
+	if err != nil && (ctx.Err() != nil || apierrors.IsTimeout(err)) {
+		return errLagging
+	}
+	return nil
+}
+
+// firstEvent starts a watch, and waits for its first event.
+func (a *api) firstEvent(ctx context.Context, f *follower, o metav1.ListOptions) error {
+	client, o := a.metadataOf(f, o)
+	w, err := client.Watch(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer w.Stop()
+	_, err = nextEvent(w)
+	return err
+}
+
+// nextEvent returns the next event of a watch, or why it has ended.
+func nextEvent(w watch.Interface) (watch.Event, error) {
+	e, open := <-w.ResultChan()
+	switch {
+	case !open:
+		return e, errors.New("the watch has ended")
+	case e.Type == watch.Error:
+		return e, apierrors.FromObject(e.Object)
+	}
+	return e, nil
+}
