@@ -53,6 +53,7 @@ func prepare(in *rest.Config, userAgent string) *rest.Config {
 	c.QPS = -1
 	c.WarningHandlerWithContext = rest.NoWarnings{} // warnings are meant for interactive users
 	c.UserAgent = userAgent
+	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return fenced{next} })
 	if c.Transport != nil { // connection sets the rest itself
 		return c
 	}

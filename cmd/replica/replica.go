@@ -28,6 +28,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
@@ -515,17 +516,21 @@ func (r *replica) lead(ctx context.Context) {
 	r.routeViews.Forget()
 	r.tracker.Begin(r.pipe.LastChanges)
 	r.leading.Store(true)
+	ctx = kubeclient.WithFence(ctx, r.newLease().await)
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
 	run("assigning shards", r.leader.Run)
 	run("watching the progress of replicas", func(ctx context.Context) { r.progress.Watch(ctx, r.leader) })
 	run("maintaining pins and rollbacks", r.versions.Maintain)
-	run("writing statuses", func(ctx context.Context) { r.reviewStatus(r.pipe.Objects()); r.writeStatus(ctx) })
-	run("provisioning fleets", func(ctx context.Context) { r.withFleetBundle(ctx, r.provision) })
+	run("writing statuses", r.onceAssembled(func(ctx context.Context) {
+		r.reviewStatus(r.pipe.Objects())
+		r.writeStatus(ctx)
+	}))
+	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) { r.withFleetBundle(ctx, r.provision) }))
 	run("recording crashes of Envoy", r.recordCrashes)
 	run("rotating keys", r.rotateKeys)
 	run("following certificates", r.followCertificates)
-	run("selecting the pods of XBackends", r.selectPods)
+	run("selecting the pods of XBackends", r.onceAssembled(r.selectPods))
 	run("holding the installation", r.maintainHold)
 	run("leading member clusters", r.registry.Lead)
 	run("removing former members", func(ctx context.Context) {

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kubeclient
+
+import (
+	"context"
+	"net/http"
+)
+
+type fenceKey struct{}
+
+// WithFence returns a context whose requests, except reads, are sent only after fence has returned nil. API servers
+// know nothing of Raft's terms: a leader that was paused or cut off would otherwise undo what its successor has written.
+func WithFence(ctx context.Context, fence func(context.Context) error) context.Context {
+	return context.WithValue(ctx, fenceKey{}, fence)
+}
+
+// fenced is the RoundTripper that enforces WithFence.
+type fenced struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (f fenced) RoundTrip(r *http.Request) (*http.Response, error) {
+	if fence, ok := r.Context().Value(fenceKey{}).(func(context.Context) error); ok && r.Method != http.MethodGet {
+		if err := fence(r.Context()); err != nil {
+			if r.Body != nil {
+				_ = r.Body.Close()
+			}
+			return nil, err
+		}
+	}
+	return f.next.RoundTrip(r)
+}
+
+// WrappedRoundTripper lets client-go find the underlying transport.
+func (f fenced) WrappedRoundTripper() http.RoundTripper { return f.next }
