@@ -13,14 +13,19 @@
 // histories, timeouts may back off, and time limits are four times as long.
 //
 // TestShardHistories adds the shard table and the compilers of every replica, while the objects of a member cluster
-// change. No replica writes a shard that it does not own, deletes a record whose object it has not read, or goes back
-// to an older object. At rest, every record is what the newest objects compile to. With -sim.owners, no shard lacks a
-// compiler for more than four seconds while there is a leader.
+// change. No replica writes a shard that it does not own. Under whichever epoch, no record goes back to an older
+// object, and none is deleted while its object exists, although replicas are cut off from the cluster or see it late.
+// At rest, every record is what the newest objects compile to. With -sim.owners, no shard lacks a compiler for more
+// than four seconds while there is a leader.
 //
 // TestProxyHistories adds the xDS servers of every replica, and simulated Envoys that connect to any of them. No Envoy
 // ever loses configuration whose objects still exist, not even when all volumes are lost and the group is bootstrapped
 // again. None is sent a route, endpoints or a certificate older than the one it has. At rest, every Envoy has exactly
 // the resources that the records result in.
+//
+// TestLastingHistories lets one or two faults last for a minute, while a majority stays well, and judges the time in
+// between. Each change of a route reaches the log and every Envoy within 15 seconds. A new Envoy that first tries the
+// sick replica starts within that time, and with no older route than another Envoy already had.
 //
 // TestLevelHistories upgrades the replicas one by one, takes that back, and tries to raise the format level at any
 // time. No replica of the previous release ever gets an entry with a field that it does not know.
@@ -32,7 +37,8 @@
 //
 // -sim.v prints the logs of the replicas; -sim.seeds and -sim.faults make a run longer.
 //
-// A new fault is one entry in a table of nemesis_test.go. A sequence that random faults rarely produce belongs in
-// sequences_test.go. A new invariant belongs in era.applied in checks_test.go if it holds at each entry, and in
-// world.unrest in rest_test.go if it holds at rest.
+// A new fault is one entry in a table of nemesis_test.go, or of lasting_test.go if it lasts. A sequence that random
+// faults rarely produce belongs in sequences_test.go. A new invariant belongs in era.applied in checks_test.go if it
+// holds at each entry, and in world.unrest in rest_test.go if it holds at rest. The tests named TestMeasureSeeded put
+// known defects back, and check that the histories find them.
 package sim

@@ -23,12 +23,13 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/fleet"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // A proxy never goes back in time. Every route, EndpointSlice and certificate carries a number that grows with each
-// change, and that can be read from records and from resources. The number that a proxy has may only fall if an owner
-// has claimed the older version since the newer one appeared: a compiler knows no better than its watch, and its
-// messages may be late.
+// change, and that can be read from records and from resources. The number that a proxy has never falls, with one
+// exception: a former owner sends endpoints ahead of the log until it learns of the move, so it can be a moment ahead
+// of the next one. Endpoints may therefore go back to a version that an owner has claimed since the newer one appeared.
 
 // timeline records when owners claimed that versions of objects are current.
 type timeline struct {
@@ -118,7 +119,7 @@ func (f *fleets) checkOrder(proxy string, before, now []*fleet.Resource) {
 			continue
 		}
 		had, has := versionIn(before[i].Bytes), versionIn(r.Bytes)
-		if has > 0 && has < had && !f.timeline.claimedSince(has, had) {
+		if has > 0 && has < had && (r.Type != resource.Endpoints || !f.timeline.claimedSince(has, had)) {
 			f.journal.violation("%s: proxy %s went back from version %d to %d of %s", time.Now().Format("04:05.000"),
 				proxy, had, has, versioned(r.Type, r.Name, r.Version))
 		}

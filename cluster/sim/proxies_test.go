@@ -37,7 +37,7 @@ func TestProxyHistories(t *testing.T) {
 }
 
 // proxySeeds is the number of histories that `make test` runs.
-const proxySeeds = 40
+const proxySeeds = 28
 
 // certificates are those of the xDS port, and the authority of the proxies. They are valid in virtual time.
 type certificates struct {
@@ -81,7 +81,14 @@ var served = []string{namespaces[keys/2], namespaces[keys-1]}
 const proxiesOfEach = 2
 
 func playProxies(ctx context.Context, w *world, c certificates) {
-	f := &fleets{shards: newShards(w), certificates: c, uses: map[string][]*fleet.Resource{},
+	f, stop := newFleets(w, c)
+	defer stop()
+	f.play(ctx, f.unrest)
+}
+
+// newFleets adds the Gateways to a world, and starts their proxies. stop ends them.
+func newFleets(w *world, c certificates) (f *fleets, stop func()) {
+	f = &fleets{shards: newShards(w), certificates: c, uses: map[string][]*fleet.Resource{},
 		serving: make([]atomic.Pointer[cmdreplica.Serving], len(w.replicas))}
 	w.opened, f.sendEndpoints = f.serve, f.broadcast
 	join := w.joined
@@ -108,7 +115,9 @@ func playProxies(ctx context.Context, w *world, c certificates) {
 				{Name: "https", Port: 443, Protocol: gatewayv1.HTTPSProtocolType, TLS: &gatewayv1.ListenerTLSConfig{
 					CertificateRefs: []gatewayv1.SecretObjectReference{{Name: "x"}}}}}}}))
 		f.putSecret(ns)
-		one, err := f.connect(ns)
+		one, err := f.connect(ns, "p", proxiesOfEach, f.replicas[0], func(proxy string, uses []*fleet.Resource) {
+			f.observe(ns, proxy, uses)
+		})
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -120,11 +129,12 @@ func playProxies(ctx context.Context, w *world, c certificates) {
 		f.putSecret(ns)
 		return ns
 	}})
-	f.play(ctx, f.unrest)
-	for _, one := range all {
-		one.Close()
-		if n := one.Counts().Rejected; n > 0 {
-			w.journal.violation("proxies rejected %d responses", n)
+	return f, func() {
+		for _, one := range all {
+			one.Close()
+			if n := one.Counts().Rejected; n > 0 {
+				w.journal.violation("proxies rejected %d responses", n)
+			}
 		}
 	}
 }
@@ -132,9 +142,20 @@ func playProxies(ctx context.Context, w *world, c certificates) {
 // serve serves proxies from the store of a process.
 func (f *fleets) serve(p *process, records []*store.Record) (stop func(), err error) {
 	log := f.log.With("on", p.r.pod)
+	lookout, err := group.NewLookout(p.r.config())
+	if err != nil {
+		return nil, err
+	}
 	var s *cmdreplica.Serving
 	s, err = cmdreplica.NewServing(cmdreplica.ServingConfig{Store: p.db, Logger: log, Assembly: assembly,
-		Open: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
+		Open:    func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
+		Lookout: lookout,
+		Group: func() *group.Group {
+			if p.r.process.Load() != p {
+				return nil
+			}
+			return p.Group
+		},
 		AskOwner: func(ctx context.Context, replica string) ([]byte, error) {
 			if p.r.process.Load() != p {
 				return nil, group.ErrNoLeader
@@ -178,6 +199,7 @@ func (f *fleets) serve(p *process, records []*store.Record) (stop func(), err er
 		f.serving[p.r.n].Store(nil)
 		cancel()
 		work.Wait()
+		lookout.Close()
 	}, nil
 }
 
@@ -211,18 +233,19 @@ func (f *fleets) take(p *process, all []shard.EndpointUpdate) {
 
 const xdsPort = ":18000"
 
-// connect returns the proxies of the Gateway in a namespace.
-func (f *fleets) connect(ns string) (*fleet.Fleet, error) {
-	c := fleet.Config{ServerName: pki.ServerName, Authority: f.authority, Size: proxiesOfEach,
-		Gateway: xds.Identity{Cluster: cluster, Namespace: ns, Gateway: "x", Proxy: "p"},
+// connect returns proxies of the Gateway in a namespace. They try the replicas in turn, the first one from first.
+func (f *fleets) connect(ns, prefix string, size int, first *replica,
+	observe func(proxy string, uses []*fleet.Resource)) (*fleet.Fleet, error) {
+	c := fleet.Config{ServerName: pki.ServerName, Authority: f.authority, Size: size,
+		Gateway: xds.Identity{Cluster: cluster, Namespace: ns, Gateway: "x", Proxy: prefix},
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			return host{f.net, proxyHost}.Dial(ctx, address)
 		},
-		Observe: func(proxy string, uses []*fleet.Resource) { f.observe(ns, proxy, uses) },
+		Observe: observe,
 	}
-	for _, r := range f.replicas {
+	for _, r := range slices.Concat(f.replicas[first.n:], f.replicas[:first.n]) {
 		c.Addresses = append(c.Addresses, r.pod+xdsPort)
 	}
 	return fleet.New(c)

@@ -10,14 +10,14 @@ import (
 type ledger struct {
 	era      *era
 	began    int                // number of changes in the member cluster when the group began
-	written  map[store.Key]mark // the newest version of each route
+	written  map[store.Key]mark // the newest version of each record that has one
 	complete bool               // the group has reported that it has read the whole cluster
 }
 
-// mark is the version of a route, and the epoch under which it was written.
+// mark is the version of the object that a record was last written from, under any epoch.
 type mark struct {
-	epoch   uint64
-	version int64
+	version int
+	deleted bool // the record of a route was deleted afterwards
 }
 
 // begin creates the ledger of the current group, if there is none.
@@ -40,34 +40,43 @@ func (s *shards) accept(m *machine, index uint64, cmd store.Command) {
 	for _, op := range cmd.Put.Ops {
 		if op.Content == nil {
 			s.checkDelete(index, cmd.Put, op.Key)
-		} else if op.Key.Kind == record.KindRoute {
-			s.checkRoute(index, cmd.Put, op)
+		} else {
+			s.checkPut(index, cmd.Put, op)
 		}
 	}
 	s.checkComplete(m, index)
 }
 
-// checkDelete checks that a record is not deleted while its object exists: an object that the owner has not read yet is
-// not absent.
+// checkDelete checks that a record is deleted only if its object was, after the version that the record has.
 func (s *shards) checkDelete(index uint64, p *store.PutCommand, k store.Key) {
 	kind, namespace, n := translate.ObjectOf(k)
-	if (kind == "HTTPRoute" || kind == "GatewayClass") && s.cluster.kept(name{kind, namespace, n}, 0) {
-		s.journal.violation("entry %d: %s deleted %s, whose object has always been there", index, p.Proposer, k)
+	if k.Kind != record.KindRoute && k.Kind != record.KindGateway && k.Kind != record.KindClass {
+		return // the records of backends and secrets also end with their last reference
 	}
+	before := s.ledger.written[k]
+	if !s.cluster.deletedAfter(name{kind, namespace, n}, int64(before.version)) {
+		s.journal.violation("entry %d: %s deleted %s, whose object has existed since version %d", index, p.Proposer, k,
+			before.version)
+	}
+	s.ledger.written[k] = mark{before.version, true}
 }
 
-// checkRoute checks that an owner never goes back to an older object.
-func (s *shards) checkRoute(index uint64, p *store.PutCommand, op store.Op) {
-	var r record.Route
-	if err := record.Unmarshal(op.Content.Payload, &r); err != nil {
-		s.journal.violation("entry %d: %s: %v", index, op.Key, err)
+// checkPut checks that no record goes back to an older object, or to one that is known to be deleted.
+func (s *shards) checkPut(index uint64, p *store.PutCommand, op store.Op) {
+	version := versionIn(op.Content.Payload)
+	switch op.Key.Kind {
+	case record.KindRoute:
+		version = int(record.ObjectIn(op.Content.Payload).Generation)
+	case record.KindEarlier:
+		return
 	}
-	before, now := s.ledger.written[op.Key], mark{p.Epoch, r.Object.Generation}
-	if before.epoch == now.epoch && before.version > now.version {
-		s.journal.violation("entry %d: %s wrote version %d of %s after %d",
-			index, p.Proposer, now.version, op.Key, before.version)
+	if version == 0 {
+		return
 	}
-	s.ledger.written[op.Key] = now
+	if before := s.ledger.written[op.Key]; version < before.version || version == before.version && before.deleted {
+		s.journal.violation("entry %d: %s wrote version %d of %s after %+v", index, p.Proposer, version, op.Key, before)
+	}
+	s.ledger.written[op.Key] = mark{version: version}
 }
 
 // checkComplete checks that a group which reports that it has read the whole cluster has every object that existed when

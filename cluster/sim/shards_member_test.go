@@ -1,10 +1,10 @@
 package sim
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -20,6 +20,7 @@ import (
 type member struct {
 	mu      sync.Mutex
 	changes []event.Event
+	times   []time.Time   // of the changes
 	changed chan struct{} // closed at the next change
 	version int
 }
@@ -67,7 +68,7 @@ func grant() *gatewayv1.ReferenceGrant {
 func (m *member) set(e event.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.changes = append(m.changes, e)
+	m.changes, m.times = append(m.changes, e), append(m.times, time.Now())
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
@@ -117,12 +118,17 @@ func (m *member) putEndpoints(ns string) {
 				n&255)}}}}))
 }
 
+// deleteRoute deletes a route in the first half of the namespaces. The other routes are never deleted.
+func (m *member) deleteRoute(r *rand.Rand) {
+	m.set(event.Event{Kind: "HTTPRoute", Namespace: namespaces[r.IntN(keys/2)], Name: "x"})
+}
+
 // change makes a random change in one namespace, as a user or a controller would.
 func (m *member) change(r *rand.Rand) {
 	ns := namespaces[r.IntN(keys)]
 	switch r.IntN(10) {
-	case 0: // only in the first half of the namespaces; the other routes are never deleted
-		m.set(event.Event{Kind: "HTTPRoute", Namespace: namespaces[r.IntN(keys/2)], Name: "x"})
+	case 0:
+		m.deleteRoute(r)
 	case 1:
 		m.set(event.Event{Kind: "Service", Namespace: ns, Name: "x"})
 	case 2, 3:
@@ -164,37 +170,28 @@ func (m *member) kept(o name, n int) bool {
 	})
 }
 
-// since returns the changes after the first n, and a channel that is closed at the next one.
-func (m *member) since(n int) ([]event.Event, <-chan struct{}) {
+// deletedAfter reports whether a route was deleted after it had a generation.
+func (m *member) deletedAfter(o name, generation int64) bool {
 	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Clone(m.changes[n:]), m.changed
+	at := slices.IndexFunc(m.changes, func(e event.Event) bool {
+		return nameOf(e) == o && e.Object != nil && e.Object.GetGeneration() == generation
+	})
+	m.mu.Unlock()
+	return !m.kept(o, max(at, 0))
 }
 
-// follow lists the objects and then watches them, as a Source does, while the cluster is reachable.
-func (m *member) follow(ctx context.Context, r *rand.Rand, reached func(context.Context) bool,
-	observe func([]event.Event, bool)) {
-	if !reached(ctx) {
-		return
-	}
-	all, at := m.list(-1)
-	half := r.IntN(len(all) + 1)
-	observe(all[:half], false)
-	sleep(ctx, upTo(r, 100*time.Millisecond))
-	if !reached(ctx) {
-		return
-	}
-	observe(all[half:], true)
-	for reached(ctx) {
-		events, changed := m.since(at)
-		if len(events) > 0 {
-			observe(events, true)
-			at += len(events)
-		}
-		select {
-		case <-ctx.Done():
-		case <-changed:
-			sleep(ctx, upTo(r, 20*time.Millisecond))
-		}
-	}
+// countAt returns the number of changes up to a time.
+func (m *member) countAt(t time.Time) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return sort.Search(len(m.times), func(i int) bool { return m.times[i].After(t) })
+}
+
+// between returns the changes after the first from, up to the first to, and a channel that is closed at the next one.
+// more reports whether there are later ones already.
+func (m *member) between(from, to int) (_ []event.Event, more bool, changed <-chan struct{}) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	to = max(from, to)
+	return slices.Clone(m.changes[from:to]), to < len(m.changes), m.changed
 }

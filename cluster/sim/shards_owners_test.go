@@ -83,7 +83,8 @@ func (w *world) works(leader, a *replica) bool {
 func (s *shards) able(leader *replica) (out []string) {
 	for i := range s.sessions {
 		n := s.sessions[i].Load()
-		if n != nil && leader != nil && !n.sick.Load() && !n.silent.Load() && !s.away[i].Load() && s.works(leader, n.r) {
+		if n != nil && leader != nil && !n.sick.Load() && !n.silent.Load() && s.uplinks[i].isWell() &&
+			s.works(leader, n.r) {
 			out = append(out, n.manager.Heartbeat().Session)
 		}
 	}

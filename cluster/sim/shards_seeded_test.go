@@ -15,8 +15,8 @@ var seededShards = []seeded.Fault{
 		Right: "	p.replaceStopped()\n",
 		Wrong: ""},
 	{Name: "a shard stays with who cannot read its cluster", File: "shard/reach.go",
-		Right: "if now.Sub(at) >= unreadFor",
-		Wrong: "if false"},
+		Right: "unread[s][c] = true",
+		Wrong: "_ = c"},
 	{Name: "a dead session keeps its shards", File: "shard/leader.go",
 		Right: "now.Sub(b.Heard) < Silence+b.Grace",
 		Wrong: "now.Sub(b.Heard) < 100*Silence"},
@@ -42,6 +42,27 @@ var seededServing = []seeded.Fault{
 	{Name: "routes are sent while the log is replayed", File: "xds/hold.go",
 		Right: "case it.fresh > sub.began:",
 		Wrong: "case it.fresh > sub.began || t == resource.Route:"},
+}
+
+// seededLasting are defects that trust a replica although it is behind.
+var seededLasting = []seeded.Fault{
+	{Name: "a new owner writes without a proof", File: "shard/proof.go",
+		Right: "if m.cfg.CatchUp == nil {",
+		Wrong: "if m.cfg.CatchUp == nil || true {"},
+	{Name: "proxies stay with a replica that is behind", File: "xds/handover.go",
+		Right: "if s.handover.sendsOn(",
+		Wrong: "if false && s.handover.sendsOn("},
+	{Name: "a new proxy takes what the first replica has", File: "xds/handover.go",
+		Right: "	if r.Reason == \"\" {\n		return false\n",
+		Wrong: "	if r.Reason == \"\" || true {\n		return false\n"},
+	{Name: "a sick session keeps its shards", File: "shard/sick.go",
+		Right: "	return sick\n",
+		Wrong: "	return nil\n"},
+}
+
+// TestMeasureSeededLastingFaults checks the checker, as TestMeasureSeededFaults does.
+func TestMeasureSeededLastingFaults(t *testing.T) {
+	findSeeded(t, seededLasting, "TestLastingHistories", 4*lastingSeeds)
 }
 
 // TestMeasureSeededServingFaults checks the checker, as TestMeasureSeededFaults does.

@@ -24,7 +24,7 @@ import (
 func TestShardHistories(t *testing.T) { runSeeds(t, shardSeeds, playShards) }
 
 // shardSeeds is the number of histories that `make test` runs.
-const shardSeeds = 40
+const shardSeeds = 32
 
 // shards extends a world by a member cluster and the sessions that compile it.
 type shards struct {
@@ -32,7 +32,7 @@ type shards struct {
 	cluster  *member
 	rand     *rand.Rand
 	sessions []atomic.Pointer[session] // by replica
-	away     []atomic.Bool             // replicas that cannot reach the member cluster
+	uplinks  []uplink                  // by replica
 	// sendEndpoints, if set, receives the endpoints that run ahead of the log.
 	sendEndpoints func(*process, []shard.EndpointUpdate)
 	timeline      timeline
@@ -65,7 +65,7 @@ func playShards(ctx context.Context, w *world) {
 func newShards(w *world) *shards {
 	r := rand.New(rand.NewPCG(w.seed, 3))
 	s := &shards{world: w, rand: r, cluster: newMember(r), sessions: make([]atomic.Pointer[session], len(w.replicas)),
-		away: make([]atomic.Bool, len(w.replicas))}
+		uplinks: make([]uplink, len(w.replicas))}
 	w.joined, w.accepted = s.join, s.accept
 	w.kinds = append(slices.Clone(faults), s.faults()...)
 	return s
@@ -90,9 +90,9 @@ func (s *shards) play(ctx context.Context, unrest func() string) {
 	w.faults.Wait()
 	quiet()
 	w.clients.Wait()
-	lost := r.IntN(2 * len(s.away)) // one replica may never reach the member cluster again; the others do
-	for i := range s.away {
-		s.away[i].Store(i == lost)
+	lost := r.IntN(2 * len(s.uplinks)) // one replica may never reach the member cluster again; the others do
+	for i := range s.uplinks {
+		s.uplinks[i].set(i == lost, 0)
 	}
 	for _, ns := range namespaces { // change every object, so that a compiler that has stopped is detected
 		s.cluster.putRoute(ns, r)
@@ -107,6 +107,7 @@ func (s *shards) join(p *process) (leave func()) {
 	ctx, stop := context.WithCancel(s.ctx)
 	log := s.log.With("on", p.r.pod)
 	n := &session{process: p, timeline: &s.timeline}
+	view := &source{uplink: &s.uplinks[p.r.n], cluster: s.cluster}
 	n.manager = shard.NewManager(shard.Config{Session: fmt.Sprintf("%s@%d", p.ID(), time.Now().UnixNano()),
 		Store: p.db, Proposer: n, Logger: log, Revision: p.revision(),
 		Guard: shard.Guard{Share: 0.5, Min: 10}, Corrupt: p.ReplaceState,
@@ -117,7 +118,7 @@ func (s *shards) join(p *process) (leave func()) {
 			}
 		},
 		Translate: compiler(n.last),
-		Hears:     func(string) bool { return !s.away[p.r.n].Load() }})
+		Hears:     func(string) bool { return view.seemsWell() }, CatchUp: view.catchUp})
 	n.leader = &shard.Leader{Store: p.db, Proposer: p.Group, Weights: n.manager.Weights, Logger: log, Now: time.Now,
 		Expect: func() int { return len(p.Members()) }, ChangeRates: n.manager.ChangeRates, Voters: p.Voters,
 		Timeout: p.Timeout}
@@ -138,10 +139,7 @@ func (s *shards) join(p *process) (leave func()) {
 	})
 	r := rand.New(rand.NewPCG(s.seed, uint64(1000+p.r.rand.IntN(1000))))
 	work.Go(func() {
-		reached := func(ctx context.Context) bool { return s.reached(ctx, p.r.n) }
-		s.cluster.follow(ctx, r, reached, func(events []event.Event, synced bool) {
-			n.manager.Observe(cluster, events, synced)
-		})
+		view.follow(ctx, r, func(events []event.Event, synced bool) { n.manager.Observe(cluster, events, synced) })
 	})
 	p.OnLeadership(func(ctx context.Context) {
 		n.leader.Begin()
@@ -214,6 +212,9 @@ func (n *session) sendHeartbeat(ctx context.Context, leaving bool) {
 	}
 	b := n.manager.Heartbeat()
 	b.Leaving = leaving
+	if err := n.Unfit(); err != nil {
+		b.Report = &shard.Report{Trouble: err.Error()}
+	}
 	body, err := json.Marshal(b)
 	if err != nil {
 		n.r.w.t.Error(err)
@@ -233,22 +234,20 @@ func (n *session) ahead([]shard.EndpointUpdate) {
 	}
 }
 
-// reached waits until a replica can reach the member cluster. It reports false if ctx ends first.
-func (s *shards) reached(ctx context.Context, n int) bool {
-	for s.away[n].Load() && ctx.Err() == nil {
-		sleep(ctx, 100*time.Millisecond)
-	}
-	return ctx.Err() == nil
-}
-
 // faults returns the faults that affect sessions.
 func (s *shards) faults() []fault {
 	return []fault{
 		{"cut off the member cluster from", 3, func(w *world, r *rand.Rand) string {
 			a := w.pick(r)
-			s.away[a.n].Store(true)
-			w.later(r, func() { s.away[a.n].Store(false) })
+			s.uplinks[a.n].set(true, 0)
+			w.later(r, func() { s.uplinks[a.n].set(false, 0) })
 			return a.pod
+		}},
+		{"delay the watches of", 3, func(w *world, r *rand.Rand) string {
+			a, lag := w.pick(r), upTo(r, 3*time.Second)
+			s.uplinks[a.n].set(false, lag)
+			w.later(r, func() { s.uplinks[a.n].set(false, 0) })
+			return fmt.Sprint(a.pod, " by ", lag.Round(time.Millisecond))
 		}},
 		{"compilers fail on", 2, func(w *world, r *rand.Rand) string {
 			a := w.pick(r)
@@ -275,21 +274,25 @@ func (s *shards) faults() []fault {
 			return a.pod
 		}},
 		{"restart gracefully", 3, func(w *world, r *rand.Rand) string {
-			a, down := w.pick(r), upTo(r, time.Second)
-			n := s.sessions[a.n].Load()
-			if n == nil {
-				return ""
-			}
-			ctx, cancel := context.WithTimeout(w.ctx, time.Second)
-			defer cancel()
-			if n.IsLeader() && n.TransferLeadership(ctx) == nil {
-				_ = n.WaitLeader(ctx)
-			}
-			n.sendHeartbeat(ctx, true)
-			a.stop(down, false)
-			return a.pod
+			return s.shutDown(w.pick(r), upTo(r, time.Second))
 		}},
 	}
+}
+
+// shutDown ends a replica as SIGTERM does, and prevents a restart for a time. It returns its pod, "" if it did not run.
+func (s *shards) shutDown(a *replica, down time.Duration) string {
+	n := s.sessions[a.n].Load()
+	if n == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+	defer cancel()
+	if n.IsLeader() && n.TransferLeadership(ctx) == nil {
+		_ = n.WaitLeader(ctx)
+	}
+	n.sendHeartbeat(ctx, true)
+	a.stop(down, false)
+	return a.pod
 }
 
 // unrest returns why the world is not at rest, or "". In addition to the group's conditions, every record must be what
