@@ -114,7 +114,7 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	out["stats_eviction_interval"] = "3600s" // removes the metrics of routes that were idle for a whole interval
 	out["overload_manager"] = overloadManager(c)
 	if c.Agent != "" { // its program restarts it, and watches its main thread
-		out["watchdogs"] = object{"worker_watchdog": object{"kill_timeout": "60s"}}
+		out["watchdogs"] = object{"worker_watchdog": object{"kill_timeout": "300s"}}
 	}
 	if c.NameServer != 0 {
 		out["typed_dns_resolver_config"] = nameServers(c.Families, socket("127.0.0.1", c.NameServer))

@@ -120,11 +120,13 @@ func (s *Server) HandOver(r Referral) {
 	if s.handover.update(r, now); r.Reason == "" {
 		return
 	}
-	s.eachStream(func(st *stream) {
-		if s.handover.sendsOn(proxyKey{st.fleet.name, st.id.Proxy}, r, now) {
+	var all []*stream
+	s.eachStream(func(st *stream) { all = append(all, st) })
+	for _, st := range all {
+		if !s.cfg.Stays(st.id) && s.handover.sendsOn(proxyKey{st.id.Fleet(), st.id.Proxy}, r, now) {
 			st.end(s.refer(st.grpc.Context(), st.id, r))
 		}
-	})
+	}
 }
 
 // checkReferral returns the error that turns a new stream away, or nil. vetted means that the proxy has already looked
@@ -134,7 +136,7 @@ func (s *Server) checkReferral(ctx context.Context, id Identity) (vetted bool, e
 		return false, status.Error(codes.Unavailable, "this connection is being closed: connect to another replica")
 	}
 	r := s.handover.current()
-	if s.handover.turnsAway(proxyKey{id.Fleet(), id.Proxy}, r, time.Now()) {
+	if r.Reason != "" && !s.cfg.Stays(id) && s.handover.turnsAway(proxyKey{id.Fleet(), id.Proxy}, r, time.Now()) {
 		return false, s.refer(ctx, id, r)
 	}
 	return r.Reason != "", nil
@@ -149,7 +151,7 @@ func (s *stream) vet(r *request) error {
 		referral = s.srv.cfg.Refer(s.grpc.Context())
 	}
 	key := proxyKey{s.fleet.name, s.id.Proxy}
-	if referral.Reason == "" {
+	if referral.Reason == "" || s.srv.cfg.Stays(s.id) {
 		s.srv.handover.admitted(key)
 	} else if s.srv.handover.turnsAway(key, referral, time.Now()) {
 		return s.srv.refer(s.grpc.Context(), s.id, referral)

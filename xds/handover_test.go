@@ -47,6 +47,21 @@ func TestStartingProxyIsVetted(t *testing.T) {
 	})
 }
 
+func TestProxyWithoutAnotherReplicaStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Refer: func(context.Context) Referral { return elsewhere },
+			Stays: func(Identity) bool { return true }})
+		full(s)
+		for range 2 {
+			p := openPipe(t, s)
+			p.ask(resource.Cluster)
+			p.expect(resource.Cluster, "a")
+			s.HandOver(elsewhere)
+			p.silent()
+		}
+	})
+}
+
 // TestProxyThatFindsNoBetterReplicaSettles plays a day in which a proxy comes back after random pauses.
 func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 	for seed := range uint64(50) {

@@ -82,6 +82,8 @@ type Config struct {
 	// zero Referral once this replica serves everything that any other has served, or if no other is better. If Refer is
 	// nil, no other is better.
 	Refer func(ctx context.Context) Referral
+	// Stays reports whether a proxy is known to have no other replica to go to. It must not block, and may be nil.
+	Stays func(Identity) bool
 	// Loaded returns a channel that is closed once this replica has read the configuration of a fleet from its disk. Until
 	// then, the fleet's proxies are not served. If Loaded or the channel is nil, the configuration has been read.
 	Loaded func(fleet string) <-chan struct{}
@@ -133,6 +135,9 @@ func (c Config) withDefaults() Config {
 	c.MaxStreams = cmp.Or(c.MaxStreams, maxStreams)
 	c.MaxProxies = cmp.Or(c.MaxProxies, DefaultProxies)
 	c.SendTimeout = cmp.Or(c.SendTimeout, 30*time.Second)
+	if c.Stays == nil {
+		c.Stays = func(Identity) bool { return false }
+	}
 	if c.Refuse == nil {
 		c.Refuse = func(Identity) error { return nil }
 	}

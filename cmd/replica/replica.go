@@ -331,7 +331,8 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,
 		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.acks.Local, Gate: !r.cfg.TestGateOff,
-			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, MaxProxies: r.cfg.Limits.Proxies,
+			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, Stays: r.isOnlyReplicaOf,
+			MaxProxies:    r.cfg.Limits.Proxies,
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},

@@ -8,6 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 // newMonitor returns the monitor of this replica's standing, for the store that is open now.
@@ -27,6 +28,15 @@ func (r *replica) newMonitor() (m *standing.Monitor, stop func(), err error) {
 		return r.group
 	}}
 	return &standing.Monitor{Log: r.log, Source: member}, lookout.Close, nil
+}
+
+// isOnlyReplicaOf reports whether this replica is the voter of a proxy's cluster, and the only address that it has.
+func (r *replica) isOnlyReplicaOf(proxy xds.Identity) bool {
+	if r.cfg.VoterIn == "" || proxy.Cluster != r.cfg.VoterIn {
+		return false
+	}
+	entry, _ := r.db.Cluster(proxy.Cluster)
+	return entry.Edge != nil && entry.Edge.XDS == r.cfg.FleetXDS
 }
 
 // admitEdge implements edge.Feed.Admit.
