@@ -83,9 +83,9 @@ measure: build tools ## Measure the promises (kills, cold start, propagation, sw
 fuzz: $(GO) $(ENVOY) ## Run every fuzz target for a minute (FUZZTIME=10m)
 	$(FUZZ)
 
-study: $(GO) $(if $(STUDY),$(ENVOY) $(KUBE)) ## Run a study of scale in full on a local Kubernetes: STUDY=route-probe; without STUDY, list them
+study: $(GO) $(if $(STUDY),$(ENVOY) $(KUBE)) ## Run a study of scale in full on a local Kubernetes: STUDY=route-probe (ARGS="--seed 7"); without STUDY, list them
 	@$(GO) build -o bin/ ./cmd/fleetgate ./cmd/loadtest
-	@$(if $(STUDY),bin/loadtest run $(STUDY) --local,bin/loadtest list)
+	@$(if $(STUDY),bin/loadtest run $(STUDY) --local $(ARGS),bin/loadtest list)
 
 bench: $(GO) $(ENVOY) $(KUBE) ## The quick form of every study, with a table and a page at the end: at most 20 minutes
 	@$(GO) build -o bin/ ./cmd/fleetgate ./cmd/loadtest
@@ -96,7 +96,7 @@ conformance: kube $(ENVOY) ## Run the Gateway API's conformance suite against a 
 	@bin/kube conformance $(ARGS)
 
 docs: $(GO) ## Rewrite the generated parts of the README and of deploy/docs: references and figures
-	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report ./cmd/internal/convert/...
+	FLEETGATE_DOCS=write $(GO) test -count=1 -vet=off -run '^TestDocs' ./cmd/fleetgate ./cmd/replica ./deploy ./loadtest/report ./loadtest/internal/faults ./cmd/internal/convert/...
 
 generate: $(GO) $(GEN) ## Generate the CRDs and deep copies of the group fleetgate.io from its Go types
 	$(GEN) object paths=./cluster/policy/... paths=./cluster/fleet/v1alpha1

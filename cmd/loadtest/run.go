@@ -32,6 +32,7 @@ type runFlags struct {
 	gateways []string
 	quick    bool
 	seed     uint64
+	set      []string // FIELD=VALUE
 	out      string
 	progress io.Writer
 
@@ -69,6 +70,9 @@ func newRunCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := r.override(all); err != nil {
+				return usageError{err}
+			}
 			r.progress = cmd.ErrOrStderr()
 			return r.run(cmd.Context(), all)
 		},
@@ -92,9 +96,26 @@ func newRunCommand() *cobra.Command {
 		"URL of the control plane's metrics, for its CPU and memory; one for each replica")
 	f.BoolVar(&r.quick, "quick", false, "run the quick form of each study, which takes about a minute")
 	f.Uint64Var(&r.seed, "seed", 1, "seed of the random number generator")
+	f.StringArrayVar(&r.set, "set", nil, "FIELD=VALUE, in place of what the study's file gives its steps; may be repeated")
 	f.StringVarP(&r.out, "out", "o", "",
 		"directory for the results, with a subdirectory for each study (default: loadtest-results/TIME)")
 	return cmd
+}
+
+// override applies --set.
+func (r *runFlags) override(all []study.Study) error {
+	for _, assignment := range r.set {
+		field, value, ok := strings.Cut(assignment, "=")
+		if !ok {
+			return fmt.Errorf("--set %s: want FIELD=VALUE", assignment)
+		}
+		for _, s := range all {
+			if err := s.Set(field, value); err != nil {
+				return fmt.Errorf("--set: %w", err)
+			}
+		}
+	}
+	return nil
 }
 
 // run runs studies one after another. It continues after a study that fails.

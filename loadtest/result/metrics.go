@@ -80,6 +80,9 @@ var Metrics = []Metric{
 	{Name: "rejecting-proxies", Title: "Change: start of the write to all proxies that reject another route",
 		Unit: Seconds},
 	{Name: "dangling-routes", Title: "Routes that referred to a cluster which the proxy did not have", Unit: Count},
+	{Name: "fault-wait", Title: "Slowest change during a fault", Unit: Seconds},
+	{Name: "fault-healed", Title: "End of a fault until all is well and checked", Unit: Seconds},
+	{Name: "fault-failures", Title: "Promises broken during a fault", Unit: Count},
 	{Name: "wrong-answers", Title: "Wrong responses", Unit: Count},
 	{Name: "requests", Title: "Requests sent", Unit: Count, Context: true},
 }

@@ -65,6 +65,27 @@ type Run struct {
 	Series []Series `json:"series"`
 	Events []Event  `json:"events,omitempty"`
 	Notes  []string `json:"notes,omitempty"` // what a reader must know, such as what could not be measured and why
+	Trials []Trial  `json:"trials,omitempty"`
+}
+
+// Trial is one fault, or two at once, with its judgement. It has passed if it has no Failures.
+type Trial struct {
+	Number   int      `json:"number"` // in the schedule of the run's seed
+	Faults   []Fault  `json:"faults"`
+	Replicas int      `json:"replicas"`
+	Lasted   float64  `json:"lasted"` // seconds from the first injection until the faults were ended
+	Healed   float64  `json:"healed"` // seconds from then until all was well
+	Wait     float64  `json:"wait"`   // the most seconds that a change took, less the time in which it was excused
+	Requests int      `json:"requests"`
+	Lost     int      `json:"lost,omitempty"` // requests without an answer, excused or not
+	Failures []string `json:"failures,omitempty"`
+}
+
+// Fault is a fault of a Trial.
+type Fault struct {
+	Kind    string `json:"kind"`
+	Leader  bool   `json:"leader,omitempty"`  // it was injected into the leader
+	Finding string `json:"finding,omitempty"` // with which fleetgate status named it
 }
 
 // Machine describes the machine on which a study ran. Figures from different machines are not comparable.

@@ -42,6 +42,13 @@ func (b *Bench) Event(format string, args ...any) { b.log.event(fmt.Sprintf(form
 // Note records what readers of the results must know, such as what could not be measured. Duplicate notes are dropped.
 func (b *Bench) Note(format string, args ...any) { b.log.note(fmt.Sprintf(format, args...)) }
 
+// Trial records the judgement of an injected fault.
+func (b *Bench) Trial(t result.Trial) {
+	b.log.mu.Lock()
+	defer b.log.mu.Unlock()
+	b.log.trials = append(b.log.trials, t)
+}
+
 // Progress reports how much of the step is done, from 0 to 1.
 func (b *Bench) Progress(part float64) { b.log.progress(part) }
 
@@ -59,6 +66,7 @@ type recorder struct {
 	index  map[string]int // index in series, by subject, metric and size
 	events []result.Event
 	notes  []string
+	trials []result.Trial
 }
 
 func newRecorder(began time.Time) *recorder {
@@ -118,5 +126,6 @@ func (r *recorder) into(run result.Run) *result.Run {
 	defer r.mu.Unlock()
 	run.Seconds = time.Since(run.Started).Seconds()
 	run.Series, run.Events, run.Notes = slices.Clone(r.series), slices.Clone(r.events), slices.Clone(r.notes)
+	run.Trials = slices.Clone(r.trials)
 	return &run
 }

@@ -111,6 +111,24 @@ func (p *parser) decode(n *yaml.Node, into any, what string) error {
 	return nil
 }
 
+// Set gives a field a value, in YAML, in all steps that have this field.
+func (s Study) Set(field, value string) error {
+	found := false
+	for _, p := range slices.Concat(s.Steps, s.Quick) {
+		if !slices.Contains(fieldNames(reflect.TypeOf(p.Step).Elem()), field) {
+			continue
+		}
+		found = true
+		if err := yaml.Unmarshal([]byte(field+": "+value), p.Step); err != nil {
+			return fmt.Errorf("%s of %s: %w", field, p.Kind, err)
+		}
+	}
+	if !found {
+		return fmt.Errorf("no step of %s has a field %q", s.Name, field)
+	}
+	return nil
+}
+
 // fieldNames returns the YAML names of a struct's exported fields.
 func fieldNames(t reflect.Type) []string {
 	var names []string

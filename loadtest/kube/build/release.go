@@ -52,6 +52,26 @@ func Earlier(ctx context.Context, commit string, today kubelet.Image, progress i
 	return r, goBuild(ctx, r.Source, program, "-X "+mainModule+"/cmd/api.release="+commit, "./cmd/fleetgate")
 }
 
+// EarlierProgram returns the path of fleetgate as of a commit, which it builds once. It needs no image.
+func EarlierProgram(ctx context.Context, commit string, progress io.Writer) (string, error) {
+	dir, unlock, err := lockedCache(ctx, filepath.Join("releases", commit))
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	for _, name := range []string{filepath.Join("root", ProgramInImage), "fleetgate"} {
+		if present(dir, name) {
+			return filepath.Join(dir, name), nil
+		}
+	}
+	_, _ = fmt.Fprintf(progress, "build: Fleetgate %s (once; about a minute)\n", commit)
+	source, program := filepath.Join(dir, "source"), filepath.Join(dir, "fleetgate")
+	if err := checkOut(ctx, commit, source); err != nil {
+		return "", err
+	}
+	return program, goBuild(ctx, source, program, "-X "+mainModule+"/cmd/api.release="+commit, "./cmd/fleetgate")
+}
+
 // checkOut writes the files of a commit to a directory.
 func checkOut(ctx context.Context, commit, dir string) error {
 	root, err := Root(ctx)

@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faults
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httputil"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
+	"github.com/fleetgate/fleetgate/loadtest/kube/controlplane"
+)
+
+// The ports of the API servers. The second one can be made to lag.
+const firstAPIPort, secondAPIPort = 6443, 6444
+
+const etcdAddress = "127.0.0.1:2379"
+
+// cluster is two API servers on one etcd, which all rigs share. Its host also has the rigs' backends and clients.
+type cluster struct {
+	host      *machine.Host
+	processes []*machine.Process
+	dir       string
+	token     string // of an administrator
+	authority []byte
+	client    *http.Client
+
+	second   chan struct{} // holds a value while a trial uses the second API server
+	lagging  atomic.Bool
+	etcdLink *http.Server
+}
+
+func (c *cluster) start(ctx context.Context, m *machine.Machine, p programs) (err error) {
+	c.token, c.second = rand.Text(), make(chan struct{}, 1)
+	if c.host, err = m.NewHost(); err != nil {
+		return err
+	}
+	if err := c.writeKeys(); err != nil {
+		return err
+	}
+	linked, err := c.linkEtcd()
+	if err != nil {
+		return err
+	}
+	err = errors.Join(
+		c.run("etcd", filepath.Join(p.kubernetes, "etcd"), "--data-dir="+filepath.Join(c.dir, "etcd"),
+			"--listen-client-urls=http://"+etcdAddress, "--advertise-client-urls=http://"+etcdAddress,
+			"--unsafe-no-fsync", "--log-level=error"),
+		c.runAPIServer(p, firstAPIPort, etcdAddress), c.runAPIServer(p, secondAPIPort, linked))
+	if err != nil {
+		return err
+	}
+	admin := &rest.Config{Host: "https://" + c.host.At(firstAPIPort), BearerToken: c.token, Dial: c.host.Dial, QPS: -1,
+		TLSClientConfig: rest.TLSClientConfig{CAData: c.authority}}
+	if c.client, err = rest.HTTPClientFor(admin); err != nil {
+		return err
+	}
+	if err := c.awaitReady(ctx, firstAPIPort); err != nil {
+		return err
+	}
+	if err := (&controlplane.ControlPlane{Admin: admin}).Install(ctx, p.crds); err != nil {
+		return err
+	}
+	return errors.Join(c.awaitReady(ctx, secondAPIPort), c.fillCaches(ctx, p.crds))
+}
+
+// fillCaches lists each custom resource at both API servers, which begin to cache one at its first use.
+func (c *cluster) fillCaches(ctx context.Context, crds []string) (err error) {
+	for _, file := range crds {
+		group, resource, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), ".yaml"), "_")
+		path := gatewayAPI + "/" + resource
+		if strings.Contains(policyAPI, group) {
+			path = policyAPI + "/" + resource
+		}
+		for _, port := range []uint16{firstAPIPort, secondAPIPort} {
+			err = errors.Join(err, poll(ctx, controlplane.ReadyTimeout, func() error {
+				return c.doAt(ctx, port, "GET", path+"?resourceVersion=0", "", nil)
+			}))
+		}
+	}
+	return err
+}
+
+func (c *cluster) writeKeys() error {
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
+		return err
+	}
+	ca, err := pki.NewAuthority(c.dir, "cluster")
+	if err != nil {
+		return err
+	}
+	if _, _, err := ca.Issue(c.dir, "server", []string{c.host.IP.String()}, nil, false, true); err != nil {
+		return err
+	}
+	if c.authority, err = os.ReadFile(ca.CertFile()); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(c.dir, "tokens.csv"), []byte(c.token+",admin,admin,system:masters\n"), 0o600)
+}
+
+func (c *cluster) run(name string, args ...string) error {
+	p := &machine.Process{Host: c.host, Args: args, Log: filepath.Join(c.dir, name+".log"), Env: []string{"GOGC=300"}}
+	c.processes = append(c.processes, p)
+	return p.Start()
+}
+
+func (c *cluster) runAPIServer(p programs, port int, etcd string) error {
+	cert, key := filepath.Join(c.dir, "server.crt"), filepath.Join(c.dir, "server.key")
+	return c.run(fmt.Sprint("apiserver-", port), filepath.Join(p.kubernetes, "kube-apiserver"),
+		"--etcd-servers=http://"+etcd, "--advertise-address="+c.host.IP.String(), fmt.Sprint("--secure-port=", port),
+		"--tls-cert-file="+cert, "--tls-private-key-file="+key,
+		"--token-auth-file="+filepath.Join(c.dir, "tokens.csv"), "--authorization-mode=RBAC",
+		"--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file="+cert,
+		"--service-account-signing-key-file="+key, "--service-cluster-ip-range=10.96.0.0/16",
+		"--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount", "--profiling=false")
+}
+
+func (c *cluster) awaitReady(ctx context.Context, port uint16) error {
+	return poll(ctx, controlplane.ReadyTimeout, func() error { return c.doAt(ctx, port, "GET", "/readyz", "", nil) })
+}
+
+// linkEtcd returns the address at which the second API server reaches etcd. While the cluster is lagging, the events of
+// watches wait there. Reads and writes still work, so that the server looks well while its caches grow old.
+func (c *cluster) linkEtcd() (string, error) {
+	l, port, err := c.host.Listen()
+	if err != nil {
+		return "", err
+	}
+	var grpc http.Protocols
+	grpc.SetUnencryptedHTTP2(true)
+	c.etcdLink = &http.Server{Protocols: &grpc, Handler: &httputil.ReverseProxy{
+		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", etcdAddress },
+		Transport: &http.Transport{Protocols: &grpc, DialContext: c.host.Dial}, ErrorLog: log.New(io.Discard, "", 0),
+		FlushInterval: -1,
+		ModifyResponse: func(r *http.Response) error {
+			if strings.HasSuffix(r.Request.URL.Path, "/Watch") {
+				r.Body = laggingBody{r.Body, c}
+			}
+			return nil
+		}}}
+	go func() { _ = c.etcdLink.Serve(l) }()
+	return c.host.At(port), nil
+}
+
+type laggingBody struct {
+	io.ReadCloser
+	c *cluster
+}
+
+func (b laggingBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	for b.c.lagging.Load() {
+		time.Sleep(tick)
+	}
+	return n, err
+}
+
+func (c *cluster) close() {
+	c.lagging.Store(false)
+	for _, p := range c.processes {
+		p.Kill()
+	}
+	if c.etcdLink != nil {
+		_ = c.etcdLink.Close()
+	}
+	if c.host != nil {
+		_ = c.host.Close()
+	}
+}
+
+// kubeconfig returns an administrator's kubeconfig for a port of the cluster's host.
+func (c *cluster) kubeconfig(port uint16) string {
+	authority, _ := json.Marshal(c.authority) // as base64
+	return fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: c,
+  contexts: [{name: c, context: {cluster: c, user: u}}], users: [{name: u, user: {token: %s}}],
+  clusters: [{name: c, cluster: {server: "https://%s", certificate-authority-data: %s}}]}
+`, c.token, c.host.At(port), authority)
+}
+
+// do sends a request to the first API server. The body of a PATCH is a JSON merge patch, and any other is YAML.
+func (c *cluster) do(ctx context.Context, method, path, body string, answer any) error {
+	return c.doAt(ctx, firstAPIPort, method, path, body, answer)
+}
+
+func (c *cluster) doAt(ctx context.Context, port uint16, method, path, body string, answer any) error {
+	req, err := http.NewRequestWithContext(ctx, method, "https://"+c.host.At(port)+path, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Content-Type", "application/yaml")
+	if method == http.MethodPatch {
+		req.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	return exchange(c.client, req, answer)
+}
+
+// exchange sends a request, and decodes the JSON of a successful response into answer, unless that is nil.
+func exchange(client *http.Client, req *http.Request, answer any) error {
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(resp.Body)
+	switch err = errors.Join(err, resp.Body.Close()); {
+	case err != nil:
+		return err
+	case resp.StatusCode >= http.StatusMultipleChoices:
+		return fmt.Errorf("%s %s: %s: %.400s", req.Method, req.URL.Path, resp.Status, bytes.TrimSpace(text))
+	case answer == nil:
+		return nil
+	}
+	return json.Unmarshal(text, answer)
+}
+
+// tick is the pause between two checks of a condition.
+const tick = 100 * time.Millisecond
+
+// poll calls check until it succeeds, and returns its last error if the limit passes or ctx is cancelled first. Slow
+// checks get longer pauses, so that waiting takes little of the processors.
+func poll(ctx context.Context, limit time.Duration, check func() error) error {
+	for deadline := time.Now().Add(limit); ; {
+		began := time.Now()
+		err := check()
+		if err == nil || began.After(deadline) || !pause(ctx, min(tick+3*time.Since(began), time.Second)) {
+			return err
+		}
+	}
+}
+
+// pause sleeps, and reports whether ctx is still active.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

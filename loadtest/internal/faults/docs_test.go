@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faults
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
+	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
+	"github.com/fleetgate/fleetgate/loadtest/result"
+)
+
+// TestDocsOfFaults generates the tables of the manual from all runs in loadtest/results/faults.
+func TestDocsOfFaults(t *testing.T) {
+	const page = "../../../deploy/docs/faults.md"
+	runs, err := result.ReadAll("../../results/faults")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var trials []result.Trial
+	for _, run := range runs {
+		trials = append(trials, run.Trials...)
+	}
+	readme.Generated(t, page, "runs", summary(trials)+"\n"+runsTable(runs)+failures(runs))
+	readme.Generated(t, page, "faults", faultsTable(trials))
+}
+
+func summary(trials []result.Trial) string {
+	kinds := map[string]bool{}
+	var faults, paired, passed, leaders, five, long, requests int
+	count := func(n *int, is bool) {
+		if is {
+			*n++
+		}
+	}
+	for _, t := range trials {
+		requests += t.Requests
+		for _, f := range t.Faults {
+			kinds[f.Kind] = true
+			faults++
+			count(&paired, len(t.Faults) == 2)
+			count(&passed, len(t.Failures) == 0)
+			count(&leaders, f.Leader)
+			count(&five, t.Replicas == 5)
+			count(&long, t.Lasted >= longFault.Seconds())
+		}
+	}
+	return fmt.Sprintf("**%d of %d faults have passed**, of %d kinds, with %d checked requests. Of all faults, "+
+		"%d came in pairs,\n%d hit the leader, %d hit a group of five replicas, and %d lasted a minute or more.\n",
+		passed, faults, len(kinds), requests, paired, leaders, five, long)
+}
+
+func runsTable(runs []*result.Run) string {
+	rows := [][]string{{"seed", "program", "date", "machine", "trials", "minutes"}}
+	for _, run := range runs {
+		program := ""
+		for _, note := range run.Notes {
+			if rest, ok := strings.CutPrefix(note, programNote); ok {
+				program, _, _ = strings.Cut(rest, " (")
+			}
+		}
+		trials := fmt.Sprint(len(run.Trials))
+		if run.Partial == "interrupted" || run.Partial == "unfinished" {
+			trials += ", then interrupted"
+		}
+		rows = append(rows, []string{fmt.Sprint(run.Seed), "`" + program + "`", run.Started.Format("2006-01-02"),
+			fmt.Sprintf("%d cores of an %s, load %.1f before", run.Machine.Cores, run.Machine.CPU, run.Machine.Load),
+			trials, fmt.Sprintf("%.0f", run.Seconds/60)})
+	}
+	return readme.Table(rows)
+}
+
+// failures lists the trials that have failed, each with the rule that it broke first.
+func failures(runs []*result.Run) string {
+	rows := [][]string{{"failed: seed", "trial", "faults", "what was broken"}}
+	for _, run := range runs {
+		for _, t := range run.Trials {
+			if len(t.Failures) > 0 {
+				rule, _, _ := strings.Cut(t.Failures[0], ":")
+				rows = append(rows, []string{fmt.Sprint(run.Seed), fmt.Sprint(t.Number), faultsOf(t), rule})
+			}
+		}
+	}
+	if len(rows) == 1 {
+		return ""
+	}
+	return "\n" + readme.Table(rows)
+}
+
+func faultsTable(trials []result.Trial) string {
+	rows := [][]string{{"kind", "fault", "passed", "requests see", "changes wait", "an operator must"}}
+	for _, k := range allKinds() {
+		var with, alone []result.Trial
+		passed := 0
+		for _, t := range trials {
+			if !slices.ContainsFunc(t.Faults, func(f result.Fault) bool { return f.Kind == k.name }) {
+				continue
+			}
+			if with = append(with, t); len(t.Faults) == 1 {
+				alone = append(alone, t)
+			}
+			if len(t.Failures) == 0 {
+				passed++
+			}
+		}
+		rows = append(rows, []string{"`" + k.name + "`", k.about, fmt.Sprintf("%d of %d", passed, len(with)),
+			cmp.Or(effects(k, judge.Lost, judge.Refused, judge.WentBack), "nothing"), waits(k, with, alone),
+			cmp.Or(k.operator, "do nothing")})
+	}
+	return readme.Table(rows)
+}
+
+func effects(k *kind, rules ...judge.Rule) string {
+	var texts []string
+	for _, x := range k.excuses {
+		if slices.Contains(rules, x.rule) {
+			texts = append(texts, x.effect)
+		}
+	}
+	return strings.Join(texts, "; ")
+}
+
+// waits returns the slowest change when a kind came alone, and the slowest of all if that is another.
+func waits(k *kind, with, alone []result.Trial) string {
+	slowest := func(trials []result.Trial) float64 {
+		return slices.MaxFunc(trials, func(a, b result.Trial) int { return cmp.Compare(a.Wait, b.Wait) }).Wait
+	}
+	var text string
+	switch {
+	case len(with) == 0:
+		return "not measured"
+	case len(alone) == 0:
+		text = fmt.Sprintf("%.1f s in a pair", slowest(with))
+	case slowest(with) > slowest(alone):
+		text = fmt.Sprintf("%.1f s (%.1f s in a pair)", slowest(alone), slowest(with))
+	default:
+		text = fmt.Sprintf("%.1f s", slowest(alone))
+	}
+	if excused := effects(k, judge.Late); excused != "" {
+		return excused + "; then " + text
+	}
+	return text
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faults
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
+	"github.com/fleetgate/fleetgate/loadtest/kube/build"
+	"github.com/fleetgate/fleetgate/loadtest/result"
+)
+
+// untimed has limits that only end a test which hangs.
+var untimed = limits{finding: 5 * time.Minute, request: 2 * time.Minute, heal: 5 * time.Minute}
+
+// TestSomeFaults runs a few trials of the study, one after another on the same rig.
+func TestSomeFaults(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts API servers, replicas and Envoys: run without -short")
+	}
+	var plans []plan
+	for _, names := range [][]string{{"disk-full"}, {"partition", "envoy-replaced"}, {"bit-page-count"}, {"power-cut"}} {
+		kinds, err := kindsNamed(names)
+		if err != nil {
+			t.Fatal(err)
+		}
+		plans = append(plans, plan{number: len(plans) + 1, kinds: kinds, replicas: 3, leader: len(plans) % 2})
+	}
+	program, err := build.Command(t.Context(), "fleetgate", t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	programs, err := findPrograms(t.Context(), program, "", plans)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := newSite(t.Context(), programs, untimed, 1)
+	if errors.Is(err, machine.ErrUnsupported) {
+		t.Skip("NO FAULT WAS INJECTED: ", err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	defer s.close()
+	judged := 0
+	s.run(t.Context(), plans, 1, func(trial result.Trial, logs string) {
+		describe(t.Output(), trial, logs)
+		if judged++; len(trial.Failures) > 0 || trial.Requests == 0 {
+			t.Fail()
+		}
+	})
+	if judged != len(plans) {
+		t.Errorf("%d of %d trials were judged", judged, len(plans))
+	}
+}
+
+func TestSchedules(t *testing.T) {
+	all := allKinds()
+	for seed := range uint64(50) {
+		plans := schedule(seed, all, 500)
+		drawn, faults, paired, long, five := map[string]bool{}, 0, 0, 0, 0
+		for _, p := range plans {
+			for _, k := range p.kinds {
+				drawn[k.name] = true
+			}
+			faults, paired = faults+len(p.kinds), paired+len(p.kinds)/2*2
+			long, five = long+int(p.lasts/longFault), five+p.replicas/5
+			if p.losesMajority() && p.any(func(k *kind) bool { return k.loses }) {
+				t.Errorf("seed %d: %s may need a person to recover the group", seed, p)
+			}
+		}
+		if len(drawn) != len(all) || faults < 500 || 3*paired < faults || long == 0 || five == 0 {
+			t.Errorf("seed %d: %d of %d kinds, %d faults, %d in pairs, %d long trials, %d with five replicas", seed,
+				len(drawn), len(all), faults, paired, long, five)
+		}
+		short := schedule(seed, all, 100)
+		same := func(a, b plan) bool { return a.String() == b.String() && a.leader == b.leader && a.gap == b.gap }
+		if !slices.EqualFunc(short, plans[:len(short)], same) {
+			t.Errorf("seed %d: a trial depends on the count, so it cannot be repeated", seed)
+		}
+	}
+}
+
+func TestUnknownKindListsTheKinds(t *testing.T) {
+	if _, err := kindsNamed([]string{"disk-ful"}); err == nil || !strings.Contains(err.Error(), "disk-full") {
+		t.Errorf("the error is %v", err)
+	}
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faults
+
+import (
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
+)
+
+var noAPIServer = excuse{judge.Late, (*rig).envoys, "until an API server is back"}
+
+// unread matches a finding about the victim and the member cluster.
+const unread = "VICTIM.*(cluster|API server)|(cluster|API server).*VICTIM"
+
+var apiKinds = []*kind{
+	{name: "api-cut", about: "the packets between a replica and the API server vanish", weight: 4, lasting: true,
+		named: unread, inject: func(f *fault) { f.cutFromAPIServers(f.victim) }},
+	{name: "api-cut-heir", about: "the same, and the owner of other shards stops", target: onGroup, weight: 3,
+		lasting: true, named: unread, inject: func(f *fault) { f.inherit(func() { f.cutFromAPIServers(f.victim) }) }},
+	{name: "api-cut-all", about: "no replica reaches an API server", target: onGroup, weight: 1, lasting: true,
+		named: "cluster|API server", excuses: []excuse{noAPIServer},
+		inject: func(f *fault) { f.cutFromAPIServers(f.replicas...) }},
+	{name: "api-server-switch", about: "a replica's connections move to another API server", weight: 2,
+		inject: (*fault).useSecondAPIServer},
+	{name: "api-server-lags", about: "a replica's API server answers, but its watches stand still", weight: 3,
+		lasting: true, named: unread, inject: (*fault).lag},
+	{name: "api-server-lags-heir", about: "the same, and the owner of other shards stops", target: onGroup, weight: 2,
+		lasting: true, named: unread, inject: func(f *fault) { f.inherit(f.lag) }},
+	{name: "api-server-lags-start", about: "a replica restarts, and reads from such an API server", weight: 2,
+		lasting: true, named: unread, inject: func(f *fault) {
+			f.lag()
+			f.change(judge.Settings...)
+			f.victim.Kill()
+			f.must(f.victim.Start())
+		}, weakens: true},
+}
+
+func (t *trial) cutFromAPIServers(replicas ...*replica) {
+	for _, p := range replicas {
+		t.drop(p.Host, t.cluster.host, t.apiServers.port)
+	}
+}
+
+// useSecondAPIServer waits until no other trial uses the second API server, and moves the victim there.
+func (f *fault) useSecondAPIServer() {
+	select {
+	case f.cluster.second <- struct{}{}:
+	case <-f.ctx.Done():
+		f.must(f.ctx.Err())
+	}
+	client, server := f.victim.Host.IP, f.cluster.host.At(secondAPIPort)
+	f.untilEnd(func() error {
+		f.apiServers.pin(client, "")
+		<-f.cluster.second
+		return nil
+	}, nil)
+	f.apiServers.pin(client, server)
+	f.confirm("the switch", func() error {
+		return expect(f.apiServers.connected(client, server), "%s has not connected", f.victim.name)
+	})
+}
+
+func (f *fault) lag() {
+	f.useSecondAPIServer()
+	pause(f.ctx, time.Second) // its watches resume
+	f.cluster.lagging.Store(true)
+	f.untilEnd(func() error { f.cluster.lagging.Store(false); return nil }, nil)
+	f.change(judge.Route)
+	// A read with resourceVersion 0 is answered from the cache that also feeds the watches.
+	var fresh, cached struct{ Metadata struct{ Generation int } }
+	path := f.tenants.path(gatewayAPI, 0, "httproutes/site")
+	f.must(f.cluster.do(f.ctx, "GET", path, "", &fresh))
+	f.must(f.cluster.doAt(f.ctx, secondAPIPort, "GET", path+"?resourceVersion=0", "", &cached))
+	f.must(expect(cached.Metadata.Generation < fresh.Metadata.Generation, "the second API server does not lag"))
+}
+
+// inherit makes the victim's view old, lets another replica commit changes, and stops that one. The third is drained,
+// so that the victim is offered the shards first; the drain ends a moment later.
+func (f *fault) inherit(blind func()) {
+	v, err := f.victim.view(f.ctx)
+	f.must(err)
+	others := f.others()
+	slices.SortStableFunc(others, func(a, b *replica) int { return tenantsOf(v, b) - tenantsOf(v, a) })
+	owner, third := others[0], others[1]
+	if tenantsOf(v, owner) == 0 {
+		f.drain(v, f.victim, third)
+	}
+	blind()
+	f.change(judge.Settings...)
+	pause(f.ctx, time.Second)
+	f.witness = third
+	f.keepDown(owner, syscall.SIGTERM)
+}
+
+// drain moves the shards of a replica to the others, and then lets it have shards again.
+func (f *fault) drain(v api.View, p, ask *replica) {
+	set := func(on bool) {
+		f.must(ask.call(f.ctx, "/v1/replicas/drain", api.DrainRequest{Replica: idOf(v, p), Drained: on}, nil))
+	}
+	set(true)
+	f.await("the drain", func() error {
+		now, err := ask.view(f.ctx)
+		return expect(err == nil && tenantsOf(now, p) == 0, "%s still has shards (%v)", p.name, err)
+	})
+	set(false)
+}
+
+// tenantsOf returns how many namespaces a replica compiles.
+func tenantsOf(v api.View, p *replica) (n int) {
+	for _, s := range v.ListShards() {
+		if s.Owner == idOf(v, p) {
+			n += len(s.Namespaces)
+		}
+	}
+	return n
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faults
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/seal"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
+)
+
+func operationKinds() []*kind {
+	const rotation, upgrade = "a rotation of the seal key", "an upgrade from the previous release"
+	all := []*kind{
+		during("rotation", rotation, (*fault).beginRotation, powerCut),
+		during("rotation", rotation, (*fault).beginRotation, partition),
+		{name: "backup-killed", about: "a replica is killed while it sends a backup", target: onGroup, weight: 1,
+			operator: "take the backup again; the earlier one is kept", inject: (*fault).interruptBackup},
+		{name: "restore", about: "all volumes are lost; `restore` is killed, and the power fails during the first start",
+			target: onGroup, weight: 1, excuses: []excuse{noMajority}, operator: "`fleetgate restore`, again if it was killed",
+			inject: (*fault).restore},
+	}
+	for _, k := range []*kind{killed, powerCut, wiped} {
+		k = during("upgrade", upgrade, (*fault).beginUpgrade, k)
+		k.previous = true
+		all = append(all, k)
+	}
+	return all
+}
+
+// during returns a kind that injects a fault in the middle of an operation, which is finished afterwards.
+func during(name, operation string, begin func(*fault) (finish func()), base *kind) *kind {
+	k := *base
+	k.name, k.about = name+"-"+base.name, "during "+operation+", "+base.about
+	k.target, k.weight = onGroup, 1
+	k.inject = func(f *fault) {
+		f.after = append(f.after, begin(f))
+		base.inject(f)
+	}
+	return &k
+}
+
+// beginRotation follows the manual for keys in files, until the leader is about to reseal the store.
+func (f *fault) beginRotation() (finish func()) {
+	old, err := os.ReadFile(f.keys.sealFile())
+	f.must(err)
+	next := append(bytes.TrimSpace(seal.Generate()), '\n')
+	key, err := seal.Parse(next)
+	f.must(err)
+	write := func(lines ...[]byte) { f.must(atomicfile.Write(f.keys.sealFile(), slices.Concat(lines...), 0o600)) }
+	write(old, next)
+	f.awaitSealKey(func(k api.Key) bool { return slices.Contains(k.Others, key.Fingerprint()) })
+	write(next, old)
+	pause(f.ctx, time.Duration(f.random.IntN(5000))*time.Millisecond) // replicas read the file every five seconds
+	return func() {
+		f.awaitSealKey(func(k api.Key) bool { return k.Fingerprint == key.Fingerprint() })
+		write(next)
+		f.awaitSealKey(func(k api.Key) bool { return len(k.Others) == 0 })
+	}
+}
+
+func (t *trial) awaitSealKey(shows func(api.Key) bool) {
+	t.await("the rotation", func() error {
+		var all []api.Key
+		err := t.others()[0].call(t.ctx, "/v1/keys", nil, &all)
+		return expect(slices.ContainsFunc(all, func(k api.Key) bool {
+			return k.Name == "seal" && shows(k) && len(k.WaitsFor) == 0
+		}), "the keys are %+v (%v)", all, err)
+	})
+}
+
+// beginUpgrade gives the new release to the victim, and perhaps to one more replica.
+func (f *fault) beginUpgrade() (finish func()) {
+	f.program = f.programs.fleetgate
+	order := slices.Concat([]*replica{f.victim}, f.others(), []*replica{f.edge})
+	first := 1 + f.random.IntN(2)
+	f.upgrade(order[:first]...)
+	if f.leads {
+		f.await("a leader", func() error { return f.lead(f.ctx, f.victim) })
+	}
+	return func() {
+		f.upgrade(order[first:]...)
+		for _, e := range f.envoys() {
+			f.replaceEnvoy(e)
+		}
+		_, err := f.fleetgate(f.ctx, f.victim, "upgrade", "finish", "--server", adminAddress, "--yes", "--timeout", "50s")
+		f.fail(judge.NotHealed, "the upgrade", err)
+	}
+}
+
+func (t *trial) upgrade(replicas ...*replica) {
+	for _, p := range replicas {
+		t.stop(p, syscall.SIGTERM)
+		t.must(expect(p.Args[0] == t.programs.previous, "%s did not run the previous release", p.name))
+		p.Args[0] = t.program
+		t.must(p.Start())
+		t.awaitReady(p)
+	}
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package machine
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/fleetgate/fleetgate/loadtest/kube/link"
+)
+
+// routerAddress is the default gateway of all hosts. No route leads beyond the router.
+var routerAddress = netip.MustParseAddr("10.0.0.1")
+
+func (m *Machine) startRouter() (err error) {
+	if m.router, err = link.New(); err != nil {
+		return err
+	}
+	err = m.router.Do(func() error {
+		return errors.Join(link.AddAddress(routerAddress), link.Sysctl("net.ipv4.ip_forward", "1"))
+	})
+	if err != nil {
+		return err
+	}
+	trial, err := m.Filter(Reset, Flow{From: routerAddress, To: routerAddress})
+	if err != nil {
+		return err
+	}
+	return trial.Remove()
+}
+
+// Host is a network namespace with one address.
+type Host struct {
+	IP netip.Addr
+
+	m       *Machine
+	network *link.Namespace
+	veth    string
+}
+
+// NewHost returns a host with a new address.
+func (m *Machine) NewHost() (*Host, error) {
+	network, err := link.New()
+	if err != nil {
+		return nil, err
+	}
+	n := m.serial.Add(1)
+	h := &Host{IP: netip.AddrFrom4([4]byte{10, byte(1 + n/200/200), byte(n / 200 % 200), byte(1 + n%200)}), m: m,
+		network: network, veth: fmt.Sprint("host", n)}
+	return h, m.router.Do(func() error { return link.Connect(network, h.veth, h.IP, routerAddress) })
+}
+
+// Close disconnects the host.
+func (h *Host) Close() error {
+	return errors.Join(h.m.router.Do(func() error { return link.Remove(h.veth) }), h.network.Close())
+}
+
+// At returns the host's address with a port.
+func (h *Host) At(port uint16) string { return netip.AddrPortFrom(h.IP, port).String() }
+
+// Dial opens a connection from the host to an IP address and port.
+func (h *Host) Dial(ctx context.Context, network, address string) (c net.Conn, err error) {
+	err = h.network.Do(func() error {
+		c, err = (&net.Dialer{KeepAlive: -1}).DialContext(ctx, network, address)
+		return err
+	})
+	return c, err
+}
+
+// Listen listens on a free TCP port of all the host's addresses.
+func (h *Host) Listen() (l net.Listener, port uint16, err error) {
+	err = h.network.Do(func() error {
+		l, err = (&net.ListenConfig{KeepAlive: -1}).Listen(context.Background(), "tcp4", ":0")
+		return err
+	})
+	if err != nil {
+		return nil, 0, err
+	}
+	return l, l.Addr().(*net.TCPAddr).AddrPort().Port(), nil
+}
+
+// Flow selects the packets from one address to another.
+type Flow struct {
+	From, To netip.Addr
+	Port     uint16 // destination port, 0 = any
+	Reply    bool   // Port is the source port
+}
+
+// Both returns the flows in both directions of the connections from one host to a port of another.
+func Both(from, to *Host, port uint16) []Flow {
+	return []Flow{{From: from.IP, To: to.IP, Port: port}, {From: to.IP, To: from.IP, Port: port, Reply: true}}
+}
+
+// Treatment is what the router does with the packets of a flow.
+type Treatment []expr.Any
+
+var (
+	// Drop discards all packets.
+	Drop = Treatment{&expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop}}
+	// Reset answers each packet with a TCP reset.
+	Reset = Treatment{&expr.Counter{}, &expr.Reject{Type: unix.NFT_REJECT_TCP_RST}}
+)
+
+// Lose discards a share of the packets at random.
+func Lose(percent int) Treatment {
+	return append(Treatment{&expr.Meta{Key: expr.MetaKeyPRANDOM, Register: 1},
+		&expr.Cmp{Op: expr.CmpOpLt, Register: 1, Data: []byte{byte(percent * 256 / 100)}}}, Drop...)
+}
+
+// Filter is a set of rules in the router.
+type Filter struct {
+	m       *Machine
+	chain   *nftables.Chain
+	removed bool
+}
+
+func (m *Machine) nftables() *nftables.Conn {
+	return &nftables.Conn{NetNS: int(m.router.File().Fd())}
+}
+
+// Filter treats the packets of flows until Remove.
+func (m *Machine) Filter(how Treatment, flows ...Flow) (*Filter, error) {
+	c := m.nftables()
+	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyIPv4, Name: m.name("fault")})
+	chain := c.AddChain(&nftables.Chain{Name: "forward", Table: table, Type: nftables.ChainTypeFilter,
+		Hooknum: nftables.ChainHookForward, Priority: nftables.ChainPriorityFilter})
+	for _, f := range flows {
+		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: append(f.match(), how...)})
+	}
+	if err := c.Flush(); err != nil {
+		return nil, fmt.Errorf("adding a filter: %w", err)
+	}
+	return &Filter{m: m, chain: chain}, nil
+}
+
+func (f Flow) match() []expr.Any {
+	equal := func(base expr.PayloadBase, offset uint32, want []byte) []expr.Any {
+		return []expr.Any{&expr.Payload{DestRegister: 1, Base: base, Offset: offset, Len: uint32(len(want))},
+			&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: want}}
+	}
+	const source, destination = 12, 16 // offsets in the IP header
+	all := append(equal(expr.PayloadBaseNetworkHeader, source, f.From.AsSlice()),
+		equal(expr.PayloadBaseNetworkHeader, destination, f.To.AsSlice())...)
+	if f.Port == 0 {
+		return all
+	}
+	offset := uint32(2)
+	if f.Reply {
+		offset = 0
+	}
+	return append(all, equal(expr.PayloadBaseTransportHeader, offset, binary.BigEndian.AppendUint16(nil, f.Port))...)
+}
+
+// Packets returns how many packets the filter has discarded or answered.
+func (f *Filter) Packets() (n uint64, err error) {
+	rules, err := f.m.nftables().GetRules(f.chain.Table, f.chain)
+	for _, r := range rules {
+		for _, e := range r.Exprs {
+			if c, ok := e.(*expr.Counter); ok {
+				n += c.Packets
+			}
+		}
+	}
+	return n, err
+}
+
+// Remove lets the packets pass again. A second call does nothing.
+func (f *Filter) Remove() error {
+	if f.removed {
+		return nil
+	}
+	f.removed = true
+	c := f.m.nftables()
+	c.DelTable(f.chain.Table)
+	return c.Flush()
+}
+
+// CheckSilent returns an error unless an attempt to connect from the host to an address gets no answer at all.
+func (h *Host) CheckSilent(address string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+	defer cancel()
+	c, err := h.Dial(ctx, "tcp", address)
+	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+		return nil
+	}
+	if err == nil {
+		_ = c.Close()
+	}
+	return fmt.Errorf("%s still answers %s (%v)", address, h.IP, err)
+}

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faults
+
+import (
+	"context"
+	"crypto/sha1"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
+	"github.com/fleetgate/fleetgate/loadtest/load"
+)
+
+const (
+	tenantCount = 3
+	// users is how many passwords a tenant's Secret has beside the keeper's. Each of its versions drops the first.
+	users    = 40
+	password = "open sesame"
+	// changeEvery is the pause between two of the steady changes.
+	changeEvery = time.Second
+
+	gatewayAPI = "/apis/gateway.networking.k8s.io/v1"
+	policyAPI  = "/apis/fleetgate.io/v1alpha1"
+	sliceAPI   = "/apis/discovery.k8s.io/v1"
+	coreAPI    = "/api/v1"
+)
+
+// tenants writes the objects of one rig. Each tenant has a namespace with the routes site, door and vault on one host.
+// The first also has the Gateway.
+type tenants struct {
+	cluster    *cluster
+	judge      *judge.Judge
+	class      string // the name of the GatewayClass
+	namespaces []string
+	issuer     *load.Issuer
+	backends   []*http.Server
+	ports      []uint16 // of the backends
+
+	writing [tenantCount]sync.Mutex // so that versions are written in their order
+}
+
+// spreadNamespaces returns names whose hashes are evenly spread, so that they can belong to different shards.
+func spreadNamespaces(prefix string) (names []string) {
+	const part = math.MaxUint64 / (2 * tenantCount)
+	for n := 0; len(names) < tenantCount; n++ {
+		if name := fmt.Sprintf("%s-%d-tenant", prefix, n); store.Hash(name)/part == uint64(2*len(names)) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (t *tenants) controller() string { return "fleetgate.io/" + t.class }
+
+func hostOf(tenant int) string { return fmt.Sprintf("t%d.faults.test", tenant) }
+
+func (t *tenants) path(api string, tenant int, resource string) string {
+	return api + "/namespaces/" + t.namespaces[tenant] + "/" + resource
+}
+
+// create starts the backends, and writes version 1 of everything.
+func (t *tenants) create(ctx context.Context) (err error) {
+	for n := range judge.Backends {
+		l, port, err := t.cluster.host.Listen()
+		if err != nil {
+			return err
+		}
+		s := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = fmt.Fprint(w, n)
+		})}
+		t.backends, t.ports = append(t.backends, s), append(t.ports, port)
+		go func() { _ = s.Serve(l) }()
+	}
+	var all errgroup.Group
+	for tenant := range tenantCount {
+		all.Go(func() error { return t.post(ctx, t.objects(tenant)) })
+	}
+	if err := all.Wait(); err != nil {
+		return err
+	}
+	return t.createGateway(ctx)
+}
+
+// object is the path of a collection, and a manifest.
+type object [2]string
+
+func (t *tenants) post(ctx context.Context, objects []object) error {
+	for _, o := range objects {
+		if err := t.cluster.do(ctx, "POST", o[0], o[1], nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *tenants) createGateway(ctx context.Context) (err error) {
+	if t.issuer, err = load.NewIssuer(); err != nil {
+		return err
+	}
+	c, err := t.issuer.Issue("*.faults.test")
+	if err != nil {
+		return err
+	}
+	return t.post(ctx, []object{
+		{t.path(coreAPI, 0, "secrets"), fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: tls},
+  type: kubernetes.io/tls, stringData: {tls.crt: %q, tls.key: %q}}`, c.PEM, c.Key)},
+		{gatewayAPI + "/gatewayclasses", fmt.Sprintf(`{apiVersion: gateway.networking.k8s.io/v1, kind: GatewayClass,
+  metadata: {name: %s}, spec: {controllerName: %s}}`, t.class, t.controller())},
+		{t.path(gatewayAPI, 0, "gateways"), fmt.Sprintf(`{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway,
+  metadata: {name: web}, spec: {gatewayClassName: %s, listeners: [
+    {name: http, protocol: HTTP, port: %d, allowedRoutes: {namespaces: {from: All}}},
+    {name: https, protocol: HTTPS, port: %d, allowedRoutes: {namespaces: {from: All}},
+      tls: {certificateRefs: [{name: tls}]}}]}}`, t.class, httpPort, httpsPort)},
+	})
+}
+
+func (t *tenants) objects(tenant int) []object {
+	all := []object{
+		{coreAPI + "/namespaces", fmt.Sprintf(`{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`,
+			t.namespaces[tenant])},
+		{t.path(coreAPI, tenant, "services"), `{apiVersion: v1, kind: Service, metadata: {name: app},
+  spec: {clusterIP: None, ports: [{name: http, port: 80}]}}`},
+		{t.path(sliceAPI, tenant, "endpointslices"), fmt.Sprintf(`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
+  metadata: {name: app, labels: {kubernetes.io/service-name: app}}, addressType: IPv4,
+  endpoints: [{addresses: [%s]}], ports: %s}`, t.cluster.host.IP, t.slicePorts(1))},
+		{t.path(coreAPI, tenant, "secrets"), fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: users},
+  stringData: {auth: %q}}`, htpasswd(1))},
+		t.policy(tenant, "vault", "vault"),
+	}
+	if judge.Closed(tenant, 1) {
+		all = append(all, t.policy(tenant, judge.DoorPolicy(1), "door"))
+	}
+	for _, route := range []string{"site", "door", "vault"} {
+		all = append(all, object{t.path(gatewayAPI, tenant, "httproutes"), fmt.Sprintf(
+			`{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: %s},
+  spec: {parentRefs: [{namespace: %s, name: web}], hostnames: [%s], rules: %s}}`,
+			route, t.namespaces[0], hostOf(tenant), rules(tenant, route, 1))})
+	}
+	return all
+}
+
+func pathOf(route string) string { return "/" + strings.TrimPrefix(route, "site") }
+
+func rules(tenant int, route string, version int) string {
+	return fmt.Sprintf(`[{"matches": [{"path": {"value": %q}}], "backendRefs": [{"name": "app", "port": 80}],
+  "filters": [{"type": "ResponseHeaderModifier", "responseHeaderModifier": {"set": [
+    {"name": "x-route", "value": "%d %s"}, {"name": "x-version", "value": "%d"}]}}]}]`,
+		pathOf(route), tenant, route, version)
+}
+
+func (t *tenants) slicePorts(version int) string {
+	return fmt.Sprintf(`[{"name": "http", "port": %d}]`, t.ports[version%judge.Backends])
+}
+
+func (t *tenants) policy(tenant int, name, route string) object {
+	return object{t.path(policyAPI, tenant, "accesspolicies"), fmt.Sprintf(`{apiVersion: fleetgate.io/v1alpha1,
+  kind: AccessPolicy, metadata: {name: %s}, spec: {authentication: {basic: {secretRef: {name: users}}},
+    targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: %s}]}}`, name, route)}
+}
+
+func userName(n int) string { return fmt.Sprint("user", n) }
+
+// htpasswd uses the cheapest hash, since the passwords protect nothing.
+func htpasswd(version int) string {
+	sum := sha1.Sum([]byte(password))
+	hash := ":{SHA}" + base64.StdEncoding.EncodeToString(sum[:]) + "\n"
+	text := "keeper" + hash
+	for n := range users {
+		text += userName(version+n) + hash
+	}
+	return text
+}
+
+// change writes the next version of a fact, if the judge could tell it from the earlier ones.
+func (t *tenants) change(ctx context.Context, f judge.Fact) error {
+	t.writing[f.Tenant].Lock()
+	defer t.writing[f.Tenant].Unlock()
+	version, ok := t.judge.Begin(f)
+	if !ok {
+		return nil
+	}
+	if err := t.write(ctx, f, version); err != nil {
+		return fmt.Errorf("changing %s: %w", f, err)
+	}
+	t.judge.Written(f, version, time.Now())
+	return nil
+}
+
+func (t *tenants) write(ctx context.Context, f judge.Fact, version int) error {
+	patch := func(api, name, body string) error {
+		return t.cluster.do(ctx, "PATCH", t.path(api, f.Tenant, name), body, nil)
+	}
+	switch {
+	case f.Setting == judge.Route:
+		return patch(gatewayAPI, "httproutes/site", `{"spec": {"rules": `+rules(f.Tenant, "site", version)+`}}`)
+	case f.Setting == judge.Endpoint:
+		return patch(sliceAPI, "endpointslices/app", `{"ports": `+t.slicePorts(version)+`}`)
+	case f.Setting == judge.Passwords:
+		auth, _ := json.Marshal([]byte(htpasswd(version))) // as base64
+		return patch(coreAPI, "secrets/users", fmt.Sprintf(`{"data": {"auth": %s}}`, auth))
+	case judge.Closed(f.Tenant, version):
+		return t.post(ctx, []object{t.policy(f.Tenant, judge.DoorPolicy(version), "door")})
+	}
+	return t.cluster.do(ctx, "DELETE", t.path(policyAPI, f.Tenant, "accesspolicies/"+judge.DoorPolicy(version-1)), "", nil)
+}
+
+// changeAll changes some settings of every tenant.
+func (t *tenants) changeAll(ctx context.Context, settings ...judge.Setting) (err error) {
+	for _, s := range settings {
+		for tenant := range tenantCount {
+			err = errors.Join(err, t.change(ctx, judge.Fact{Tenant: tenant, Setting: s}))
+		}
+	}
+	return err
+}
+
+// changeSteadily changes a route or an endpoint at a steady rate, until ctx is cancelled or a write fails.
+func (t *tenants) changeSteadily(ctx context.Context, random *rand.Rand) error {
+	for pause(ctx, changeEvery) {
+		f := judge.Fact{Tenant: random.IntN(tenantCount), Setting: judge.Settings[random.IntN(2)]}
+		if err := t.change(ctx, f); err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// remove stops the backends, and deletes what a later rig that reads all namespaces would report.
+func (t *tenants) remove(ctx context.Context) {
+	for _, s := range t.backends {
+		_ = s.Close()
+	}
+	for tenant := range t.namespaces {
+		for _, o := range []object{{policyAPI, "accesspolicies"}, {gatewayAPI, "httproutes"}, {gatewayAPI, "gateways"}} {
+			_ = t.cluster.do(ctx, "DELETE", t.path(o[0], tenant, o[1]), "", nil)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package faults
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
+)
+
+// The Gateway's ports. Tenants with odd numbers are asked over TLS.
+const httpPort, httpsPort = 8080, 8443
+
+// Each Envoy gets probesPerStep of all probes in turn at every step, and those that a change is waiting for.
+const probeStep, probesPerStep = 300 * time.Millisecond, 2
+
+// prober sends the requests to one Envoy.
+type prober struct {
+	envoy  string
+	judge  *judge.Judge
+	client *http.Client
+	mu     sync.Mutex // the judge needs one request at a time
+}
+
+func (r *rig) newProber(e *envoy) *prober {
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		_, port, _ := net.SplitHostPort(address)
+		ctx, cancel := context.WithTimeout(ctx, r.limits.request)
+		defer cancel()
+		return r.cluster.host.Dial(ctx, network, net.JoinHostPort(e.Host.IP.String(), port))
+	}
+	return &prober{envoy: e.name, judge: r.judge, client: &http.Client{Timeout: r.limits.request,
+		Transport: &http.Transport{DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: r.tenants.issuer.Roots}}}}
+}
+
+// run sends requests until ctx is cancelled.
+func (p *prober) run(ctx context.Context) {
+	defer p.client.CloseIdleConnections()
+	for n := 0; pause(ctx, probeStep); {
+		for tenant := range tenantCount {
+			for _, probe := range p.judge.Pending(p.envoy, tenant) {
+				p.send(ctx, tenant, probe)
+			}
+		}
+		for range probesPerStep {
+			p.send(ctx, n%tenantCount, judge.Probes[n/tenantCount%len(judge.Probes)])
+			if n++; n%(tenantCount*len(judge.Probes)) == 0 {
+				p.client.CloseIdleConnections() // a listener that is gone keeps its connections for a while
+			}
+		}
+	}
+}
+
+// sweep sends all probes at once, and returns an error as soon as one is lost.
+func (p *prober) sweep(ctx context.Context) error {
+	for _, probe := range judge.Probes {
+		for tenant := range tenantCount {
+			if !p.send(ctx, tenant, probe) {
+				return fmt.Errorf("Envoy %s does not serve", p.envoy)
+			}
+		}
+	}
+	return nil
+}
+
+func (p *prober) send(ctx context.Context, tenant int, probe judge.Probe) (served bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	q := p.judge.Request(p.envoy, tenant, probe)
+	a := judge.Answer{Sent: time.Now(), Backend: -1}
+	a.Err = p.ask(ctx, q, &a)
+	return ctx.Err() == nil && p.judge.Answered(p.envoy, q, a)
+}
+
+func (p *prober) ask(ctx context.Context, q judge.Request, a *judge.Answer) error {
+	url := fmt.Sprintf("http://%s:%d", hostOf(q.Tenant), httpPort)
+	if q.Tenant%2 == 1 {
+		url = fmt.Sprintf("https://%s:%d", hostOf(q.Tenant), httpsPort)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+pathOf(q.Probe.Route()), nil)
+	if err != nil {
+		return err
+	}
+	switch q.Probe {
+	case judge.Keeper:
+		req.SetBasicAuth("keeper", password)
+	case judge.Revoked, judge.Candidate:
+		req.SetBasicAuth(userName(q.User), password)
+	}
+	resp, err := p.client.Do(req)
+	if err != nil {
+		return err
+	}
+	body, err := io.ReadAll(resp.Body)
+	a.Status = resp.StatusCode
+	_, _ = fmt.Sscan(resp.Header.Get("x-route"), &a.Tenant, &a.Route) // the judge notices what is missing
+	_, _ = fmt.Sscan(string(body), &a.Backend)
+	a.Version, _ = strconv.Atoi(resp.Header.Get("x-version"))
+	return errors.Join(err, resp.Body.Close())
+}
