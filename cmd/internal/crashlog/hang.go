@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -80,7 +81,7 @@ const longestSocket = len(syscall.RawSockaddrUnix{}.Path) - 1
 
 // answers reports whether the admin interface answers, whether or not Envoy is ready.
 func answers(ctx context.Context, admin http.RoundTripper) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodHead, "http://envoy/ready", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://envoy/ready", nil)
 	if err != nil {
 		return false
 	}
@@ -88,6 +89,7 @@ func answers(ctx context.Context, admin http.RoundTripper) bool {
 	if err != nil {
 		return false
 	}
+	_, _ = io.Copy(io.Discard, resp.Body) // so that the connection is used again
 	_ = resp.Body.Close()
 	return true
 }
