@@ -104,6 +104,7 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 	}
 	source.Only(serving.EndpointKinds...)
 	endpoints := serving.NewOwnEndpoints(c.Name, r.pipe)
+	endpoints.Hears = source.Connected
 	c.DeliverTo(endpoints.Observe)
 	run("following the group", r.follower.Run)
 	run("checking the store", r.db.Watch) // the next start replaces what is damaged

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/shard"
@@ -19,8 +20,13 @@ var EndpointKinds = []string{"Service", "EndpointSlice", "XBackend"}
 
 // OwnEndpoints keeps the endpoints of an edge replica's cluster up to date, whether or not the group can be reached. It
 // compiles the endpoints that the store contains from the current objects of the cluster, and serves the result instead
-// of the stored version, in the same way as uncommitted endpoints (ahead.go).
+// of the stored version, in the same way as uncommitted endpoints (ahead.go). While its own watches deliver nothing,
+// it serves the endpoints that the group has sent since they last did.
 type OwnEndpoints struct {
+	// Hears reports whether the changes of the cluster reach this replica; nil = they always do. It must be set before
+	// Run.
+	Hears func() bool
+
 	cluster string
 	db      *store.Store
 	pipe    *Pipeline
@@ -30,12 +36,14 @@ type OwnEndpoints struct {
 	synced   bool                // the cluster was read completely: before that, unknown is not absent
 	compared bool                // all endpoints of the store were compared with it
 	served   map[record.Key]bool // endpoints that differ from those of the store, or did
+	disputed map[record.Key]bool // the group has sent other endpoints after the last change that this replica saw
 	seq      uint64
 }
 
 // NewOwnEndpoints returns the OwnEndpoints of the edge replica that has this pipeline.
 func NewOwnEndpoints(cluster string, pipe *Pipeline) *OwnEndpoints {
 	o := &OwnEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, served: map[record.Key]bool{},
+		disputed: map[record.Key]bool{},
 		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true,
 			Owns: func(string) bool { return true }})}
 	pipe.confirming.own.Store(o)
@@ -57,6 +65,9 @@ func (o *OwnEndpoints) Observe(events []event.Event, synced bool) {
 	if synced && !o.synced {
 		o.synced, changed = true, slices.Collect(maps.Keys(o.compiler.Records()))
 	}
+	for _, k := range changed {
+		delete(o.disputed, k)
+	}
 	o.serve(changed)
 }
 
@@ -72,10 +83,14 @@ func keysOf(out translate.Output) (keys []record.Key) {
 func (o *OwnEndpoints) Run(ctx context.Context) error {
 	events, cancel := o.db.Subscribe()
 	defer cancel()
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-tick.C:
+			o.yield()
 		case <-o.pipe.rebuilt: // also at the start
 			if err := o.readAll(); err != nil {
 				return err
@@ -122,7 +137,24 @@ func (o *OwnEndpoints) follow(changes []store.Change) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.compiler.UpdateReferenced(needed)
+	for k, exists := range needed {
+		if delete(o.disputed, k); exists && o.synced && o.compared {
+			o.disputed[k] = true
+		}
+	}
 	o.serve(slices.Collect(maps.Keys(needed)))
+}
+
+func (o *OwnEndpoints) isDeaf() bool { return o.Hears != nil && !o.Hears() }
+
+// yield serves the group's version of the disputed endpoints, if this replica may have missed changes.
+func (o *OwnEndpoints) yield() {
+	if !o.isDeaf() {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.serve(slices.Collect(maps.Keys(o.disputed)))
 }
 
 // serve serves the compiled endpoints among the records keys, if they differ from the store. The caller holds mu.
@@ -131,6 +163,7 @@ func (o *OwnEndpoints) serve(keys []record.Key) {
 		return
 	}
 	var out []shard.EndpointUpdate
+	deaf := o.isDeaf()
 	for _, k := range keys {
 		put, ok := o.compiler.Record(k)
 		if k.Kind != record.KindEndpoints || !ok {
@@ -141,8 +174,13 @@ func (o *OwnEndpoints) serve(keys []record.Key) {
 			delete(o.served, k)
 			continue
 		}
-		if !o.served[k] && record.Equal(stored.Cur.Payload, put.Payload) {
-			continue
+		if deaf && o.disputed[k] {
+			put.Payload = stored.Cur.Payload
+		}
+		if record.Equal(stored.Cur.Payload, put.Payload) {
+			if delete(o.disputed, k); !o.served[k] {
+				continue
+			}
 		}
 		o.served[k] = true
 		o.seq++

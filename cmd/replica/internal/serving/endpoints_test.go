@@ -31,6 +31,7 @@ func backendAt(t *testing.T, address string) (out []event.Event) {
 
 // TestEdgeReplicaKnowsItsPodsBest: an edge replica serves the current endpoints of its own cluster, whatever the group
 // sends. Until it has read the cluster, and for Services that it does not know, it serves the group's endpoints.
+// So it does while its watches are silent.
 func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	p := newPipeline(t, c)
@@ -75,4 +76,21 @@ func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 		t.Fatal(err)
 	}
 	serves("the store was replaced", "10.0.0.4")
+
+	hears := true
+	o.Hears = func() bool { return hears }
+	o.Observe(backendAt(t, "10.0.0.5"), true)
+	hears = false
+	o.yield()
+	serves("its watches are silent, and the group has nothing new", "10.0.0.5")
+	hears = true
+	group("10.0.0.6")
+	hears = false
+	o.yield()
+	serves("the group had a change before the silence was noticed", "10.0.0.6")
+	group("10.0.0.7")
+	serves("the group has a change during the silence", "10.0.0.7")
+	hears = true
+	o.Observe(backendAt(t, "10.0.0.8"), true)
+	serves("its watches work again", "10.0.0.8")
 }
