@@ -277,7 +277,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 		l.version, l.changed = version, l.Now()
 	}
 	v.MayMove, v.Rested = len(absent) == 0, l.Now().Sub(l.changed) >= restTime
-	l.handOver(ctx, live, v)
+	defer l.handOver(ctx, live, v) // after the plan: the next leader would wait again before it moves any shard
 	for _, clusters := range v.Unread {
 		for c := range clusters { // the leader may not know the weights of clusters that others can compile
 			if v.Weights[c] == nil {

@@ -6,15 +6,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
+
+	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
 // A watch whose packets are dropped, or whose API server has lost touch with etcd, looks like that of a quiet cluster.
-// So a Source keeps starting a watch of one Namespace, which takes the same way and must deliver that object at once.
+// So a Source keeps starting a watch of one object, which takes the same way and must deliver it at once.
 //
 // The watch of a single kind can stand still too, for example with the API server's cache of that kind. So the Source
 // also proves that it is current for one kind after the other, which restarts such a watch.
@@ -72,15 +75,15 @@ func (r *runner) audit(ctx context.Context) {
 func (r *runner) probeOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	name := metav1.NamespaceSystem
-	if readable := r.scope.Load().Namespaces; len(readable) > 0 {
-		name = readable[0]
+	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem} // in every scope
+	if slices.Contains(r.only, "Service") {                                                // an edge replica may not watch Namespaces
+		f = &follower{kind: kindOf("Service"), version: "v1",
+			only: &member.Ref{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}}
 	}
-	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: name}
 	// A streamed list begins only when the API server's cache has caught up with etcd.
 	err := r.api.firstEvent(ctx, f, metav1.ListOptions{SendInitialEvents: new(true), AllowWatchBookmarks: true,
 		ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan})
-	if err != nil && !apierrors.IsTimeout(err) && name == metav1.NamespaceSystem { // the server cannot stream lists
+	if err != nil && !apierrors.IsTimeout(err) { // the server cannot stream lists
 		err = r.api.firstEvent(ctx, f, metav1.ListOptions{})
 	}
 	if err != nil && (ctx.Err() != nil || apierrors.IsTimeout(err)) {
