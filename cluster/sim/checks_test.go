@@ -67,6 +67,13 @@ func newEra(n int) *era {
 		members: map[string]store.Cluster{}, leaders: map[uint64]string{}, votes: map[vote]string{}}
 }
 
+// newest returns the index of the newest entry that any replica has applied.
+func (e *era) newest() uint64 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.last
+}
+
 // applied checks a batch: at the same index, any two replicas must apply the same entry, return the same result, and
 // have the same state afterwards.
 func (e *era) applied(m *machine, before uint64, entries []store.Entry, results []store.Result) {

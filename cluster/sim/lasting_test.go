@@ -78,6 +78,7 @@ func playLasting(ctx context.Context, w *world, c certificates) {
 	f, stop := newFleets(w, c)
 	defer stop()
 	l := &lasting{fleets: f}
+	f.identifies = w.seed%2 == 1
 	w.run(ctx)
 	w.rest(ctx, f.unrest)
 	during, end := context.WithTimeout(ctx, lastingTime)
@@ -102,10 +103,13 @@ func playLasting(ctx context.Context, w *world, c certificates) {
 func (l *lasting) disturb(ctx context.Context) *replica {
 	r := l.world.rand
 	begin := func(o outage, a *replica) *replica {
-		sleep(ctx, time.Second+upTo(r, 5*time.Second))
+		sleep(ctx, time.Second+upTo(r, 3*time.Second))
 		l.journal.note("%s %s %s (leader: %t)", time.Now().Format("04:05.000"), o.name, a.pod, a == l.leading())
 		l.disturbed.Store(new(time.Now()))
 		o.begin(l.fleets, a)
+		for _, ns := range namespaces { // so that every shard has a change that the replica misses
+			l.cluster.putRoute(ns, r)
+		}
 		return a
 	}
 	first := int(l.seed % uint64(lastingSeeds))

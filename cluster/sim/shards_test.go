@@ -36,6 +36,8 @@ type shards struct {
 	// sendEndpoints, if set, receives the endpoints that run ahead of the log.
 	sendEndpoints func(*process, []shard.EndpointUpdate)
 	timeline      timeline
+	// identifies makes changes wait until their replica has applied the log, as those of a directory do.
+	identifies bool
 
 	mu     sync.Mutex
 	ledger *ledger
@@ -139,7 +141,12 @@ func (s *shards) join(p *process) (leave func()) {
 	})
 	r := rand.New(rand.NewPCG(s.seed, uint64(1000+p.r.rand.IntN(1000))))
 	work.Go(func() {
-		view.follow(ctx, r, func(events []event.Event, synced bool) { n.manager.Observe(cluster, events, synced) })
+		view.follow(ctx, r, func(events []event.Event, synced bool) {
+			for last := s.era.Load().newest(); s.identifies && p.db.Applied() < last && ctx.Err() == nil; {
+				sleep(ctx, 100*time.Millisecond)
+			}
+			n.manager.Observe(cluster, events, synced)
+		})
 	})
 	p.OnLeadership(func(ctx context.Context) {
 		n.leader.Begin()
