@@ -68,7 +68,8 @@ type Controller struct {
 
 	level         int // the format level that the compiler writes
 	trust         trust
-	doubted       bool // events have arrived after a sweep, and before trust was complete
+	doubted       bool        // events have arrived after a sweep, and before trust was complete
+	postponed     []store.Key // records whose earlier contents must be read again once trust is complete
 	outdated      []outdatedRollback
 	seq           uint64
 	sending       sync.WaitGroup // proposals in flight
@@ -312,12 +313,10 @@ func (c *Controller) write(ctx context.Context, draining bool) (next time.Durati
 		c.hurryProof()
 		return -1, nil
 	}
-	if c.trust == trustAll {
-		if err := c.compileEarlier(); err != nil {
-			return -1, err
-		}
-		c.endOutdated(ctx)
+	if err := c.compileEarlier(); err != nil {
+		return -1, err
 	}
+	c.endOutdated(ctx)
 	now := time.Now()
 	if !c.hears() {
 		c.fastPath.sentAt = now // replicas take what is sent again as current

@@ -19,7 +19,7 @@ import (
 // Resolve returns an earlier content of a route with its references resolved now. known is false if this session has
 // not read enough of the cluster to tell.
 func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Content, known bool) {
-	events, synced := m.cacheOf(route.Cluster).referable(route.Namespace)
+	events, synced := m.referable(route)
 	if !synced {
 		return earlier, false
 	}
@@ -31,7 +31,7 @@ func (m *Manager) Resolve(route store.Key, earlier store.Content) (_ store.Conte
 // Protection returns translate.Protection of an earlier content of a route. While this session has not read the
 // cluster, it returns that which the content was compiled with.
 func (m *Manager) Protection(route store.Key, earlier store.Content) string {
-	events, synced := m.cacheOf(route.Cluster).referable(route.Namespace)
+	events, synced := m.referable(route)
 	if !synced {
 		return record.AccessIn(earlier.Payload)
 	}
@@ -43,7 +43,7 @@ func (m *Manager) Protection(route store.Key, earlier store.Content) string {
 // Foresee returns translate.Foresee of an earlier content of a route. While this session has not read the cluster, it
 // returns the content as it was compiled.
 func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.Content) store.Content {
-	events, synced := m.cacheOf(route.Cluster).referable(route.Namespace)
+	events, synced := m.referable(route)
 	if !synced {
 		return earlier
 	}
@@ -109,16 +109,29 @@ func (c *Controller) compileEarlier() error {
 	marked := c.earlier
 	c.earlier = map[store.Key]bool{}
 	c.mu.Unlock()
+	if c.trust == trustAll {
+		for _, k := range c.postponed {
+			marked[k] = true
+		}
+		c.postponed = nil
+	}
 	for k := range marked {
 		r, err := c.db.Get(k)
 		if err != nil {
 			return err
 		}
+		if c.trust != trustAll {
+			c.postponed = append(c.postponed, k)
+		}
+		if !c.mayResolve(r) {
+			continue
+		}
 		var rollback, previous *store.Content
 		if r != nil {
 			rollback, previous = c.db.Earlier(r)
 		}
-		if !crossesNamespaces(k, previous) || k.Kind != record.KindRoute && c.level < format.EarlierListeners {
+		if c.trust != trustAll || !crossesNamespaces(k, previous) ||
+			k.Kind != record.KindRoute && c.level < format.EarlierListeners {
 			previous = nil
 		}
 		c.addOutput(c.compiler.SetEarlier(k, rollback, previous))

@@ -45,7 +45,7 @@ type Heartbeat struct {
 	Table   uint64            // version of the shard table that the session follows
 	Running map[uint64]uint64 // shards that it compiles, with their epochs
 	Reads   []string          // member clusters that it has read completely and whose changes reach it
-	Lost    []string          `json:",omitempty"` // those that it has read completely, but of which it may miss changes now
+	Lost    []string          `json:",omitempty"` // those of which it knows that it may miss changes
 
 	assumed bool // a new leader has made it up for an owner in the table, and knows nothing else about the session
 }

@@ -102,12 +102,11 @@ func (m *Manager) Heartbeat() Heartbeat {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range slices.Sorted(maps.Keys(m.caches)) {
-		switch {
-		case !m.caches[c].isSynced():
-		case (m.cfg.Hears == nil || m.cfg.Hears(c)) && m.caches[c].proofs.overdue(b.Taken) == nil:
-			b.Reads = append(b.Reads, c)
-		default:
+		switch synced := m.caches[c].isSynced(); {
+		case m.cfg.Hears != nil && !m.cfg.Hears(c), synced && m.caches[c].proofs.overdue(b.Taken) != nil:
 			b.Lost = append(b.Lost, c)
+		case synced:
+			b.Reads = append(b.Reads, c)
 		}
 	}
 	b.Table = m.table

@@ -13,6 +13,8 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Each session has a copy of a member cluster, which may be older than the one from which the previous owner of a shard
@@ -32,6 +34,7 @@ type proofs struct {
 	requested uint64
 	proven    uint64
 	since     time.Time     // when the oldest open request was made
+	took      time.Duration // by the last proof that succeeded
 	failure   error         // of the last attempt
 	urgent    chan struct{} // closed once a change waits for an open request
 	stop      func()        // ends the goroutine that proves; nil = none runs
@@ -41,6 +44,7 @@ type proofs struct {
 type ticket struct {
 	of     *proofs
 	number uint64
+	index  uint64 // that the store had applied when the proof was requested
 }
 
 // requestProof returns the ticket of a proof that begins after this call. The caller holds mu.
@@ -61,7 +65,7 @@ func (m *Manager) requestProof(ctx context.Context, cluster string) ticket {
 			m.prove(ctx, cluster, c)
 		})
 	}
-	return ticket{p, p.requested}
+	return ticket{p, p.requested, m.cfg.Store.Applied()}
 }
 
 // prove runs proofs until no request is open. It goes on if the shards have left, so that they do not return to a
@@ -87,7 +91,7 @@ func (p *proofs) record(number uint64, err error, stopped bool) (more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.failure = err; err == nil {
-		p.proven, p.since = number, time.Now()
+		p.proven, p.took, p.since = number, time.Since(p.since), time.Now()
 	}
 	if stopped || p.proven == p.requested {
 		p.stop = nil
@@ -103,12 +107,13 @@ func (p *proofs) forget() {
 	}
 }
 
-// overdue returns why a request has been open for proofPatience, nil if none has.
+// overdue returns why a request has been open for too long, nil if none has. A proof may take twice as long as the last
+// one: if all sessions are slow, shards would otherwise keep moving, and nobody would write them.
 func (p *proofs) overdue(now time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case p.proven == p.requested || now.Sub(p.since) < proofPatience:
+	case p.proven == p.requested || now.Sub(p.since) < max(proofPatience, 2*p.took):
 		return nil
 	case p.failure != nil:
 		return p.failure
@@ -199,11 +204,24 @@ func (p *proofs) hurry() {
 	}
 }
 
-// mayWrite reports whether the view is trusted enough for an operation. During a pause, it is for endpoints, and for a
-// missing record that others refer to, such as a backend of a route that was rolled back.
+// mayWrite reports whether the view is trusted enough for an operation. During a pause, it is for endpoints, and for
+// what a new rollback needs: its content (see mayResolve), and the missing records that it refers to.
 func (c *Controller) mayWrite(op store.Op) bool {
 	if c.trust == trustAll || c.ticket.of == nil {
 		return true
 	}
-	return op.Content != nil && (isEndpoints(op) || c.db.IsReferenced(op.Key) && !c.known(op.Key))
+	return op.Content != nil && (isEndpoints(op) || op.Key.Kind == record.KindEarlier ||
+		c.db.IsReferenced(op.Key) && !c.known(op.Key))
+}
+
+// mayResolve reports whether the view is trusted enough to resolve the earlier contents of a record. During a pause, it
+// is for a rollback that no other owner has resolved.
+func (c *Controller) mayResolve(r *store.Record) bool {
+	return c.trust == trustAll || r != nil && r.Rollback != nil && r.Rollback.At > c.ticket.index
+}
+
+// referable is cache.referable, but known is false if this session may have missed changes.
+func (m *Manager) referable(k store.Key) (events []event.Event, known bool) {
+	events, synced := m.cacheOf(k.Cluster).referable(k.Namespace)
+	return events, synced && (m.cfg.Hears == nil || m.cfg.Hears(k.Cluster)) && !m.IsUnproven(k.Cluster)
 }

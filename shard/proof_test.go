@@ -166,3 +166,32 @@ func TestNewOwnerOfAPausedClusterWritesOnlyEndpoints(t *testing.T) {
 		o.expect("after the pause", false, "")
 	})
 }
+
+func TestSlowProofsGetMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newTakeover(t)
+		time.Sleep(4 * proofPatience)
+		o.answers <- nil
+		synctest.Wait()
+		o.assign("b@1", 5)
+		for _, overdue := range []bool{false, true} {
+			if time.Sleep(5 * proofPatience); o.manager.IsUnproven("c") != overdue {
+				t.Errorf("the second proof is overdue: %t, want %t", !overdue, overdue)
+			}
+		}
+		if _, known := o.manager.Resolve(routeKey, store.Content{}); known {
+			t.Error("a rollback is resolved from an unproven view")
+		}
+	})
+}
+
+func TestOnlyNewRollbacksAreResolvedDuringAPause(t *testing.T) {
+	c := &Controller{trust: trustEndpoints, ticket: ticket{of: &proofs{}, index: 10}}
+	at := func(index uint64) *store.Record { return &store.Record{Rollback: &store.Rollback{At: index}} }
+	if c.mayResolve(at(10)) || c.mayResolve(&store.Record{}) || !c.mayResolve(at(11)) {
+		t.Error("a paused view must resolve exactly the rollbacks that began under its owner")
+	}
+	if !c.mayWrite(store.Op{Key: routeKey.Earlier("hash"), Content: &store.Content{}}) {
+		t.Error("a resolved rollback is not written")
+	}
+}

@@ -10,9 +10,9 @@ import (
 // session that can. A session that has just started may still be listing objects.
 const unreadFor = 10 * time.Second
 
-// lostFor replaces unreadFor for a session that had read the cluster. It is longer than the replicas differ in finding
-// an API server again that has restarted.
-const lostFor = 3 * time.Second
+// lostFor replaces unreadFor for a session that knows that it misses changes. It is longer than the replicas differ in
+// noticing that an API server is gone, or back.
+const lostFor = 2 * time.Second
 
 // unreadClusters tracks which live sessions cannot read which member clusters.
 type unreadClusters struct {

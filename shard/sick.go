@@ -11,7 +11,7 @@ const sickAfter = 4 * time.Second
 // from other shards, and of the identities of manifests, only through its store. Nor can it drain a shard, because it
 // never sees the new table.
 type sickSessions struct {
-	behind map[string]progress // by session: since when, by the leader's clock, it has been behind at one index
+	behind map[string]progress // by session: since when it has been behind at one index
 }
 
 // update takes the current heartbeats and the index that the leader has applied. It returns the sick sessions.
@@ -26,10 +26,10 @@ func (s *sickSessions) update(live map[string]Heartbeat, applied uint64) map[str
 		}
 		last, known := s.behind[session]
 		if !known || b.Applied != last.applied {
-			last = progress{b.Applied, b.Heard}
+			last = progress{b.Applied, b.Taken}
 		}
 		behind[session] = last
-		if b.Heard.Sub(last.at) >= sickAfter {
+		if b.Taken.Sub(last.at) >= sickAfter {
 			sick[session] = true
 		}
 	}

@@ -14,7 +14,7 @@ type stalledSessions struct {
 // progress is the index that a session had applied when it last made progress, or last knew the newest table.
 type progress struct {
 	applied uint64
-	at      time.Time // by the session's clock, except in sickSessions
+	at      time.Time // by the session's clock
 }
 
 // update takes the current heartbeats and the version of the table. It returns the stalled sessions.

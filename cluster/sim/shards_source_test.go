@@ -13,7 +13,7 @@ import (
 )
 
 // The times of package kube: a probe fails after probeTimeout, and the next one begins after probeEvery.
-const probeEvery, probeTimeout = 2 * time.Second, 5 * time.Second
+const probeEvery, probeTimeout = time.Second, 4 * time.Second
 
 // uplink is the way from one replica to the API server of the member cluster.
 type uplink struct {

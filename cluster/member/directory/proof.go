@@ -84,18 +84,18 @@ func (r *runner) markDelivered(objects map[member.Ref]bool) {
 	}
 }
 
-// finishProofs answers the calls of CatchUp that have a result. It reports whether beginProofs has work to do.
+// finishProofs answers the calls of CatchUp that have a result. It reports whether the loop must run again.
 func (r *runner) finishProofs() (requested bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	again, err := r.obstacle(r.cfg.Now())
+	if again {
+		return true
+	}
 	r.proofs = slices.DeleteFunc(r.proofs, func(p *proof) bool {
 		maps.DeleteFunc(p.files, func(at place, since time.Time) bool { return !r.files.pending[at].since.Equal(since) })
 		if len(p.files) == 0 && p.objects == nil {
 			p.objects = maps.Clone(r.unsent)
-		}
-		err := r.files.blind()
-		if err == nil && slices.ContainsFunc(r.files.roots, func(r *root) bool { return !r.returned.IsZero() }) {
-			err = errReturned
 		}
 		if err == nil && (len(p.files) > 0 || len(p.objects) > 0 || !r.synced) {
 			return false
@@ -104,6 +104,30 @@ func (r *runner) finishProofs() (requested bool) {
 		return true
 	})
 	return len(r.requests) > 0 && r.files.complete()
+}
+
+// blindPatience is how long files that cannot be read make proofs fail. By then, shards have moved to a replica that
+// can read them, if there is one. Otherwise they must not stop the changes of all other files.
+const blindPatience = 10 * time.Second
+
+// obstacle returns why proofs fail, or nil. After blindPatience, they succeed once the sink knows that there may be
+// further objects. again means that a flush must tell it so, or that this is over. The caller holds mu.
+func (r *runner) obstacle(now time.Time) (again bool, err error) {
+	t := r.files
+	if err = t.blind(); err == nil && slices.ContainsFunc(t.roots, func(r *root) bool { return !r.returned.IsZero() }) {
+		err = errReturned
+	}
+	switch {
+	case err == nil:
+		again, t.incomplete, r.blindSince = t.incomplete, false, time.Time{}
+	case r.blindSince.IsZero():
+		r.blindSince = now
+	case t.incomplete && r.unknown[member.Ref{}]:
+		err = nil
+	case len(r.proofs) > 0 && now.Sub(r.blindSince) >= blindPatience:
+		again, t.incomplete = !t.incomplete, true
+	}
+	return again, err
 }
 
 func (r *runner) abandonProofs() {

@@ -77,3 +77,19 @@ func TestOnlyOwnFaultsMakeATreeBlind(t *testing.T) {
 		}
 	}
 }
+
+func TestLastingLossMakesObjectsUnknown(t *testing.T) {
+	w := start(t, map[string]string{"a.yaml": service("a", 1)}, newWatcher)
+	w.awaitSynced()
+	w.must(os.Rename(w.dir, w.dir+".away"))
+	if w.catchUp() == nil {
+		t.Fatal("a proof succeeds at once")
+	}
+	w.clock.Lock()
+	w.still = time.Now().Add(blindPatience)
+	w.clock.Unlock()
+	w.must(w.catchUp())
+	if last := w.events[len(w.events)-1]; !last.Unknown || last.Kind != "" || w.port("a") != 1 {
+		t.Errorf("the last event is %+v, and the port %d", last, w.port("a"))
+	}
+}

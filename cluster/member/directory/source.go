@@ -173,8 +173,9 @@ type runner struct {
 	retry   time.Time // when to request identities again; zero = immediately
 	rescan  <-chan time.Time
 	// patience is how long a request for identities runs at least before it is cancelled as stale.
-	patience time.Duration
-	proofs   []*proof
+	patience   time.Duration
+	proofs     []*proof
+	blindSince time.Time // see obstacle
 }
 
 func (r *runner) loop(ctx context.Context) error {

@@ -28,6 +28,7 @@ type tree struct {
 	unwatched  []string        // found directories that the caller must watch
 	neverValid map[place]bool  // invalid since they were first seen, and without a backup: their objects are unknown
 	starved    map[place]error // files that this process could not read, although others may
+	incomplete bool            // any object may be in the files that cannot be read
 	backup     *backup
 	good       map[place][]byte // valid contents to back up; nil = delete the backup
 }
@@ -231,6 +232,9 @@ func (t *tree) nextDue() time.Time {
 // since it was first seen does not prove that an object is absent.
 func (t *tree) unknown() map[member.Ref]bool {
 	out := map[member.Ref]bool{}
+	if t.incomplete {
+		out[member.Ref{}] = true
+	}
 	for at := range t.neverValid {
 		file, parsed := t.inventory.files[at]
 		if !parsed || file.Opaque {

@@ -50,10 +50,9 @@ type follower struct {
 	denied  bool // an event has reported that its objects may not be read; only the loop uses it
 
 	// Only the loop uses these.
-	failures int  // of requests, since it last worked
-	awaited  bool // it was started for events that wait for its list
-	refused  bool // its last request was forbidden, or its kind was not found
-	tooLarge bool // its last list has exceeded the budget
+	failures int   // of requests, since it last worked
+	awaited  bool  // it was started for events that wait for its list
+	failure  error // of the last request that failed, since it last delivered something
 	started  time.Time
 	revision string // resourceVersion up to which its changes were processed, "" = none
 

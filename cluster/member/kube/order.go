@@ -3,9 +3,7 @@
 package kube
 
 import (
-	"errors"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"cmp"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
@@ -16,21 +14,21 @@ func (r *runner) advance(d delta) bool {
 	f := d.from
 	switch {
 	case d.result:
-		f.refused, f.tooLarge = isRefusal(d.failed), f.tooLarge || errors.Is(d.failed, kubeclient.ErrFull)
+		f.failure = cmp.Or(d.failed, f.failure)
 		return true
 	case d.revision == "":
 		return true
 	case !kubeclient.IsOlder(d.revision, f.revision):
-		f.revision, f.tooLarge = d.revision, false
+		f.revision, f.failure = d.revision, nil
+		if d.whole {
+			delete(r.failing, f.what())
+		}
 		return d.whole || !r.overtaken(d)
 	case d.whole: // the list was slow, or etcd was restored: a list that begins now is right in both cases
 		r.restart(f)
 	}
 	return false
 }
-
-// isRefusal reports whether an error means that no replica can read a kind or an object.
-func isRefusal(err error) bool { return apierrors.IsForbidden(err) || apierrors.IsNotFound(err) }
 
 // overtaken reports whether a later version is known of the object that a watch has reported as changed or deleted.
 func (r *runner) overtaken(d delta) bool {

@@ -23,8 +23,9 @@ import (
 // also proves that it is current for one kind after the other, which restarts such a watch.
 
 const (
-	probeEvery   = 2 * time.Second
-	probeTimeout = 5 * time.Second
+	probeEvery   = time.Second
+	probeTimeout = 4 * time.Second
+	auditEvery   = 2 * time.Second
 	auditTimeout = 30 * time.Second // enough to list a kind again
 )
 
@@ -32,26 +33,26 @@ var errLagging = errors.New("the API server does not deliver changes in time")
 
 // probe notes whether watches are current, until ctx ends.
 func (r *runner) probe(ctx context.Context) {
-	for awaitProbe(ctx) {
+	for pause(ctx, probeEvery) {
 		if err := r.probeOnce(ctx); ctx.Err() == nil {
 			r.note(noteWatches, err)
 		}
 	}
 }
 
-// awaitProbe waits for the time of the next probe. It reports false if ctx ends first.
-func awaitProbe(ctx context.Context) bool {
+// pause waits for a time. It reports false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(probeEvery):
+	case <-time.After(d):
 		return true
 	}
 }
 
 // audit checks the kinds in turn, until ctx ends. It stays with one that does not catch up.
 func (r *runner) audit(ctx context.Context) {
-	for i := 0; awaitProbe(ctx); {
+	for i := 0; pause(ctx, auditEvery); {
 		r.mu.Lock()
 		synced := r.synced
 		r.mu.Unlock()
@@ -59,7 +60,7 @@ func (r *runner) audit(ctx context.Context) {
 			continue
 		}
 		limited, cancel := context.WithTimeout(ctx, auditTimeout)
-		late := r.catchUp(limited, kinds[i].name, nil) != nil && limited.Err() != nil // followers report other errors
+		late := r.catchUp(limited, kinds[i].name, nil) != nil
 		cancel()
 		if !late {
 			r.note(noteAudit, nil)

@@ -4,7 +4,6 @@ package kube
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -15,8 +14,8 @@ import (
 
 // A view is current if each of its followers is. One that started after the proof began is current once it has listed,
 // because every list is a consistent read. Each of the others is compared with a consistent read (evidence.go), and is
-// restarted if it differs and its watch stands still. What the API server refuses to list, or what exceeds the
-// budget, is left out: no replica can read it, and it must not stop all other changes.
+// restarted if it differs and its watch stands still. A failed read is repeated; excuse.go says when the proof
+// goes on without it.
 
 const (
 	parallelChecks = 32
@@ -29,8 +28,8 @@ type proof struct {
 	ctx    context.Context
 	began  time.Time
 	urgent <-chan struct{}
-	kind   string // the only one that it concerns, "" = all
-	result chan error
+	kind   string        // the only one that it concerns, "" = all
+	done   chan struct{} // has a value once the view is current
 	slots  chan struct{} // holds a value for each first request in flight
 	checks map[*follower]*check
 }
@@ -57,7 +56,7 @@ func (s *Source) CatchUp(ctx context.Context, urgent <-chan struct{}) error {
 func (s *Source) catchUp(ctx context.Context, kind string, urgent <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p := &proof{ctx: ctx, began: time.Now(), urgent: urgent, kind: kind, result: make(chan error, 1),
+	p := &proof{ctx: ctx, began: time.Now(), urgent: urgent, kind: kind, done: make(chan struct{}, 1),
 		slots: make(chan struct{}, parallelChecks), checks: map[*follower]*check{}}
 	s.mu.Lock()
 	s.proofs = append(s.proofs, p)
@@ -69,8 +68,8 @@ func (s *Source) catchUp(ctx context.Context, kind string, urgent <-chan struct{
 	}()
 	s.inbox.signal()
 	select {
-	case err := <-p.result:
-		return err
+	case <-p.done:
+		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -82,16 +81,15 @@ func (s *Source) openProofs() []*proof {
 	return slices.Clone(s.proofs)
 }
 
-// prove advances the proofs, and ends those that have a result. The loop calls it after it has delivered its events.
+// prove advances the proofs, and ends those that have succeeded. The loop calls it after it has delivered its events.
 func (r *runner) prove(now time.Time) {
 	if !r.announced || r.wrongCluster {
 		return
 	}
 	for _, p := range r.openProofs() {
-		current, err := r.isCurrent(p, now)
-		if err != nil || current && (p.kind != "" || len(r.events) == 0 && !slices.ContainsFunc(kinds, r.hasDoubts)) {
+		if r.isCurrent(p, now) && (p.kind != "" || len(r.events) == 0 && !slices.ContainsFunc(kinds, r.hasDoubts)) {
 			select {
-			case p.result <- err:
+			case p.done <- struct{}{}:
 			default:
 			}
 		}
@@ -99,19 +97,15 @@ func (r *runner) prove(now time.Time) {
 }
 
 // isCurrent reports whether all followers have processed what the cluster had when a proof began.
-func (r *runner) isCurrent(p *proof, now time.Time) (current bool, _ error) {
-	current = true
+func (r *runner) isCurrent(p *proof, now time.Time) bool {
+	current := true
 	for _, f := range r.watchers() {
-		if f.tooLarge || p.kind != "" && (f.kind.name != p.kind || r.flooding[f] || r.crowded[f]) {
+		if p.kind != "" && (f.kind.name != p.kind || r.flooding[f] || r.crowded[f]) {
 			continue
 		}
-		passed, err := r.passes(p, f, now)
-		if err != nil {
-			return false, fmt.Errorf("listing %s: %w", f.what(), kubeclient.SanitizeError(err))
-		}
-		current = current && passed && (f.feeds == nil || r.hasRead(f.feeds, p.checks[f]))
+		current = r.passes(p, f, now) && (f.feeds == nil || r.hasRead(f.feeds, p.checks[f], now)) && current
 	}
-	return current, nil
+	return current
 }
 
 // watchers returns the followers that have a watch.
@@ -132,34 +126,51 @@ func (r *runner) watchers() (out []*follower) {
 	return out
 }
 
-// passes reports whether a follower is current.
-func (r *runner) passes(p *proof, f *follower, now time.Time) (bool, error) {
-	if f.started.After(p.began) {
-		return f.revision != "" || f.synced || f.refused || f.only != nil && !r.answered[*f.only], nil
+// passes reports whether a follower is current, or excused.
+func (r *runner) passes(p *proof, f *follower, now time.Time) bool {
+	listed := f.revision != "" || f.synced
+	switch {
+	case r.isReported(f):
+		return true
+	case !listed:
+		fresh := f.started.After(p.began) && f.only != nil && !r.answered[*f.only]
+		return fresh || r.excuses(p, f, f.failure, now)
+	case f.started.After(p.began):
+		return true
 	}
 	c := p.checks[f]
 	if c == nil {
 		c = r.startCheck(p, f)
 		p.checks[f] = c
 	}
-	switch e := c.evidence.Load(); {
-	case c.passed, e == nil:
-	case isRefusal(e.err):
-		c.passed = true
-	case e.err != nil:
-		return false, e.err
+	if e := c.evidence.Load(); e != nil && !c.passed {
+		if c.passed = r.judge(p, f, c, e, now); c.passed {
+			c.stop()
+		}
+	}
+	return c.passed
+}
+
+// judge reports whether evidence lets a follower pass. It restarts one that will not catch up by itself.
+func (r *runner) judge(p *proof, f *follower, c *check, e *evidence, now time.Time) bool {
+	if e.err != nil {
+		return r.excuses(p, f, e.err, now)
+	}
+	delete(r.failing, f.what())
+	complete := e.objects != nil || e.lastChange != ""
+	switch {
 	case kubeclient.IsOlder(e.revision, c.from): // etcd was restored
 		r.restart(f)
+	case complete && r.flooding[f] && e == c.with: // its watch is read slowly on purpose
+		r.restart(f)
 	case e != c.with || f.revision != c.at:
-		c.passed, c.with, c.at, c.when = r.agrees(f, e), e, f.revision, now
-	case (e.objects != nil || e.lastChange != "") && f.revision != "" && now.Sub(c.when) >= stuckAfter:
+		c.with, c.at, c.when = e, f.revision, now
+		return r.agrees(f, e)
+	case complete && now.Sub(c.when) >= stuckAfter:
 		r.log.Warn("a watch has missed changes: listing again", "what", f.what())
 		r.restart(f)
 	}
-	if c.passed {
-		c.stop()
-	}
-	return c.passed, nil
+	return false
 }
 
 // startCheck begins to gather evidence about a follower.
@@ -175,11 +186,12 @@ func (r *runner) startCheck(p *proof, f *follower) *check {
 	r.running.Go(func() {
 		defer context.AfterFunc(r.ctx, stop)()
 		found := func(e *evidence) { c.evidence.Store(e); r.inbox.signal() }
-		if err := contain.Call(r.log, "checking "+f.what(), func() error {
-			r.gather(ctx, p, f, c.from, limit, found)
-			return nil
-		}); err != nil {
-			found(&evidence{err: err})
+		for ctx.Err() == nil {
+			contain.Do(r.log, "checking "+f.what(), func() { r.gather(ctx, p, f, c.from, limit, found) })
+			if e := c.evidence.Load(); e != nil && e.err == nil {
+				return
+			}
+			pause(ctx, reconfirm)
 		}
 	})
 	return c
@@ -212,8 +224,6 @@ func (r *runner) gather(ctx context.Context, p *proof, f *follower, from string,
 // still delivers from before: objects that were created and deleted again.
 func (r *runner) agrees(f *follower, e *evidence) bool {
 	switch {
-	case f.revision == "" && !f.synced:
-		return false
 	case reaches(f.revision, e.revision):
 		return true
 	case reaches(f.revision, e.lastChange):
@@ -264,10 +274,10 @@ func (r *runner) keepsExactly(f *follower, e *evidence) bool {
 
 // hasRead reports whether no member of a current index has, or is about to get, an outdated version. c is the check of
 // the index, nil if it needs none.
-func (r *runner) hasRead(x *index, c *check) bool {
+func (r *runner) hasRead(x *index, c *check, now time.Time) bool {
 	for _, f := range x.members {
 		switch {
-		case f.refused || !f.due && !f.active:
+		case !f.due && !f.active, f.denied, r.keepsFailing(f, f.failure, now):
 		case r.answered[*f.only]:
 			return false
 		case f.active && c != nil && c.with != nil && kubeclient.IsOlder(f.floor, c.with.revision):

@@ -41,9 +41,10 @@ type runner struct {
 	fresh         []member.Object // routes in events that are new or have a new generation
 	announced     bool            // sink was called with synced = true
 
-	crowded  map[*follower]bool // followers whose objects did not fit into the budget
-	relisted time.Time          // time of their last relist
-	flooding map[*follower]bool // followers whose changes are delayed
+	crowded  map[*follower]bool   // followers whose objects did not fit into the budget
+	relisted time.Time            // time of their last relist
+	flooding map[*follower]bool   // followers whose changes are delayed
+	failing  map[string]time.Time // by follower.what: when a proof first found that it cannot be listed
 }
 
 // Run implements member.Source.
@@ -51,7 +52,7 @@ func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synce
 	ctx, stop := context.WithCancel(ctx)
 	r := &runner{Source: s, ctx: ctx, sink: sink, followed: map[place]*follower{},
 		single: map[member.Ref]*follower{}, indexes: map[place]*index{},
-		crowded: map[*follower]bool{}, flooding: map[*follower]bool{}}
+		crowded: map[*follower]bool{}, flooding: map[*follower]bool{}, failing: map[string]time.Time{}}
 	r.events = s.postponed
 	defer func() { s.postponed = r.events }()
 	defer r.running.Wait()
