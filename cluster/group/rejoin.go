@@ -86,20 +86,20 @@ func SetAside(ctx context.Context, c Config) (bool, error) {
 	return true, nil
 }
 
-// aloneAdvice says what to do about a damaged replica that has no others.
-const aloneAdvice = "there is no other replica to fetch the state from: stop this one, move its data directory away, " +
-	"run `fleetgate restore` if there is a backup, and start it. Without a backup it compiles its clusters again, and " +
-	"loses the history, the rollbacks and the registrations of clusters"
+// ErrAlone means that a damaged replica has no others, and says what to do.
+var ErrAlone = errors.New("there is no other replica to fetch the state from: stop this one, move its data " +
+	"directory away, run `fleetgate restore` if there is a backup, and start it. Without a backup it compiles its " +
+	"clusters again, and loses the history, the rollbacks and the registrations of clusters")
 
 // AwaitReplacement marks a state that cannot even be opened, and waits until the group can do without it, so that
-// SetAside moves it away. If there are no other replicas to fetch a state from, it returns reason.
+// SetAside moves it away. If there are no other replicas to fetch a state from, it returns reason and ErrAlone.
 func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	c, err := c.withDefaults()
 	if err != nil {
 		return err
 	}
 	if len(c.others()) == 0 {
-		return fmt.Errorf("%w; %s", reason, aloneAdvice)
+		return fmt.Errorf("%w; %w", reason, ErrAlone)
 	}
 	if err := MarkDamaged(c.Dir, reason); err != nil {
 		return errors.Join(reason, err)
@@ -210,10 +210,10 @@ func (g *Group) checkAlone(ctx context.Context) error {
 func (g *Group) ReplaceState(reason error) {
 	if g.isOnlyMember() {
 		g.log.Error("this replica's state is damaged, and there is no other copy", "reason", reason, "remedy",
-			aloneAdvice)
+			ErrAlone)
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.irreparable = fmt.Errorf("%w; %s", reason, aloneAdvice)
+		g.irreparable = fmt.Errorf("%w; %w", reason, ErrAlone)
 		return
 	}
 	g.setUnfit(&g.damaged, fmt.Errorf("the state of this replica is replaced once the group has a majority without "+

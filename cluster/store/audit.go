@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"syscall"
 
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
 	"github.com/fleetgate/fleetgate/translate/format"
 )
@@ -19,9 +21,26 @@ type damage string
 func (d damage) Error() string      { return string(d) }
 func (damage) Is(target error) bool { return target == ErrCorrupt }
 
-// asDamage turns the errors of a damaged or unreadable page into damage.
+// asDamage turns the errors of a damaged page into damage.
 func asDamage(err error) error {
-	if errors.Is(err, boltfile.ErrDamaged) || errors.Is(err, syscall.EIO) {
+	if errors.Is(err, boltfile.ErrDamaged) {
+		return damage(err.Error())
+	}
+	return err
+}
+
+// confirmed returns the result of a check of the file at path. A read that fails is damage only if it fails again after
+// the volume has taken a write. Otherwise the whole volume may be away for a while, and those of the others with it.
+func confirmed(path string, check func() error) error {
+	err := check()
+	if !errors.Is(err, syscall.EIO) {
+		return err
+	}
+	probe := path + ".probe"
+	if errors.Join(atomicfile.Write(probe, []byte{0}, 0o600), os.Remove(probe)) != nil {
+		return err
+	}
+	if err = check(); errors.Is(err, syscall.EIO) {
 		return damage(err.Error())
 	}
 	return err
@@ -131,12 +150,14 @@ func auditMeta(tree boltfile.Tree) (*inventory, error) {
 	default:
 		return nil, newerLevel(level)
 	}
-	if err := auditMetaKeys(values); err != nil || !binding {
-		return nil, err
+	if !binding {
+		return nil, auditMetaKeys(values)
 	}
 	return &inv, nil
 }
 
+// auditMetaKeys checks the bucket meta of a file without a binding inventory. With one, the sum covers these values,
+// and also those that a later release has added.
 func auditMetaKeys(values map[string][]byte) error {
 	for k, v := range values {
 		switch k {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -32,7 +33,7 @@ type handle struct {
 
 // openFile audits a file and opens it, or creates it.
 func openFile(path string) (*handle, error) {
-	if err := auditPath(path); err != nil {
+	if err := confirmed(path, func() error { return auditPath(path) }); err != nil {
 		return nil, withAdvice(path, err)
 	}
 	h := &handle{}
@@ -151,7 +152,8 @@ func (h *handle) treeOf(tx *bolt.Tx) boltfile.Tree {
 
 // verify audits the file as a transaction sees it.
 func (h *handle) verify(tx *bolt.Tx) error {
-	return withAdvice(h.file.Name(), audit(h.treeOf(tx), allBuckets))
+	path := filepath.Join(filepath.Dir(h.file.Name()), FileName) // a received snapshot has been renamed
+	return withAdvice(path, confirmed(path, func() error { return audit(h.treeOf(tx), allBuckets) }))
 }
 
 // load rebuilds the memory by one scan. A file of an earlier release gets its inventory.

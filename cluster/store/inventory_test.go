@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -214,6 +215,7 @@ func TestSalvagedRoutesAreServedOnlyIfNoneIsLost(t *testing.T) {
 		complete bool
 	}{
 		"a fleet is damaged":    {replacing("Proxies", "ProXies"), true},
+		"all routes are lost":   {replacing("payload", "paYload"), false},
 		"a record is lost":      {loseRecord, false},
 		"a key is damaged":      {damages["a key"], false},
 		"a transaction is lost": {loseTransaction, false},
@@ -253,5 +255,38 @@ func TestIntactStoreAlwaysPassesItsAudit(t *testing.T) {
 		if err := errors.Join(err, audit(tree, allBuckets)); err != nil {
 			t.Fatalf("after change %d: %v", seq, err)
 		}
+	}
+}
+
+func TestFailedReadIsDamageOnlyOnAWorkingVolume(t *testing.T) {
+	working := filepath.Join(t.TempDir(), FileName)
+	for name, c := range map[string]struct {
+		path     string
+		failures int
+		want     error
+	}{
+		"the volume is away":   {filepath.Join(working, "gone", FileName), 2, syscall.EIO},
+		"the volume is back":   {working, 1, nil},
+		"a sector is not back": {working, 2, ErrCorrupt},
+	} {
+		err := confirmed(c.path, func() error {
+			if c.failures--; c.failures >= 0 {
+				return asDamage(syscall.EIO)
+			}
+			return nil
+		})
+		if !errors.Is(err, c.want) || errors.Is(err, ErrCorrupt) != (c.want == ErrCorrupt) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestKeyThatALaterReleaseAddsIsNoDamage(t *testing.T) {
+	s := withRoutes(t, 1)
+	err := s.handle.update(s.mem, func(tx *bolt.Tx) error {
+		return s.mem.sums.put(tx, bucketMeta, []byte("later"), []byte("x"))
+	})
+	if err := errors.Join(err, s.Close(), auditPath(s.path)); err != nil {
+		t.Error(err)
 	}
 }

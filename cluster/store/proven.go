@@ -90,22 +90,36 @@ func (st *step) servedAt(index uint64, c *Content, written uint64) (bool, error)
 }
 
 // reject pins a record, and makes its proven content the one that stands in for the rejected one.
+//
+// If the leader knows nothing of what proxies have accepted, Prev stays, because they may have run it for months. If
+// they then reject Prev too, Proven takes its place instead of a reduced form.
 func (st *step) reject(p Pin) error {
 	r, err := st.get(p.Key)
 	if err != nil {
 		return err
 	}
-	if r != nil && r.Unproven && r.Rollback == nil && strings.HasPrefix(p.Hash, r.Cur.Hash) {
-		proven, at, err := st.provenBefore(r, st.acceptedAt(0))
+	if r == nil || !r.Unproven || r.Rollback != nil || !strings.HasPrefix(p.Hash, r.Cur.Hash) {
+		return st.pin(p, true)
+	}
+	if p.Hash != r.Cur.Hash && r.Proven != nil && st.m.pins[p.Key][p.Fleet].Hash == r.Cur.Hash {
+		return st.promote(r, r.Proven, r.ProvenAt)
+	}
+	if accepted := st.acceptedAt(0); accepted > 0 {
+		proven, at, err := st.provenBefore(r, accepted)
 		if err == nil && proven != nil {
-			st.m.unindex(r)
-			err = st.save(r.withPrev(proven, at))
+			err = st.promote(r, proven, at)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return st.pin(p, true)
+}
+
+// promote makes a content the previous one of a record.
+func (st *step) promote(r *Record, c *Content, at uint64) error {
+	st.m.unindex(r)
+	return st.save(r.withPrev(c, at))
 }
 
 // withPrev returns a copy of a record whose only earlier content, apart from rollbacks, is c. c may be nil.

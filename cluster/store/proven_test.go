@@ -22,6 +22,7 @@ type edits struct {
 	known    string            // the newest version whose ACK the store has heard of before it was two edits old
 	missing  *Key              // the backend that the newest version waits for
 	pinned   bool
+	blind    bool // the last command had no stamp
 }
 
 func (e *edits) record() *Record { return must(e.s.Get(e.route)) }
@@ -34,6 +35,7 @@ func (e *edits) apply(c Command, stamped bool) {
 			e.known = v
 		}
 	}
+	e.blind = c.Accepted == nil
 	do(e.T, e.s, c)
 	r := e.record()
 	if _, previous := e.s.Earlier(r); previous != nil {
@@ -66,8 +68,17 @@ func (e *edits) reject() {
 	if e.missing != nil || e.pinned || e.accepted[string(r.Cur.Payload)] {
 		return
 	}
-	e.pinned = true
+	before := ""
+	if e.pinned = true; r.Prev != nil {
+		before = string(r.Prev.Payload)
+	}
 	e.apply(Command{Pin: &Pin{Key: e.route, Hash: r.Cur.Hash, Fleet: "f"}}, true)
+	if got := e.served[e.s.Applied()]; e.blind && got != before {
+		e.Fatalf("a leader without reports goes back from %q to %q", before, got)
+	} else if e.blind && !e.accepted[got] && e.known != "" { // proxies reject that too
+		delete(e.served, e.s.Applied())
+		e.apply(Command{Pin: &Pin{Key: e.route, Hash: r.Cur.Hash + "/previous", Fleet: "f"}}, false)
+	}
 	if got := e.served[e.s.Applied()]; e.known != "" && (!e.accepted[got] || got < e.known) {
 		e.Fatalf("%s is rejected, and %q is served: proxies have accepted %v, and the store has heard of %s",
 			r.Cur.Payload, got, e.accepted, e.known)

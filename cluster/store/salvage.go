@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/fleetgate/fleetgate/cluster/internal/boltfile"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // salvaged lists the buckets with the data for proxies. Shards record which clusters are complete, and members how to
@@ -25,8 +23,8 @@ var salvaged = [][]byte{bucketRecords, bucketEndpoints, bucketPins, bucketShards
 // become the state of a group member, because any part of it may be missing. If the page that lists the buckets is
 // damaged, nothing can be read.
 //
-// Unless the records are provably all there, no cluster with routes is complete in the copy (Shard.Complete), so no
-// proxy gets these routes. One of them might answer the requests of a lost route that demands a password. Such a copy
+// Unless the inventory proves that the records are all there, no cluster is complete in the copy (Shard.Complete), so
+// no proxy gets its routes. One of them might answer the requests of a lost route that demands a password. Such a copy
 // has no applied index either, so that its replica sends proxies elsewhere.
 func Salvage(from, to string) error {
 	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, 0o700)); err != nil {
@@ -41,21 +39,19 @@ func Salvage(from, to string) error {
 	if err != nil {
 		return err
 	}
-	tree, doubt := boltfile.Read(damaged)
-	doubt = cmp.Or(doubt, audit(tree, [][]byte{bucketRecords, bucketPins, bucketShards}))
+	tree, err := boltfile.Read(damaged)
+	whole := err == nil && hasAllRecords(tree)
 	err = rewriteFile(h.db, func(tx *bolt.Tx) error {
 		if err := copyIntact(tree, tx); err != nil {
 			return err
 		}
-		if doubt != nil {
-			if withheld, err := withholdRoutes(tx); withheld || err != nil {
-				return err
-			}
-		}
-		if meta, _, _ := metaOf(tree); intact(meta[string(metaState)]) {
+		if meta, _, _ := metaOf(tree); whole && intact(meta[string(metaState)]) {
 			return tx.Bucket(bucketMeta).Put(metaState, meta[string(metaState)])
 		}
-		return nil
+		return changeAll(tx, bucketShards, func(r *Shard) bool {
+			r.Complete = false
+			return true
+		})
 	})
 	return errors.Join(err, h.db.Close())
 }
@@ -76,21 +72,10 @@ func copyIntact(tree boltfile.Tree, tx *bolt.Tx) (failed error) {
 	return failed
 }
 
-// withholdRoutes marks the clusters that have routes as incomplete, and reports whether there are any.
-func withholdRoutes(tx *bolt.Tx) (bool, error) {
-	routed := map[string]bool{}
-	if err := scan(tx, func(r *Record) error {
-		if r.Key.Kind == record.KindRoute {
-			routed[r.Key.Cluster] = true
-		}
-		return nil
-	}); err != nil {
-		return false, err
-	}
-	return len(routed) > 0, changeAll(tx, bucketShards, func(r *Shard) bool {
-		r.Complete = r.Complete && !routed[r.Cluster]
-		return true
-	})
+// hasAllRecords reports whether the inventory confirms the buckets that decide what proxies get.
+func hasAllRecords(tree boltfile.Tree) bool {
+	inv, _ := auditMeta(tree)
+	return inv != nil && audit(tree, [][]byte{bucketRecords, bucketPins, bucketShards}) == nil
 }
 
 // belongs reports whether a value is intact and was written under this key.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
 )
 
@@ -22,15 +23,46 @@ const salvageDelay = 5 * time.Second
 func (r *replica) awaitState(ctx context.Context, config group.Config, damage error) error {
 	first, cancel := context.WithTimeout(ctx, salvageDelay)
 	defer cancel()
-	if err := group.AwaitReplacement(first, config, damage); !errors.Is(err, context.DeadlineExceeded) {
-		return err
+	waited := group.AwaitReplacement(first, config, damage)
+	if !errors.Is(waited, context.DeadlineExceeded) && !errors.Is(waited, group.ErrAlone) {
+		return waited
 	}
 	stop, err := r.serveReadable(ctx, config.StoreDir)
 	if err != nil {
 		r.log.Error("no part of the damaged store can be served", "err", err)
 	}
 	defer stop()
-	return group.AwaitReplacement(ctx, config, damage)
+	switch {
+	case !errors.Is(waited, group.ErrAlone):
+		return group.AwaitReplacement(ctx, config, damage)
+	case err != nil:
+		return waited
+	}
+	return r.awaitOperator(ctx, waited)
+}
+
+// awaitOperator keeps a damaged replica without others serving what it can, until ctx ends. It returns reason, at once
+// if there is nothing to serve.
+func (r *replica) awaitOperator(ctx context.Context, reason error) error {
+	for ctx.Err() == nil && len(serving.CompleteClusters(r.db)) > 0 {
+		r.log.Error("this replica is damaged: it serves proxies from its disk, but no changes", "err", reason)
+		select {
+		case <-time.After(time.Minute):
+		case <-ctx.Done():
+		}
+	}
+	return reason
+}
+
+// watchCopy stops an edge replica whose store is damaged, so that the next start replaces what is lost. While the group
+// is away, it keeps serving from its memory, which is sound.
+func (r *replica) watchCopy(ctx context.Context) error {
+	damage := r.db.Watch(ctx)
+	if damage == nil {
+		return nil
+	}
+	r.log.Error("the store is damaged: this edge replica restarts once it can reach the group", "err", damage)
+	return errors.Join(damage, r.follower.AwaitGroup(ctx))
 }
 
 // serveReadable serves proxies from a copy of the readable part of a damaged store. While a replica is not in the

@@ -29,6 +29,11 @@ import (
 // TestDamagedStoreServesWhatCanBeRead: one flipped bit kept a replica from starting. While the other replicas were down
 // too, proxies were not served at all.
 func TestDamagedStoreServesWhatCanBeRead(t *testing.T) {
+	t.Run("the others are down", func(t *testing.T) { servesWhatCanBeRead(t, freeport.Address(t)) })
+	t.Run("there are no others", func(t *testing.T) { servesWhatCanBeRead(t) })
+}
+
+func servesWhatCanBeRead(t *testing.T, others ...string) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	certs, err := pki.NewAuthorities(dir)
@@ -44,8 +49,7 @@ func TestDamagedStoreServesWhatCanBeRead(t *testing.T) {
 	}
 	c := replicatest.NewCommitted(t)
 	c.Put(replicatest.GatewayWith("8080"))
-	c.Propose(store.Op{Key: store.Key{Cluster: replicatest.Cluster, Namespace: "n", Kind: "route", Name: "HTTPRoute/r"},
-		Content: &store.Content{Payload: []byte("rotten-rotten")}})
+	c.Apply(store.Command{Fleet: &store.Fleet{Name: "f", Proxies: []string{"rotten-rotten"}}})
 	c.Apply(store.Command{Put: &store.PutCommand{Proposer: "owner", Shard: 1, Epoch: 1, Seq: c.Seq + 1, Swept: true}})
 	copyDamaged(t, c.DB, in("data/store/store.db"), []byte("rotten-rotten"))
 
@@ -53,7 +57,7 @@ func TestDamagedStoreServesWhatCanBeRead(t *testing.T) {
 	r := &replica{log: slog.New(slog.DiscardHandler), ready: make(chan struct{}), metrics: metrics.New(),
 		cfg: Config{
 			DataDir: in("data"), Pod: "r-0", Advertise: peer, RaftListen: peer,
-			Peers:     []string{peer, freeport.Address(t)},
+			Peers:     append(others, peer),
 			XDSListen: freeport.Address(t), SealKeyFile: in(sealKeyFile),
 			PeerCert: in("peer.crt"), PeerKey: in("peer.key"), PeerCA: in("peers-ca.crt"), ProxyCert: in("xds.crt"),
 			ProxyKey: in("xds.key"), ProxyCA: in("proxies-ca.crt"),

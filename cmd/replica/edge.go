@@ -107,7 +107,7 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 	endpoints.Hears = source.Connected
 	c.DeliverTo(endpoints.Observe)
 	run("following the group", r.follower.Run)
-	run("checking the store", r.db.Watch) // the next start replaces what is damaged
+	run("checking the store", r.watchCopy)
 	run("aligning the indexes of fleets", r.pipe.AlignEdge)
 	run("watching the endpoints of the cluster", func(ctx context.Context) error {
 		r.registry.KeepFollowing(ctx, c)

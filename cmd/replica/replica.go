@@ -424,6 +424,8 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	if errors.Is(err, group.ErrDamaged) {
 		if err = group.AwaitReplacement(ctx, config, err); err == nil {
 			err = errors.New("this replica's state is damaged: it restarts to fetch the group's state")
+		} else if errors.Is(err, group.ErrAlone) {
+			err = r.awaitOperator(ctx, err)
 		}
 	}
 	if err != nil {

@@ -24,11 +24,12 @@ func (p *Progress) Accepted(c store.Command) []uint64 {
 		}
 	}
 	var out []uint64
+	known := map[string]acceptance{} // by fleet
 	for i, k := range keys {
 		if !store.KeepsProven(k.Kind) {
 			continue
 		}
-		if index := p.acceptedOf(k); index > 0 {
+		if index := p.acceptedOf(k, known); index > 0 {
 			out = append(append(out, make([]uint64, i-len(out))...), index)
 		}
 	}
@@ -37,13 +38,22 @@ func (p *Progress) Accepted(c store.Command) []uint64 {
 
 // acceptedOf returns the index up to which all fleets that run a record have accepted it. Fleets without proxies do
 // not count, and if there are only such fleets, it returns 0.
-func (p *Progress) acceptedOf(k store.Key) uint64 {
+//
+// known holds the answers of fleets that reject nothing, which are the same for all records.
+func (p *Progress) acceptedOf(k store.Key, known map[string]acceptance) uint64 {
 	lowest := uint64(math.MaxUint64)
 	for _, fleet := range p.fleetsOf(k) {
-		if index, blamed, counts := p.Acks.accepted(fleet, k); counts && blamed {
-			lowest = min(lowest, index)
-		} else if counts {
-			lowest = min(lowest, p.Pipeline.Reaches(fleet, index))
+		a, ok := known[fleet]
+		if !ok {
+			if a = p.Acks.accepted(fleet, k); !a.blamed {
+				a.index = p.Pipeline.Reaches(fleet, a.index)
+			}
+			if !a.rejects {
+				known[fleet] = a
+			}
+		}
+		if a.counts {
+			lowest = min(lowest, a.index)
 		}
 	}
 	if lowest == math.MaxUint64 {
@@ -90,28 +100,34 @@ func (a *Acks) fleetsIn(cluster string) []string {
 		func(fleet string) bool { return !strings.HasPrefix(fleet, record.Join(cluster, "")) })
 }
 
-// accepted returns the highest index at which at least half of a fleet's connected proxies have accepted a record, so
-// a proxy that is stuck holds nothing back. blamed means that one of them rejects the record, and counts that it
-// has proxies.
-func (a *Acks) accepted(fleet string, k store.Key) (index uint64, blamed, counts bool) {
+// acceptance is what the connected proxies of a fleet say about a record.
+type acceptance struct {
+	index   uint64 // the highest at which at least half have accepted it, so one that is stuck holds nothing back
+	counts  bool   // there are such proxies
+	rejects bool   // one of them rejects anything
+	blamed  bool   // one of them rejects this record
+}
+
+func (a *Acks) accepted(fleet string, k store.Key) (out acceptance) {
 	a.mu.Lock()
-	defer a.mu.Unlock()
 	var indexes []uint64
 	since := a.now().Add(-presenceTimeout)
 	for _, r := range a.proxies[fleet] {
-		switch {
-		case !r.Connected || r.at.Before(since):
-		case blames(r.Rejected, k): // its ACKs pass over what it rejects
-			indexes, blamed = append(indexes, r.clean), true
-		default:
-			indexes = append(indexes, r.Acked)
+		if !r.Connected || r.at.Before(since) {
+			continue
 		}
+		index := r.Acked
+		if blames(r.Rejected, k) { // its ACKs pass over what it rejects
+			index, out.blamed = r.clean, true
+		}
+		indexes, out.rejects = append(indexes, index), out.rejects || len(r.Rejected) > 0
 	}
-	if len(indexes) == 0 {
-		return 0, false, false
+	a.mu.Unlock()
+	if out.counts = len(indexes) > 0; out.counts {
+		slices.Sort(indexes)
+		out.index = indexes[len(indexes)/2]
 	}
-	slices.Sort(indexes)
-	return indexes[len(indexes)/2], blamed, true
+	return out
 }
 
 func blames(rejections []xds.Rejection, k store.Key) bool {

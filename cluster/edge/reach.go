@@ -1,0 +1,25 @@
+package edge
+
+import (
+	"context"
+	"time"
+)
+
+// AwaitGroup waits until a replica of the group accepts a connection of this edge replica, or ctx ends. Unlike Run, it
+// reads no record.
+func (f *Follower) AwaitGroup(ctx context.Context) error {
+	for {
+		addresses, _ := resolve(ctx, f.Address) // Run reports why the group is away
+		for _, address := range addresses {
+			if l, err := f.connectTo(ctx, address); err == nil {
+				_ = l.conn.Close()
+				return nil
+			}
+		}
+		select {
+		case <-time.After(dialTimeout):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
