@@ -44,7 +44,8 @@ func TestRejectionAfterQuickEditsKeepsTheAcceptedVersion(t *testing.T) {
 		occupy(t, fmt.Sprint("127.0.0.1:", taken))
 		r.save("gateway.yaml", strings.ReplaceAll(base, "PORT", strconv.Itoa(r.port))+
 			fmt.Sprintf("  - {name: two, protocol: HTTP, port: %d}\n", taken))
-		r.until("the edit is committed", soon, func() bool { return r.awaitView().Gateways[0].Generation == generation+2 })
+		r.until("the edit is committed", soon,
+			func() bool { return r.awaitView().Gateways[0].Generation == generation+2 })
 	}
 	for _, pid := range envoys {
 		r.signal(pid, syscall.SIGCONT)
