@@ -18,10 +18,11 @@ func TestShardsLeaveSickSessions(t *testing.T) {
 		owner, other func(*Heartbeat)
 		moves        time.Duration // -1 = never
 	}{
-		"well":                {func(*Heartbeat) {}, func(*Heartbeat) {}, -1},
-		"unfit":               {unfit, func(*Heartbeat) {}, 0},
-		"applies nothing":     {func(b *Heartbeat) { b.Applied = 0 }, func(*Heartbeat) {}, sickAfter},
-		"repeats a heartbeat": {func(b *Heartbeat) { b.Applied, b.Taken = 0, time.Unix(1, 0) }, func(*Heartbeat) {}, -1},
+		"well":            {func(*Heartbeat) {}, func(*Heartbeat) {}, -1},
+		"unfit":           {unfit, func(*Heartbeat) {}, 0},
+		"applies nothing": {func(b *Heartbeat) { b.Applied = 0 }, func(*Heartbeat) {}, sickAfter},
+		"repeats a heartbeat": {func(b *Heartbeat) { b.Applied, b.Taken = 0, time.Unix(1, 0) },
+			func(*Heartbeat) {}, -1},
 		"lost the cluster":    {lost, func(*Heartbeat) {}, lostFor},
 		"all lost it":         {lost, lost, -1},
 		"all are unfit":       {unfit, unfit, -1},

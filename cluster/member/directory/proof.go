@@ -93,7 +93,9 @@ func (r *runner) finishProofs() (requested bool) {
 		return true
 	}
 	r.proofs = slices.DeleteFunc(r.proofs, func(p *proof) bool {
-		maps.DeleteFunc(p.files, func(at place, since time.Time) bool { return !r.files.pending[at].since.Equal(since) })
+		maps.DeleteFunc(p.files, func(at place, since time.Time) bool {
+			return !r.files.pending[at].since.Equal(since)
+		})
 		if len(p.files) == 0 && p.objects == nil {
 			p.objects = maps.Clone(r.unsent)
 		}

@@ -76,8 +76,8 @@ func (r *runner) audit(ctx context.Context) {
 func (r *runner) probeOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem} // in every scope
-	if slices.Contains(r.only, "Service") {                                                // an edge replica may not watch Namespaces
+	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem}
+	if slices.Contains(r.only, "Service") { // an edge replica may not watch Namespaces
 		f = &follower{kind: kindOf("Service"), version: "v1",
 			only: &member.Ref{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}}
 	}
