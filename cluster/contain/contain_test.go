@@ -53,6 +53,7 @@ var uncontained = map[string]string{
 	"directory.identifyUnlessStale":  "it only sends a call or a proposal, or waits",
 	"shard.requestProof":             "it only sends a call or a proposal, or waits",
 	"kube.replay":                    "it only sends a call or a proposal, or waits",
+	"standing.complain":              "it only sends a call or a proposal, or waits",
 	"replica.Serve":                  "it sees no object",
 	"converge.disconnectDeletedPods": "it sees no object",
 	"directory.newPortableWatcher":   "it sees no object",

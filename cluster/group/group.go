@@ -60,6 +60,7 @@ type Group struct {
 	leaving      atomic.Bool  // see Leave
 	departing    atomic.Bool  // another replica is leaving
 	trouble      atomic.Value // the last diagnosis
+	complaints   complaints
 	calledBy     atomic.Value // host:port of a leader that the list of peers does not name
 	changed      Signal
 	memberChange Signal // fires on the leader when a replica joins or leaves; see maintainMembers
@@ -291,6 +292,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 		return ok
 	}))
 	g.calls.Handle(peer.CallHello, g.handleHello)
+	g.calls.Handle(callComplain, g.complaints.handle)
 	g.calls.Handle(peer.CallJoin, g.handleJoin)
 	for _, c := range g.comparisons {
 		g.calls.Handle(c.call, c.handle)

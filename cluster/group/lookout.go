@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
@@ -15,6 +16,8 @@ import (
 type Lookout struct {
 	cfg    Config
 	client *peer.Caller
+	member *peer.Caller // calls as a member of group
+	group  atomic.Value // string
 }
 
 // NewLookout returns a Lookout for the replica with the given settings. The caller must close it.
@@ -23,11 +26,16 @@ func NewLookout(c Config) (*Lookout, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Lookout{cfg: c, client: c.client("")}, nil
+	l := &Lookout{cfg: c, client: c.client("")}
+	l.member = c.clientOf(func() string { group, _ := l.group.Load().(string); return group })
+	return l, nil
 }
 
 // Close closes the connections to other replicas.
-func (l *Lookout) Close() { l.client.Disconnect() }
+func (l *Lookout) Close() {
+	l.client.Disconnect()
+	l.member.Disconnect()
+}
 
 // Outlook is what one replica has found out about the others.
 type Outlook struct {

@@ -153,8 +153,13 @@ func (c Config) stateDirs() []string {
 
 // client returns a caller for a process that is no member of a group. It names that group, or "" for none.
 func (c Config) client(group string) *peer.Caller {
-	return peer.NewClient(peer.Self{ID: c.Pod + "-00000000", Cluster: func() string { return group },
-		Certs: c.Certs, Network: c.Network, Log: c.Logger})
+	return c.clientOf(func() string { return group })
+}
+
+// clientOf is client for a group that is not known yet.
+func (c Config) clientOf(group func() string) *peer.Caller {
+	return peer.NewClient(peer.Self{ID: c.Pod + "-00000000", Cluster: group, Certs: c.Certs, Network: c.Network,
+		Log: c.Logger})
 }
 
 // survey requests a hello from peers, and from the members that they name, without being part of the group.

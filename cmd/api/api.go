@@ -86,7 +86,7 @@ type Replica struct {
 	Version string `json:"version"`
 	Live    bool   `json:"live"`
 	Drained bool   `json:"drained,omitempty"` // for maintenance: it gets no shards
-	// Trouble is why a live replica gets no changes, such as a full disk; "" = it is current.
+	// Trouble is why a replica gets no changes, such as a full disk; "" = it is current, or silent.
 	Trouble string `json:"trouble,omitempty"`
 
 	LastHeard time.Time `json:"lastHeard,omitzero"` // when the leader got its last heartbeat

@@ -180,10 +180,10 @@ func (v View) groupFindings() (out []Finding) {
 		add(true, "Group", "", "LeaderSilent", v.Notice)
 	}
 	for _, r := range v.Replicas {
-		if !r.Live && v.Knowledge.IsLeader { // others get no heartbeats
+		if !r.Live && r.Trouble == "" && v.Knowledge.IsLeader { // others get no heartbeats
 			add(false, "Replica", r.ID, "Unreachable", "it does not answer"+inParentheses(since(r.LastHeard)))
 		}
-		if r.Live && r.Trouble != "" {
+		if r.Trouble != "" {
 			add(false, "Replica", r.ID, "Behind", r.Trouble)
 		}
 		if r.Drained {

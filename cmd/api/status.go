@@ -80,10 +80,10 @@ func Summarize(v View) Status {
 	}
 	for _, m := range v.Replicas {
 		s.Replicas.add(m.Live && m.Trouble == "")
-		if !m.Live {
-			s.find("", "replica %s does not answer%s", m.ID, inParentheses(since(m.LastHeard)))
-		} else if m.Trouble != "" {
+		if m.Trouble != "" {
 			s.find("", "replica %s is behind: %s", m.ID, m.Trouble)
+		} else if !m.Live {
+			s.find("", "replica %s does not answer%s", m.ID, inParentheses(since(m.LastHeard)))
 		}
 		if m.Drained {
 			s.find("", "replica %s is drained for maintenance: undo that with fleetgate replica drain %s --undo", m.ID, m.ID)

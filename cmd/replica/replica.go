@@ -69,6 +69,7 @@ type replica struct {
 	issuer      *serving.Issuer // of certificates for traffic between clusters
 	xds         *xds.Server
 	standing    *standing.Monitor
+	obstacle    atomic.Pointer[error] // see obstacleToJoin
 	group       *group.Group
 	session     string
 	manager     *shard.Manager
@@ -413,6 +414,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	}
 	g, err := group.Open(ctx, config)
 	for errors.Is(err, syscall.ENOSPC) && ctx.Err() == nil { // proxies are served meanwhile
+		r.obstacle.Store(new(fmt.Errorf("the volume of its data directory is full: %w", err)))
 		r.log.Error("this replica does not take part in the group until the volume of --data-dir has free space", "err",
 			err)
 		select {

@@ -21,13 +21,21 @@ func (r *replica) newMonitor() (m *standing.Monitor, stop func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	member := &standing.Member{Store: r.db, Lookout: lookout, Group: func() *group.Group {
+	member := &standing.Member{Store: r.db, Lookout: lookout, Obstacle: r.obstacleToJoin, Group: func() *group.Group {
 		if !r.joined() {
 			return nil
 		}
 		return r.group
 	}}
 	return &standing.Monitor{Log: r.log, Source: member}, lookout.Close, nil
+}
+
+// obstacleToJoin returns why the last attempt to open the group has failed, or nil.
+func (r *replica) obstacleToJoin() error {
+	if err := r.obstacle.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // isOnlyReplicaOf reports whether this replica is the voter of a proxy's cluster, and the only address that it has.

@@ -199,6 +199,8 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 			Applied: b.Applied, Shards: b.Shards, Proxies: b.Proxies, LastHeard: b.Heard.UTC().Truncate(time.Second)}
 		if out.Live && b.Report != nil {
 			out.Trouble = b.Report.Trouble
+		} else if r.joined() {
+			out.Trouble = r.group.Complaint(rep.ID)
 		}
 		switch {
 		case rep.ID == v.Leader:

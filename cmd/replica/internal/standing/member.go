@@ -16,6 +16,8 @@ type Member struct {
 	Store   *store.Store
 	Lookout *group.Lookout
 	Group   func() *group.Group // returns nil until the replica has opened it
+	// Obstacle returns what keeps the replica from opening the group, such as a full disk, or nil. It may be nil.
+	Obstacle func() error
 
 	led atomic.Bool // this process has seen a leader
 
@@ -38,14 +40,38 @@ func (m *Member) Trouble(ctx context.Context) error {
 	g, limit, why := m.Group(), grace, errNotJoined
 	if g != nil {
 		if err := g.Unfit(); err != nil {
+			m.complain(ctx, err)
 			return err
 		}
 		limit, why = grace+2*g.Timeout(), m.compare(ctx, g)
+	} else if err := m.obstacle(); err != nil {
+		m.complain(ctx, err)
+		why = err
 	}
 	if time.Since(m.confirmed) < limit {
 		return nil
 	}
 	return why
+}
+
+func (m *Member) obstacle() error {
+	if m.Obstacle == nil {
+		return nil
+	}
+	return m.Obstacle()
+}
+
+// complain tells the other replicas of a fault of the disk. It does not wait for them, as one of them may be silent.
+func (m *Member) complain(ctx context.Context, reason error) {
+	var addresses []string
+	for _, r := range m.Store.Replicas() {
+		addresses = append(addresses, r.Raft)
+	}
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	go func() {
+		defer cancel()
+		m.Lookout.Complain(ctx, m.Store.ClusterID(), addresses, reason)
+	}()
 }
 
 // compare advances confirmed. It returns why that is not the present time.
