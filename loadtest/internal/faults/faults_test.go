@@ -23,7 +23,9 @@ func TestSomeFaults(t *testing.T) {
 		t.Skip("starts API servers, replicas and Envoys: run without -short")
 	}
 	var plans []plan
-	for _, names := range [][]string{{"disk-full"}, {"partition", "envoy-replaced"}, {"bit-page-count"}, {"power-cut"}} {
+	for _, names := range [][]string{
+		{"disk-read-only"}, {"disk-full-start"}, {"partition", "envoy-replaced"}, {"bit-page-count"},
+	} {
 		kinds, err := kindsNamed(names)
 		if err != nil {
 			t.Fatal(err)
