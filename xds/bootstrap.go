@@ -87,7 +87,8 @@ func Bootstrap(c BootstrapConfig) ([]byte, error) {
 	}
 	clusters, listeners := []any{cluster}, []any{limiterListener(), askerListener()}
 	if c.Collector != "" {
-		collector, err := grpcCluster(c.CollectorCluster, []string{c.Collector}, "30s")
+		collector, err := grpcCluster(c.CollectorCluster, []string{c.Collector},
+			object{"interval": "30s", "timeout": "5s"})
 		if err != nil {
 			return nil, fmt.Errorf("bootstrap of proxy %q: collector: %w", c.ProxyID, err)
 		}
@@ -249,7 +250,8 @@ func socket(host string, port int) object {
 
 func xdsCluster(c BootstrapConfig) (object, error) {
 	// Only a ping shows that a replica has stopped, or that its node is lost. Replicas allow one in 5 s.
-	out, err := grpcCluster("xds", c.XDSAddresses, "5.2s")
+	out, err := grpcCluster("xds", c.XDSAddresses,
+		object{"interval": "5.1s", "interval_jitter": object{"value": 2}, "timeout": "4s"})
 	if err != nil {
 		return nil, err
 	}
@@ -280,8 +282,8 @@ func agentCluster(c BootstrapConfig) object {
 	}
 }
 
-// grpcCluster returns a cluster of gRPC servers, which are pinged at the given interval.
-func grpcCluster(name string, addresses []string, ping string) (object, error) {
+// grpcCluster returns a cluster of gRPC servers, which are pinged as keepalive says.
+func grpcCluster(name string, addresses []string, keepalive object) (object, error) {
 	endpoints, static, err := grpcEndpoints(addresses)
 	if err != nil {
 		return nil, err
@@ -296,7 +298,7 @@ func grpcCluster(name string, addresses []string, ping string) (object, error) {
 		"typed_extension_protocol_options": object{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": object{
 			"@type": typeHTTPOptions,
 			"explicit_http_config": object{"http2_protocol_options": object{
-				"connection_keepalive": object{"interval": ping, "timeout": "5s"},
+				"connection_keepalive": keepalive,
 			}},
 		}},
 	}, nil

@@ -36,8 +36,8 @@ type stream struct {
 
 // The keepalive of Fleetgate's bootstrap, and parameters of HTTP/2.
 const (
-	keepaliveInterval = 5200 * time.Millisecond
-	keepaliveTimeout  = 5 * time.Second
+	keepaliveInterval = 5100 * time.Millisecond
+	keepaliveTimeout  = 4 * time.Second
 	defaultWindow     = 65535
 	openWindow        = 1 << 30
 	frameSize         = 16 << 10

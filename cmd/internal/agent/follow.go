@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -113,6 +113,7 @@ func (a *Agent) receive(ctx context.Context, c xds.BootstrapConfig, address stri
 	if slow.Stop(); err != nil {
 		return fmt.Errorf("connecting to %s: %w", address, err)
 	}
+	go cancelIfSilent(ctx, conn, cancel)
 	if header, _ := stream.Header(); header == nil { // refused: do not send all versions to each wrong replica
 		_, err := stream.Recv()
 		return err
@@ -127,6 +128,26 @@ func (a *Agent) receive(ctx context.Context, c xds.BootstrapConfig, address stri
 		}
 		a.apply(in)
 		out = &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, ResponseNonce: in.GetNonce()}
+	}
+}
+
+// An agent must leave a silent replica as soon as its Envoy does, and gRPC allows only one ping in ten seconds.
+const probeInterval, probeTimeout = 5 * time.Second, 4 * time.Second
+
+// cancelIfSilent calls cancel once a replica does not answer. Any answer counts, even that it has no such service.
+func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, cancel func()) {
+	defer cancel()
+	for silent := false; !silent; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(probeInterval):
+		}
+		probe, stop := context.WithCancel(ctx) // a deadline would be sent along, and the replica could answer with it
+		timer := time.AfterFunc(probeTimeout, stop)
+		err := conn.Invoke(probe, "/grpc.health.v1.Health/Check", &emptypb.Empty{}, &emptypb.Empty{})
+		silent = !timer.Stop() && status.Code(err) == codes.Canceled
+		stop()
 	}
 }
 
@@ -158,6 +179,5 @@ func dial(c xds.BootstrapConfig, address string) (*grpc.ClientConn, error) {
 			RootCAs:              roots,
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }})
 	}
-	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(transport), grpc.WithNoProxy(),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 3 * time.Second}))
+	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(transport), grpc.WithNoProxy())
 }
