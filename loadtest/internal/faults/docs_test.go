@@ -27,6 +27,10 @@ func TestDocsOfFaults(t *testing.T) {
 	}
 	readme.Generated(t, page, "runs", summary(trials)+"\n"+runsTable(runs)+failures(runs))
 	readme.Generated(t, page, "faults", faultsTable(trials))
+	if runs, err = result.ReadAll("../../results/faults-" + previousRelease); err != nil {
+		t.Fatal(err)
+	}
+	readme.Generated(t, page, "previous", strings.TrimPrefix(failures(runs), "\n"))
 }
 
 func summary(trials []result.Trial) string {
@@ -74,14 +78,20 @@ func runsTable(runs []*result.Run) string {
 	return readme.Table(rows)
 }
 
-// failures lists the trials that have failed, each with the rule that it broke first.
+// failures lists the trials that have failed, each with the rules that it has broken.
 func failures(runs []*result.Run) string {
 	rows := [][]string{{"failed: seed", "trial", "faults", "what was broken"}}
 	for _, run := range runs {
 		for _, t := range run.Trials {
-			if len(t.Failures) > 0 {
-				rule, _, _ := strings.Cut(t.Failures[0], ":")
-				rows = append(rows, []string{fmt.Sprint(run.Seed), fmt.Sprint(t.Number), faultsOf(t), rule})
+			var rules []string
+			for _, failure := range t.Failures {
+				if rule, _, _ := strings.Cut(failure, ":"); !slices.Contains(rules, rule) {
+					rules = append(rules, rule)
+				}
+			}
+			if len(rules) > 0 {
+				rows = append(rows, []string{fmt.Sprint(run.Seed), fmt.Sprint(t.Number), faultsOf(t),
+					strings.Join(rules, ", ")})
 			}
 		}
 	}

@@ -74,7 +74,13 @@ var edgeKinds = []*kind{
 
 // whileAway calls a function that ends an Envoy, and waits until that serves again. Until then it may lose requests.
 func (t *trial) whileAway(e *envoy, end func()) {
-	for _, rule := range []judge.Rule{judge.Lost, judge.Late} {
+	rules := []judge.Rule{judge.Lost, judge.Late}
+	// A shard's owner serves endpoints before they are committed. If it is lost then, no other replica has them until
+	// the next owner has read them, and an Envoy that starts meanwhile gets the committed ones.
+	if t.plan.any(func(k *kind) bool { return k.weakens || k.target == onGroup }) {
+		rules = append(rules, judge.EndpointBack)
+	}
+	for _, rule := range rules {
 		excuse := t.judge.Excuse(e.name, rule)
 		defer func() { excuse(time.Now()) }()
 	}

@@ -243,7 +243,8 @@ func (t *tenants) remove(ctx context.Context) {
 		_ = s.Close()
 	}
 	for tenant := range t.namespaces {
-		for _, o := range []object{{policyAPI, "accesspolicies"}, {gatewayAPI, "httproutes"}, {gatewayAPI, "gateways"}} {
+		for _, o := range []object{{policyAPI, "accesspolicies"}, {gatewayAPI, "httproutes"},
+			{gatewayAPI, "gateways"}, {coreAPI, "pods"}, {"/apis/apps/v1", "deployments"}} {
 			_ = t.cluster.do(ctx, "DELETE", t.path(o[0], tenant, o[1]), "", nil)
 		}
 	}

@@ -53,6 +53,7 @@ const (
 	OpenRoute    Rule = "open route"
 	RevokedWorks Rule = "revoked password works"
 	WentBack     Rule = "went back"
+	EndpointBack Rule = "endpoint went back" // WentBack includes it
 	Lost         Rule = "request lost"
 	Refused      Rule = "protected route refuses all" // Lost includes it
 	Late         Rule = "late change"
@@ -95,7 +96,7 @@ func New(tenants int, envoys []string, limit time.Duration) *Judge {
 	j := &Judge{limit: limit, written: map[Fact][]time.Time{}, envoys: map[string]*envoy{}, seen: map[string]bool{}}
 	for _, name := range envoys {
 		j.envoys[name] = &envoy{name: name, floor: map[Fact]int{},
-			excuses: map[Rule]*excuse{Lost: {}, Refused: {}, Late: {}, WentBack: {}}}
+			excuses: map[Rule]*excuse{Lost: {}, Refused: {}, Late: {}, WentBack: {}, EndpointBack: {}}}
 	}
 	for tenant := range tenants {
 		for _, s := range Settings {
@@ -174,7 +175,7 @@ func (j *Judge) Has(envoy string, m Mark) bool {
 	return true
 }
 
-// Excuse suspends the rule Lost, Refused, Late or WentBack for an Envoy, until end is called.
+// Excuse suspends the rule Lost, Refused, Late, WentBack or EndpointBack for an Envoy, until end is called.
 func (j *Judge) Excuse(envoy string, rule Rule) (end func(time.Time)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -237,7 +238,7 @@ func (j *Judge) observe(e *envoy, f Fact, low, high int, a Answer) {
 	case low > j.newest(f):
 		j.violate(a.Sent, WrongAnswer, place, "it has version %d of %s, which was never written", low, f)
 		return
-	case high < floor && e.excused(WentBack, a.Sent):
+	case high < floor && (e.excused(WentBack, a.Sent) || f.Setting == Endpoint && e.excused(EndpointBack, a.Sent)):
 		e.floor[f] = max(1, high)
 	case high < floor:
 		j.violate(a.Sent, stepBack(f, high), place, "it has version %d of %s or an older one, after %d", high, f, floor)
@@ -255,6 +256,8 @@ func stepBack(f Fact, version int) Rule {
 	switch {
 	case f.Setting == Passwords:
 		return RevokedWorks
+	case f.Setting == Endpoint:
+		return EndpointBack
 	case f.Setting == Policy && !Closed(f.Tenant, version):
 		return OpenRoute
 	}

@@ -75,7 +75,7 @@ func TestRules(t *testing.T) {
 			s.site("b", 1, 1) // each Envoy has its own past
 		}},
 		{"route goes back", WentBack, func(s *script) { s.write(Route); s.site("a", 2, 1); s.site("a", 1, 1) }},
-		{"endpoint goes back", WentBack, func(s *script) { s.write(Endpoint); s.site("a", 1, 2); s.site("a", 1, 1) }},
+		{"endpoint goes back", EndpointBack, func(s *script) { s.write(Endpoint); s.site("a", 1, 2); s.site("a", 1, 1) }},
 		{"going back across a restart", WentBack, func(s *script) {
 			s.write(Route)
 			s.site("a", 2, 1)
@@ -87,6 +87,13 @@ func TestRules(t *testing.T) {
 			s.write(Route)
 			s.site("a", 2, 1)
 			s.Excuse("a", WentBack)
+			s.site("a", 1, 1)
+		}},
+		{"only endpoints may go back", WentBack, func(s *script) {
+			s.write(Route)
+			s.write(Endpoint)
+			s.site("a", 2, 2)
+			s.Excuse("a", EndpointBack)
 			s.site("a", 1, 1)
 		}},
 		{"door opens again", OpenRoute, func(s *script) { closeDoor(s); s.status("a", Door, 200) }},
