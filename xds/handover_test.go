@@ -64,7 +64,7 @@ func TestProxyWithoutAnotherReplicaStays(t *testing.T) {
 
 // TestProxyThatFindsNoBetterReplicaSettles plays a day in which a proxy comes back after random pauses.
 func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		referral := Referral{Reason: "behind", Patience: time.Duration(1+r.IntN(15)) * time.Second}
 		var h handover

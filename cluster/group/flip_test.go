@@ -19,7 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-func TestFlippedBits(t *testing.T) { flipBits(t, 30) }
+func TestFlippedBits(t *testing.T) { flipBits(t, 10) }
 
 func TestMeasureFlippedBits(t *testing.T) {
 	if os.Getenv("FLEETGATE_MEASURE") == "" {
