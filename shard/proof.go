@@ -25,6 +25,7 @@ import (
 
 const (
 	proofPatience = 5 * time.Second        // after which a proof is overdue
+	longestProof  = time.Minute            // a proof that took longer has waited for an outage to end
 	resumePoll    = 100 * time.Millisecond // at which a controller checks whether a pause has ended
 )
 
@@ -91,7 +92,7 @@ func (p *proofs) record(number uint64, err error, stopped bool) (more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.failure = err; err == nil {
-		p.proven, p.took, p.since = number, time.Since(p.since), time.Now()
+		p.proven, p.took, p.since = number, min(time.Since(p.since), longestProof), time.Now()
 	}
 	if stopped || p.proven == p.requested {
 		p.stop = nil

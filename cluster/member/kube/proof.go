@@ -130,7 +130,7 @@ func (r *runner) watchers() (out []*follower) {
 func (r *runner) passes(p *proof, f *follower, now time.Time) bool {
 	listed := f.revision != "" || f.synced
 	switch {
-	case r.isReported(f):
+	case r.isReported(f, now):
 		return true
 	case !listed:
 		fresh := f.started.After(p.began) && f.only != nil && !r.answered[*f.only]

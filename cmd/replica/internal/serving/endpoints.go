@@ -37,13 +37,14 @@ type OwnEndpoints struct {
 	compared bool                // all endpoints of the store were compared with it
 	served   map[record.Key]bool // endpoints that differ from those of the store, or did
 	disputed map[record.Key]bool // the group has sent other endpoints after the last change that this replica saw
+	yielded  map[record.Key]bool // the group's endpoints are served, until this replica hears again
 	seq      uint64
 }
 
 // NewOwnEndpoints returns the OwnEndpoints of the edge replica that has this pipeline.
 func NewOwnEndpoints(cluster string, pipe *Pipeline) *OwnEndpoints {
 	o := &OwnEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, served: map[record.Key]bool{},
-		disputed: map[record.Key]bool{},
+		disputed: map[record.Key]bool{}, yielded: map[record.Key]bool{},
 		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true,
 			Owns: func(string) bool { return true }})}
 	pipe.confirming.own.Store(o)
@@ -116,7 +117,7 @@ func (o *OwnEndpoints) readAll() error {
 		}
 		return nil
 	})
-	o.follow(all)
+	o.compare(all, false) // they may be from a group that has not read the cluster for days
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.compared = true
@@ -124,7 +125,10 @@ func (o *OwnEndpoints) readAll() error {
 }
 
 // follow compares the endpoints among changed records with those of the cluster.
-func (o *OwnEndpoints) follow(changes []store.Change) {
+func (o *OwnEndpoints) follow(changes []store.Change) { o.compare(changes, true) }
+
+// compare implements follow. news means that the group has just changed the records.
+func (o *OwnEndpoints) compare(changes []store.Change, news bool) {
 	needed := map[record.Key]bool{}
 	for _, c := range changes {
 		if c.Key.Kind == record.KindEndpoints && c.Key.Cluster == o.cluster {
@@ -138,7 +142,7 @@ func (o *OwnEndpoints) follow(changes []store.Change) {
 	defer o.mu.Unlock()
 	o.compiler.UpdateReferenced(needed)
 	for k, exists := range needed {
-		if delete(o.disputed, k); exists && o.synced && o.compared {
+		if delete(o.disputed, k); news && exists && o.synced && o.compared {
 			o.disputed[k] = true
 		}
 	}
@@ -147,14 +151,17 @@ func (o *OwnEndpoints) follow(changes []store.Change) {
 
 func (o *OwnEndpoints) isDeaf() bool { return o.Hears != nil && !o.Hears() }
 
-// yield serves the group's version of the disputed endpoints, if this replica may have missed changes.
+// yield serves the group's version of the disputed endpoints, if this replica may have missed changes, and its own
+// again afterwards.
 func (o *OwnEndpoints) yield() {
-	if !o.isDeaf() {
-		return
-	}
+	deaf := o.isDeaf()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.serve(slices.Collect(maps.Keys(o.disputed)))
+	keys := o.disputed
+	if !deaf {
+		keys, o.yielded = o.yielded, map[record.Key]bool{}
+	}
+	o.serve(slices.Collect(maps.Keys(keys)))
 }
 
 // serve serves the compiled endpoints among the records keys, if they differ from the store. The caller holds mu.
@@ -175,7 +182,7 @@ func (o *OwnEndpoints) serve(keys []record.Key) {
 			continue
 		}
 		if deaf && o.disputed[k] {
-			put.Payload = stored.Cur.Payload
+			put.Payload, o.yielded[k] = stored.Cur.Payload, true
 		}
 		if record.Equal(stored.Cur.Payload, put.Payload) {
 			if delete(o.disputed, k); !o.served[k] {

@@ -91,6 +91,14 @@ func TestEdgeReplicaKnowsItsPodsBest(t *testing.T) {
 	group("10.0.0.7")
 	serves("the group has a change during the silence", "10.0.0.7")
 	hears = true
+	o.yield()
+	serves("its watches work again, and have missed nothing", "10.0.0.5")
 	o.Observe(backendAt(t, "10.0.0.8"), true)
-	serves("its watches work again", "10.0.0.8")
+	serves("its watches deliver a change", "10.0.0.8")
+	if err := o.readAll(); err != nil {
+		t.Fatal(err)
+	}
+	hears = false
+	o.yield()
+	serves("the same old copy was read again", "10.0.0.8")
 }
