@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/result"
@@ -21,6 +22,11 @@ var untimed = limits{finding: 5 * time.Minute, request: 2 * time.Minute, heal: 5
 func TestSomeFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts API servers, replicas and Envoys: run without -short")
+	}
+	if err := machine.Try(); errors.Is(err, machine.ErrUnsupported) {
+		t.Skip("NO FAULT WAS INJECTED: ", err)
+	} else if err != nil {
+		t.Fatal(err)
 	}
 	var plans []plan
 	for _, names := range [][]string{
@@ -41,9 +47,7 @@ func TestSomeFaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err := newSite(t.Context(), programs, untimed, 1)
-	if errors.Is(err, machine.ErrUnsupported) {
-		t.Skip("NO FAULT WAS INJECTED: ", err)
-	} else if err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.close()
@@ -83,6 +87,18 @@ func TestSchedules(t *testing.T) {
 		if !slices.EqualFunc(short, plans[:len(short)], same) {
 			t.Errorf("seed %d: a trial depends on the count, so it cannot be repeated", seed)
 		}
+	}
+}
+
+func TestTenantsAreFoundInAViewWithoutNamespaces(t *testing.T) {
+	r := &rig{tenants: &tenants{namespaces: spreadNamespaces("rig")}}
+	p := &replica{Process: &machine.Process{Host: &machine.Host{}}}
+	const start, half = "0000000000000000", "8000000000000000"
+	v := api.View{Replicas: []api.Replica{{ID: "one", Raft: p.Host.At(raftPort)}}, Shards: []api.Shard{
+		{ID: 1, Cluster: clusterName, From: start, To: half, Owner: "one"},
+		{ID: 2, Cluster: clusterName, From: half, To: start, Owner: "two"}}}
+	if got, want := r.tenantsOf(v, p), r.tenants.namespaces[:2]; !slices.Equal(got, want) {
+		t.Errorf("the replica has the tenants %q, want %q", got, want)
 	}
 }
 

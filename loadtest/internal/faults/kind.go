@@ -53,15 +53,16 @@ type excuse struct {
 	effect string // for the manual: what happens instead
 }
 
+func noEnvoy(*rig) []*envoy     { return nil }
 func envoyA(r *rig) []*envoy    { return []*envoy{r.a} }
 func edgeEnvoy(r *rig) []*envoy { return []*envoy{r.e} }
 
 var (
 	noMajority = excuse{judge.Late, (*rig).envoys, "until a majority is back"}
 	noEdge     = excuse{judge.Late, edgeEnvoy, "at its Envoys until it ends, as they know no other replica"}
-	// restartEnvoy excuses the lost requests itself, for the time that it takes.
-	restarted = excuse{judge.Lost, func(*rig) []*envoy { return nil }, "an Envoy answers nothing while it restarts"}
-	lastCopy  = excuse{judge.WentBack, envoyA, "without a majority, it may start without the last changes"}
+	// These two hold only while an Envoy restarts, so whileAway opens them.
+	restarted = excuse{judge.Lost, noEnvoy, "an Envoy answers nothing while it restarts"}
+	lastCopy  = excuse{judge.WentBack, noEnvoy, "without a majority, it may start without the last changes"}
 )
 
 // Patterns of findings.
@@ -73,6 +74,11 @@ const (
 func (k *kind) pairsWith(other *kind) bool {
 	return k.name != other.name && k.target != onGroup && other.target != onGroup &&
 		(k.target == onReplica || k.target != other.target) && !(k.usesSecondAPIServer() && other.usesSecondAPIServer())
+}
+
+// startsFromLastCopy reports whether an Envoy that starts during the fault may lack the last changes.
+func (k *kind) startsFromLastCopy() bool {
+	return slices.ContainsFunc(k.excuses, func(x excuse) bool { return x.rule == lastCopy.rule })
 }
 
 func (k *kind) usesSecondAPIServer() bool { return strings.HasPrefix(k.name, "api-server-") }

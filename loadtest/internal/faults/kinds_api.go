@@ -3,7 +3,6 @@
 package faults
 
 import (
-	"slices"
 	"syscall"
 	"time"
 
@@ -78,43 +77,57 @@ func (f *fault) lag() {
 	f.must(expect(cached.Metadata.Generation < fresh.Metadata.Generation, "the second API server does not lag"))
 }
 
-// inherit makes the victim's view old, lets another replica commit changes, and stops that one. The third is drained,
-// so that the victim is offered the shards first; the drain ends a moment later.
+// inherit makes the victim's view old, lets the owner of a tenant commit changes, and stops that owner. The third
+// replica is drained until the owner's shards have moved, so they go to the victim unless the leader already knows that
+// it is behind. After that, the third can take them over.
 func (f *fault) inherit(blind func()) {
 	v, err := f.victim.view(f.ctx)
 	f.must(err)
-	others := f.others()
-	slices.SortStableFunc(others, func(a, b *replica) int { return tenantsOf(v, b) - tenantsOf(v, a) })
-	owner, third := others[0], others[1]
-	if tenantsOf(v, owner) == 0 {
-		f.drain(v, f.victim, third)
+	owner, third := f.others()[0], f.others()[1]
+	if idOf(v, third) == v.Leader { // a drained leader would hand leadership on
+		owner, third = third, owner
+	}
+	drain := func(p *replica, on bool) {
+		f.await("the drain", func() error {
+			return third.call(f.ctx, "/v1/replicas/drain", api.DrainRequest{Replica: idOf(v, p), Drained: on}, nil)
+		})
+	}
+	drain(third, true)
+	if len(f.tenantsOf(f.awaitVacant(third, third), owner)) == 0 {
+		drain(f.victim, true)
+		f.awaitVacant(f.victim, third)
+		drain(f.victim, false)
 	}
 	blind()
 	f.change(judge.Settings...)
 	pause(f.ctx, time.Second)
+	v, err = third.view(f.ctx)
+	f.must(err)
+	left := f.tenantsOf(v, owner)
+	f.must(expect(len(left) > 0, "%s has no tenant to leave", owner.name))
 	f.witness = third
 	f.keepDown(owner, syscall.SIGTERM)
+	f.log.Info("the owner has stopped", "left", left, "victim has", f.tenantsOf(f.awaitVacant(owner, third), f.victim))
+	drain(third, false)
 }
 
-// drain moves the shards of a replica to the others, and then lets it have shards again.
-func (f *fault) drain(v api.View, p, ask *replica) {
-	set := func(on bool) {
-		f.must(ask.call(f.ctx, "/v1/replicas/drain", api.DrainRequest{Replica: idOf(v, p), Drained: on}, nil))
-	}
-	set(true)
-	f.await("the drain", func() error {
-		now, err := ask.view(f.ctx)
-		return expect(err == nil && tenantsOf(now, p) == 0, "%s still has shards (%v)", p.name, err)
+// awaitVacant returns the first view of the replica ask in which p has no tenant.
+func (t *trial) awaitVacant(p, ask *replica) (v api.View) {
+	t.await("the shards", func() (err error) {
+		v, err = ask.view(t.ctx)
+		return expect(err == nil && len(t.tenantsOf(v, p)) == 0, "%s still has a tenant (%v)", p.name, err)
 	})
-	set(false)
+	return v
 }
 
-// tenantsOf returns how many namespaces a replica compiles.
-func tenantsOf(v api.View, p *replica) (n int) {
+// tenantsOf returns the namespaces of the rig's tenants that a replica compiles.
+func (r *rig) tenantsOf(v api.View, p *replica) (names []string) {
+	// The view lists no namespaces, as it omits what is live.
+	v.Clusters = []api.MemberCluster{{Name: clusterName, Namespaces: r.tenants.namespaces}}
 	for _, s := range v.ListShards() {
 		if s.Owner == idOf(v, p) {
-			n += len(s.Namespaces)
+			names = append(names, s.Namespaces...)
 		}
 	}
-	return n
+	return names
 }

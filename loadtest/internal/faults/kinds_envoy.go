@@ -80,6 +80,9 @@ func (t *trial) whileAway(e *envoy, end func()) {
 	if t.plan.any(func(k *kind) bool { return k.weakens || k.target == onGroup }) {
 		rules = append(rules, judge.EndpointBack)
 	}
+	if t.plan.any((*kind).startsFromLastCopy) {
+		rules = append(rules, lastCopy.rule)
+	}
 	for _, rule := range rules {
 		excuse := t.judge.Excuse(e.name, rule)
 		defer func() { excuse(time.Now()) }()

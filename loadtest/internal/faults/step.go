@@ -48,17 +48,20 @@ func (s *Step) Run(ctx context.Context, b *study.Bench) error {
 	if err != nil {
 		return err
 	}
+	if err := machine.Try(); errors.Is(err, machine.ErrUnsupported) && s.Optional {
+		b.Note("No fault was injected: %v.", err)
+		_, _ = fmt.Fprintln(os.Stderr, "faults: SKIPPED:", err)
+		return nil
+	} else if err != nil {
+		return err
+	}
 	programs, err := findPrograms(ctx, s.Program, s.Previous, plans)
 	if err != nil {
 		return err
 	}
 	b.Note("%s%s.", programNote, programs.version)
 	site, err := newSite(ctx, programs, timed, b.Seed)
-	if errors.Is(err, machine.ErrUnsupported) && s.Optional {
-		b.Note("No fault was injected: %v.", err)
-		_, _ = fmt.Fprintln(os.Stderr, "faults: SKIPPED:", err)
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	done, failed := 0, 0

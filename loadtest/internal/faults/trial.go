@@ -260,7 +260,10 @@ func (f *fault) awaitFinding() {
 	}
 	limit := time.Until(f.began.Add(f.limits.finding + f.kind.detection))
 	f.awaitFor(limit, judge.Unnamed, f.kind.name, func() error {
-		findings := f.status(f.ctx, at)
+		findings, err := f.status(f.ctx, at)
+		if err != nil {
+			return err
+		}
 		if i := slices.IndexFunc(findings, names.MatchString); i >= 0 {
 			f.finding = findings[i]
 			return nil

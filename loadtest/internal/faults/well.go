@@ -31,8 +31,12 @@ func (r *rig) well(ctx context.Context) error {
 	if err := r.sameState(ctx); err != nil {
 		return err
 	}
+	findings, err := r.status(ctx, r.replicas[0])
+	if err != nil {
+		return err
+	}
 	// A crash is still reported for a while after Envoy has restarted.
-	findings := slices.DeleteFunc(r.status(ctx, r.replicas[0]), func(finding string) bool {
+	findings = slices.DeleteFunc(findings, func(finding string) bool {
 		return envoyFailure.MatchString(finding) &&
 			slices.ContainsFunc(r.struck, func(pod string) bool { return strings.Contains(finding, pod) })
 	})
@@ -66,14 +70,14 @@ func (r *rig) fleetgate(ctx context.Context, at *replica, args ...string) ([]byt
 	return out, nil
 }
 
-// status returns the findings of `fleetgate status`, or else its error.
-func (r *rig) status(ctx context.Context, at *replica) []string {
+// status returns the findings of `fleetgate status`. It returns an error if the command itself has failed.
+func (r *rig) status(ctx context.Context, at *replica) ([]string, error) {
 	out, err := r.fleetgate(ctx, at, "status", "--server", adminAddress, "-o", "json")
 	var s api.Status
 	if json.Unmarshal(out, &s) != nil || (err == nil) != (len(s.Findings) == 0) {
-		return []string{fmt.Sprintf("status and its exit code say nothing, or differ: %v", err)}
+		return nil, fmt.Errorf("status and its exit code say nothing, or differ (%v)", err)
 	}
-	return s.Findings
+	return s.Findings, nil
 }
 
 // judgeHistory judges the newest entries of the history, which are more than a trial makes.

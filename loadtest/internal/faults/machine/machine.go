@@ -21,7 +21,7 @@ import (
 )
 
 // ErrUnsupported means that this computer or this user cannot run a Machine.
-var ErrUnsupported = errors.New("injecting faults needs root, loop devices, nftables, mkfs.ext4 and fsfreeze")
+var ErrUnsupported = errors.New("injecting faults needs root, loop devices, nftables, seccomp, mkfs.ext4 and fsfreeze")
 
 // Machine is a router that connects hosts, and a private tree of mounts.
 type Machine struct {
@@ -39,13 +39,26 @@ func New(dir string) (*Machine, error) {
 	if err := os.MkdirAll(m.disks, 0o700); err != nil {
 		return nil, err
 	}
-	for _, step := range []func() error{m.holdMounts, m.startRouter, m.tryDisk} {
+	for _, step := range []func() error{m.holdMounts, m.startRouter, m.tryDisk, m.trySyncs} {
 		if err := step(); err != nil {
 			m.Close()
 			return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
 		}
 	}
 	return m, nil
+}
+
+// Try returns ErrUnsupported if New would.
+func Try() error {
+	dir, err := os.MkdirTemp("", "machine-")
+	if err != nil {
+		return err
+	}
+	m, err := New(dir)
+	if err == nil {
+		m.Close()
+	}
+	return errors.Join(err, os.RemoveAll(dir))
 }
 
 // holdMounts creates the mount namespace on a thread that lives until Close.
@@ -84,6 +97,17 @@ func (m *Machine) tryDisk() error {
 		return err
 	}
 	return d.Close()
+}
+
+// trySyncs installs the filter of watched processes on a thread that ends at once.
+func (m *Machine) trySyncs() error {
+	return m.within(m.router, func() error {
+		end, err := watchSyncs(new(atomic.Pointer[SyncHook]))
+		if err == nil {
+			end()
+		}
+		return err
+	})
 }
 
 // Close releases the namespaces. The kernel removes them, with their links and loop devices, after their last process.

@@ -56,7 +56,7 @@ func watchSyncs(hook *atomic.Pointer[SyncHook]) (end func(), err error) {
 	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER,
 		uintptr(unsafe.Pointer(&program)))
 	if errno != 0 {
-		return nil, fmt.Errorf("%w: watching calls of fsync: %w", ErrUnsupported, errno)
+		return nil, fmt.Errorf("watching calls of fsync: %w", errno)
 	}
 	var ended atomic.Bool
 	go answerSyncs(fd, hook, &ended)
