@@ -430,7 +430,9 @@ func (s *stream) rejections() (out []Rejection) {
 			if r.search != nil {
 				continue // reported when the search has ended
 			}
-			out = append(out, Rejection{Type: resource.URLs[t], Name: s.table(resource.Type(t)).items[id].name,
+			it := s.table(resource.Type(t)).items[id]
+			r.follow(it)
+			out = append(out, Rejection{Type: resource.URLs[t], Name: it.name,
 				Version: r.version, Message: s.explained(r.message), Parts: r.parts})
 		}
 	}

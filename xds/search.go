@@ -3,6 +3,7 @@ package xds
 import (
 	"maps"
 	"slices"
+	"strings"
 )
 
 // search finds the parts that make a proxy reject a resource. It sends the proxy trials: versions of the resource in
@@ -135,4 +136,18 @@ func (s *search) culprits(last map[string]string) map[string]string {
 
 func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(p string) bool { return slices.Contains(some, p) })
+}
+
+// follow blames the newest contents of the culprits, if they result in the same bytes. The resource is not sent again
+// then, and a content that has been replaced cannot be pinned. A fallback form of the blamed content is not blamed.
+func (r *rejection) follow(newest *item) {
+	if newest.version != r.version {
+		return
+	}
+	for id, was := range r.parts {
+		if now := newest.parts.Hash(id); now != "" && !strings.HasPrefix(now, was) {
+			r.parts = maps.Clone(r.parts) // reports share it
+			r.parts[id] = now
+		}
+	}
 }

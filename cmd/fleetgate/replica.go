@@ -72,6 +72,9 @@ func replicaTable(items []api.Replica) *table.Table {
 		WideHead: []string{"RAFT", "XDS", "ADMIN"}}
 	for _, r := range items {
 		role := r.Role
+		if r.Trouble != "" {
+			role += ",Behind"
+		}
 		if r.Drained {
 			role += ",Drained"
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
@@ -90,7 +91,7 @@ func (r *replica) withTrouble(b shard.Heartbeat) shard.Heartbeat {
 	}
 	if trouble != nil && b.Report != nil {
 		report := *b.Report
-		report.Trouble = trouble.Error()
+		report.Trouble = strings.ReplaceAll(trouble.Error(), "\n", "; ")
 		b.Report = &report
 	}
 	return b

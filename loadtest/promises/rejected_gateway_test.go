@@ -31,6 +31,21 @@ func TestRejectedGateway(t *testing.T) {
 
 // TestRejectionAfterQuickEditsKeepsTheAcceptedVersion: a second bad edit arrives before any Envoy has seen the first.
 func TestRejectionAfterQuickEditsKeepsTheAcceptedVersion(t *testing.T) {
+	taken := func() int {
+		port := freeport.Take(t)
+		occupy(t, fmt.Sprint("127.0.0.1:", port))
+		return port
+	}
+	listener := func(port int) string { return fmt.Sprintf("  - {name: p%d, protocol: HTTP, port: %[1]d}\n", port) }
+	t.Run("with other mistakes", func(t *testing.T) { rejectQuickEdits(t, listener(taken()), listener(taken())) })
+	t.Run("with the same mistake", func(t *testing.T) {
+		bad := listener(taken())
+		rejectQuickEdits(t, bad+listener(freeport.Take(t)), bad+listener(freeport.Take(t)), bad)
+	})
+}
+
+// rejectQuickEdits adds each set of listeners to a Gateway in turn, while its Envoys are stopped.
+func rejectQuickEdits(t *testing.T, edits ...string) {
 	r := start(t, map[string]string{"gateway.yaml": base, "web.yaml": backend("default", "a") + "---\n" +
 		route("default", "web", "/", "a")}, "--replicas", "1")
 	r.until("the route is live", soon, func() bool { return r.awaitView().live("default", "web", 1) })
@@ -39,13 +54,10 @@ func TestRejectionAfterQuickEditsKeepsTheAcceptedVersion(t *testing.T) {
 		r.signal(pid, syscall.SIGSTOP)
 		defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }()
 	}
-	for generation := range int64(2) {
-		taken := freeport.Take(t)
-		occupy(t, fmt.Sprint("127.0.0.1:", taken))
-		r.save("gateway.yaml", strings.ReplaceAll(base, "PORT", strconv.Itoa(r.port))+
-			fmt.Sprintf("  - {name: two, protocol: HTTP, port: %d}\n", taken))
+	for i, listeners := range edits {
+		r.save("gateway.yaml", strings.ReplaceAll(base, "PORT", strconv.Itoa(r.port))+listeners)
 		r.until("the edit is committed", soon,
-			func() bool { return r.awaitView().Gateways[0].Generation == generation+2 })
+			func() bool { return r.awaitView().Gateways[0].Generation == int64(i)+2 })
 	}
 	for _, pid := range envoys {
 		r.signal(pid, syscall.SIGCONT)
