@@ -33,7 +33,7 @@ func OnLeader[Q, A any](member Membership, call string) func(context.Context, Q)
 		}
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		answer, err = exchange[A](q, func(body []byte) ([]byte, error) { return g.CallLeader(ctx, call, body) })
+		answer, err = exchange[A](q, func(body []byte) ([]byte, error) { return callLeader(ctx, g, call, body) })
 		switch {
 		case errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached):
 			return answer, Errorf(http.StatusServiceUnavailable, "%w", err)
@@ -44,6 +44,24 @@ func OnLeader[Q, A any](member Membership, call string) func(context.Context, Q)
 			return answer, Errorf(http.StatusConflict, "%w", err)
 		}
 		return answer, nil
+	}
+}
+
+// electionPatience is how long a request waits for a leader. Leadership moves whenever replicas are scaled or restarted.
+const electionPatience = 5 * time.Second
+
+// callLeader is g.CallLeader, but outlasts an election. Handlers of calls tolerate being run twice.
+func callLeader(ctx context.Context, g Group, call string, body []byte) ([]byte, error) {
+	for deadline := time.Now().Add(electionPatience); ; {
+		out, err := g.CallLeader(ctx, call, body)
+		if !errors.Is(err, group.ErrNoLeader) || time.Now().After(deadline) {
+			return out, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(100 * time.Millisecond):
+		}
 	}
 }
 
