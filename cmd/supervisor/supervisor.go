@@ -3,6 +3,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,8 +138,7 @@ func (s *Supervisor) once(ctx context.Context, p *Process) error {
 		return err
 	case err := <-p.watch(running, cmd.Process.Pid):
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		<-ended
-		return err
+		return cmp.Or(err, <-ended)
 	case <-ctx.Done():
 		return s.end(cmd.Process.Pid, ended)
 	}

@@ -64,7 +64,7 @@ func runsTable(runs []*result.Run) string {
 		program := ""
 		for _, note := range run.Notes {
 			if rest, ok := strings.CutPrefix(note, programNote); ok {
-				program, _, _ = strings.Cut(rest, " (")
+				program, _, _ = strings.Cut(strings.TrimPrefix(rest, "fleetgate "), " (")
 			}
 		}
 		trials := fmt.Sprint(len(run.Trials))
