@@ -15,7 +15,7 @@ import (
 // that is, and one that starts on a full disk does not open the group at all. Such a replica complains to all others
 // instead. Otherwise they could only say that it does not answer.
 
-const callComplain = "group/complain"
+const callComplain = peer.CallComplain
 
 const (
 	complaintLasts = 5 * time.Second // unless it is repeated

@@ -19,6 +19,9 @@ func TestReplicaOutsideOfTheGroupSaysWhy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer lookout.Close()
+	ns[2].mu.Lock()
+	ns[2].member.Generation = 7 // as after a recovery
+	ns[2].mu.Unlock()
 	addresses := []string{ns[0].cfg.Advertise, ns[1].cfg.Advertise, ns[2].cfg.Advertise}
 
 	lookout.Complain(within(t, time.Minute), "another", addresses, errors.New("full"))

@@ -53,6 +53,8 @@ const (
 const (
 	CallHello = "group/hello"
 	CallJoin  = "group/join"
+	// CallComplain names its group without the generation, which a replica knows only once it has opened the group.
+	CallComplain = "group/complain"
 )
 
 // kinds are the errors that callers can still test for after a call.
@@ -191,6 +193,9 @@ func (c *Caller) rejectReason(r CallRequest, cert *x509.Certificate) string {
 		return fmt.Sprintf("the call is for replica %s, but this is replica %s", r.To, c.self.ID)
 	}
 	theirs, mine := r.Cluster, c.self.Cluster()
+	if r.Name == CallComplain {
+		mine, _, _ = strings.Cut(mine, "/")
+	}
 	stranger := theirs == "" || mine == ""
 	switch {
 	case !stranger && theirs != mine && r.Name != CallHello: // hello must tell a replica that it is misplaced

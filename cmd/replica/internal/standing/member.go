@@ -30,6 +30,10 @@ type Member struct {
 // grace is how long a replica may be without changes, in addition to the two timeouts that an election can take.
 const grace = 3 * time.Second
 
+// longestTimeout bounds those timeouts. After delays, the group waits much longer for a leader than proxies may wait for
+// a change, and a needless question to the others costs little.
+const longestTimeout = 2 * time.Second
+
 var errNotJoined = errors.New("this replica has not joined the group")
 
 // Trouble implements Source.
@@ -43,7 +47,7 @@ func (m *Member) Trouble(ctx context.Context) error {
 			m.complain(ctx, err)
 			return err
 		}
-		limit, why = grace+2*g.Timeout(), m.compare(ctx, g)
+		limit, why = grace+2*min(g.Timeout(), longestTimeout), m.compare(ctx, g)
 	} else if err := m.obstacle(); err != nil {
 		m.complain(ctx, err)
 		why = err
