@@ -19,22 +19,10 @@ import (
 // isReported reports whether a follower needs no proof, because nothing is concluded from what it lacks.
 func (r *runner) isReported(f *follower, now time.Time) bool {
 	if f.kind == access && r.hidden[f.in] { // those that were read earlier may be outdated
-		return !r.keepsAny(f) || r.crowded[f] || r.keepsFailing(f, f.failure, now)
+		return !r.keeps(f) || r.crowded[f] || r.keepsFailing(f, f.failure, now)
 	}
 	forbidden := apierrors.IsForbidden(f.failure)
 	return f.denied || forbidden && (f.kind.name == kindCRD || f.feeds == nil && r.namespaceGone(f))
-}
-
-// keepsAny reports whether an object of a follower is kept.
-func (r *runner) keepsAny(f *follower) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for id := range r.kept[f.kind].objects {
-		if f.covers(id) {
-			return true
-		}
-	}
-	return false
 }
 
 // excuses reports whether a proof goes on without a follower whose list has failed. It never does so without
