@@ -109,7 +109,7 @@ func (p *proofs) forget() {
 }
 
 // overdue returns why a request has been open for too long, nil if none has. A proof may take twice as long as the last
-// one: if all sessions are slow, shards would otherwise keep moving, and nobody would write them.
+// one: if all sessions are slow, shards would otherwise keep moving, and no owner would write them.
 func (p *proofs) overdue(now time.Time) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

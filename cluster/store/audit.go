@@ -57,7 +57,7 @@ func withAdvice(path string, err error) error {
 	return nil
 }
 
-// auditFile audits a file that nobody is writing.
+// auditFile audits a file that is not being written.
 func auditFile(f io.ReaderAt) error {
 	tree, err := boltfile.Read(f)
 	if err != nil {

@@ -54,7 +54,7 @@ type Tree struct {
 	Tx       uint64 // ID of the transaction
 }
 
-// Read returns the newest tree of a file that nobody is writing. If only one meta page is intact, it returns that
+// Read returns the newest tree of a file that is not being written. If only one meta page is intact, it returns that
 // page's tree together with ErrDamaged: bbolt would use it without a word, although it may be the older one.
 func Read(f io.ReaderAt) (Tree, error) {
 	first, err := readMeta(f, 0)

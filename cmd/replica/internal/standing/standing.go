@@ -3,7 +3,7 @@
 //
 // A replica that is cut off cannot see whether the others have a leader. So it counts: if those that are silent are a
 // majority, they may have one, and proxies must find out by trying them. If they are not, or are known to be stopped,
-// nobody has newer changes, and proxies stay.
+// no replica has newer changes, and proxies stay.
 package standing
 
 import (
