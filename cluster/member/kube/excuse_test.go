@@ -28,7 +28,7 @@ func TestProofGoesOnOnlyAfterALastingRefusal(t *testing.T) {
 		{"HTTPRoute", context.DeadlineExceeded, false},
 		{access.name, forbidden, false},
 	} {
-		r := &runner{Source: &Source{}, failing: map[string]time.Time{}}
+		r := &runner{Source: &Source{kept: map[*kind]*kept{access: {}}}, failing: map[string]time.Time{}}
 		f, began := &follower{kind: kindOf(c.kind), failure: c.failure}, time.Now()
 		if r.passes(&proof{}, f, began) || r.passes(&proof{}, f, began.Add(forbiddenPatience-1)) {
 			t.Errorf("%s passes at once after: %v", c.kind, c.failure)
