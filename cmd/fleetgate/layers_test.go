@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path"
@@ -13,195 +14,39 @@ import (
 
 const module = "github.com/fleetgate/fleetgate"
 
-// internal lists the packages of this module that each package imports. A package comes before the ones that it
-// imports, so the leaves are last.
-var internal = map[string][]string{
-	"cmd/internal/policytest/rfc8441": {},
+// ranks lists the packages of this module from the bottom up. A package may import those of its own rank and of the
+// ranks before it. The longest pattern that matches a package decides, and "/..." includes all packages below.
+var ranks = []struct {
+	name     string
+	patterns []string
+}{
+	{"leaves", []string{"cluster/atomicfile", "cluster/contain", "cluster/fleet/v1alpha1", "cluster/handshake",
+		"cluster/policy/v1alpha1", "cluster/retry", "cluster/scope", "cluster/suggest", "cluster/workqueue",
+		"cmd/internal/escape", "cmd/loopback", "cmd/supervisor", "cmd/table", "deploy", "translate/address",
+		"translate/credential", "translate/event", "translate/format", "translate/jwks", "translate/kinds",
+		"translate/login", "translate/parallel", "translate/record", "translate/smallset", "xds/resource"}},
+	{"the compiler", []string{"translate/..."}},
+	{"storage and transport", []string{"cluster/...", "shard/...", "xds/..."}},
+	{"the admin API", []string{"cmd/api", "cmd/client"}},
+	{"what programs share", []string{"cmd/internal/...", "cmd/rollout", "cmd/translation"}},
+	{"the parts of a replica", []string{"cmd/replica/internal/..."}},
+	{"servers", []string{"cmd/dev/...", "cmd/proxy/...", "cmd/replica"}},
+	{"programs", []string{"cmd/fleetgate/...", "cmd/image", "deploy/..."}},
+	{"the harness", []string{"cmd/loadtest", "loadtest/..."}},
+}
 
-	"cmd/fleetgate": {"cmd/internal/bundle", "translate/format",
-		"cmd/internal/convert", "cmd/internal/convert/envoygateway", "cmd/internal/convert/nginx",
-		"cmd/internal/accesslog", "cmd/internal/plan",
-		"cluster/atomicfile", "cluster/fleet", "cluster/group", "cluster/installation",
-		"cluster/kubeclient", "cluster/member", "cluster/pki", "cluster/registration", "cluster/scope",
-		"cluster/store", "cluster/suggest", "cmd/api", "cmd/client", "cmd/dev", "cmd/internal/backup",
-		"cmd/internal/escape", "cmd/internal/gitops", "cmd/proxy", "cmd/replica", "cmd/rollout", "cmd/table",
-		"cmd/translation", "translate/explain", "translate/kinds", "translate/record", "xds",
-		"cmd/internal/jsonpath",
-		"cmd/internal/console"},
-	"cmd/internal/backup": {"cluster/atomicfile", "cluster/store"},
-	"cmd/internal/escape": {},
-	"cmd/internal/redact": {"xds/resource"},
-	"cmd/internal/bundle": {"cluster/installation", "cmd/api", "cmd/client", "cmd/internal/escape",
-		"cmd/internal/redact", "translate/record"},
-	"cmd/internal/agent": {"translate/address", "translate/credential", "translate/envoy", "translate/jwks",
-		"translate/login", "xds", "xds/resource"},
-	"cmd/internal/crashlog": {"cluster/atomicfile", "cmd/supervisor", "xds"},
-	"cmd/dev": {"cmd/internal/crashlog",
-		"cluster/atomicfile", "cluster/fleet/v1alpha1", "cluster/member", "cluster/member/directory",
-		"cluster/pki", "cluster/seal", "cluster/store", "cmd/api", "cmd/client", "cmd/internal/agent",
-		"cmd/internal/escape", "cmd/supervisor", "cmd/table", "deploy", "translate/record", "xds", "xds/resource"},
-	"cmd/translation": {"cluster/member", "cluster/suggest", "cmd/api", "cmd/internal/gitops", "translate",
-		"translate/assemble", "translate/event", "translate/record", "xds/resource"},
-	"cmd/internal/gitops": {"cluster/member", "cluster/member/directory", "cluster/member/manifest"},
-	"cmd/replica/internal/planner": {"cluster/contain",
-		"cmd/api", "cmd/internal/accesslog", "cmd/internal/plan", "cmd/translation",
-		"translate", "translate/assemble", "translate/envoy", "translate/event", "translate/explain", "translate/kinds",
-		"translate/record", "xds/resource"},
-	"cmd/internal/plan": {"cluster/member", "cmd/api", "cmd/internal/accesslog", "cmd/internal/escape",
-		"cmd/internal/gitops", "translate/event", "translate/explain"},
-	"cmd/internal/accesslog": {},
-	"cmd/rollout":            {"cluster/member", "cmd/api", "translate/format"},
-	"cmd/replica": {"cluster/contain",
-		"cmd/replica/internal/coming",
-		"cluster/atomicfile", "cluster/edge", "cluster/enroll", "cluster/fleet", "cluster/group",
-		"cluster/handshake", "cluster/installation", "cluster/kubeclient", "cluster/member",
-		"cmd/internal/plan", "cmd/replica/internal/planner",
-		"cluster/member/directory", "cluster/member/kube", "cluster/pki", "cluster/registration", "cluster/retry",
-		"cluster/scope", "cluster/seal", "cluster/status", "cluster/store", "cluster/xbackend", "cmd/api",
-		"cmd/internal/backup", "cmd/internal/escape", "cmd/loopback", "cmd/replica/internal/admin",
-		"cmd/replica/internal/converge", "cmd/replica/internal/keyset", "cmd/replica/internal/loop",
-		"cmd/replica/internal/metrics", "cmd/replica/internal/propagation", "cmd/replica/internal/registry",
-		"cmd/replica/internal/serving", "shard", "translate", "translate/assemble", "translate/event",
-		"translate/format", "translate/record", "xds",
-		"cmd/internal/console", "cmd/replica/internal/survey", "cmd/replica/internal/standing",
-		"cmd/replica/internal/crashes"},
-	"cmd/replica/internal/admin": {"cluster/contain", "cmd/replica/internal/crashes",
-		"cmd/internal/redact",
-		"cluster/atomicfile", "cluster/group", "cluster/installation", "cluster/store",
-		"cmd/api", "cmd/loopback", "cmd/replica/internal/converge", "cmd/replica/internal/propagation", "translate",
-		"translate/assemble", "translate/changes", "translate/explain", "translate/format", "translate/record",
-		"xds"},
-	"cmd/replica/internal/serving": {"cluster/contain", "cmd/replica/internal/standing",
-		"cluster/atomicfile", "cluster/group", "cluster/pki", "cluster/seal",
-		"cluster/store", "cmd/replica/internal/loop", "shard", "translate", "translate/assemble", "translate/envoy",
-		"translate/event", "translate/format", "translate/record", "xds", "xds/resource"},
-	"cmd/replica/internal/converge": {"cluster/contain",
-		"cluster/enroll", "cluster/group", "cluster/status", "cluster/store", "cmd/api",
-		"cmd/replica/internal/loop", "cmd/replica/internal/serving", "shard", "translate", "translate/assemble",
-		"cmd/replica/internal/planner", "translate/changes", "translate/format", "translate/record", "xds"},
-	"cmd/replica/internal/registry": {"cluster/contain",
-		"cluster/fleet", "cluster/group", "cluster/installation", "cluster/kubeclient",
-		"cluster/member", "cluster/member/directory", "cluster/member/kube", "cluster/member/provision",
-		"cluster/pki", "cluster/registration", "cluster/scope", "cluster/seal", "cluster/status", "cluster/store",
-		"cluster/xbackend", "cmd/api", "cmd/replica/internal/converge", "cmd/replica/internal/loop",
-		"cmd/replica/internal/serving", "shard", "translate", "translate/event", "translate/format",
-		"translate/record", "xds"},
-	"cmd/replica/internal/survey": {"cluster/contain",
-		"cluster/status", "cluster/store", "cmd/api", "cmd/replica/internal/loop",
-		"translate", "translate/assemble", "translate/explain", "translate/record", "xds"},
-	"cmd/internal/console": {"cmd/client", "cmd/loopback"},
-	"cmd/replica/internal/replicatest": {"cluster/member/directory", "cluster/store", "translate", "translate/event",
-		"translate/record", "xds", "xds/resource"},
-	"cmd/replica/internal/coming": {"cluster/store", "cmd/api", "translate", "translate/assemble", "translate/format",
-		"translate/record"},
-	"cluster/contain": {},
-	"cmd/replica/internal/standing": {"cluster/edge", "cluster/group", "cluster/store", "cmd/replica/internal/loop",
-		"xds"},
-	"cmd/replica/internal/crashes": {"cluster/store", "cmd/api", "cmd/replica/internal/loop", "translate",
-		"translate/format", "translate/record", "xds"},
-	"cmd/replica/internal/loop": {"cluster/group"},
-	"cmd/replica/internal/metrics": {"cluster/pki", "cluster/store", "cmd/api", "translate", "translate/format",
-		"translate/record", "xds"},
-	"cmd/replica/internal/propagation": {"cluster/contain",
-		"cluster/status", "cluster/store", "cmd/api", "translate/record"},
-	"cmd/replica/internal/keyset": {"cluster/pki", "cluster/seal"},
-	"cmd/proxy": {"cmd/internal/crashlog",
-		"cluster/atomicfile", "cluster/enroll", "cluster/pki", "cmd/internal/agent", "cmd/loopback",
-		"cmd/internal/traffic", "cmd/supervisor", "translate/address", "translate/envoy", "xds", "xds/resource"},
-	"cmd/internal/traffic": {},
-
-	"cmd/client":     {"cmd/api"},
-	"cmd/loopback":   {},
-	"cmd/supervisor": {"cluster/retry"},
-	"cmd/table":      {"cmd/internal/escape"},
-	"cmd/api": {"xds/resource",
-		"cluster/scope", "cluster/store", "shard", "translate/assemble", "translate/explain",
-		"translate/record", "xds"},
-	"shard": {"cluster/retry", "cluster/store", "translate", "translate/event", "translate/format", "translate/kinds",
-		"translate/record"},
-	"cluster/status": {"cluster/contain",
-		"cluster/member", "translate/assemble", "translate/record"},
-	"cluster/group": {"cluster/atomicfile", "cluster/group/internal/peer", "cluster/pki", "cluster/store",
-		"translate/format", "cluster/group/internal/logmeta", "cluster/internal/boltfile"},
-	"cluster/group/internal/logmeta": {"cluster/internal/boltfile"},
-	"cluster/group/internal/peer":    {"cluster/handshake", "cluster/pki", "cluster/store"},
-	"cluster/member/kube": {"cluster/contain",
-		"cluster/kubeclient", "cluster/member", "cluster/scope",
-		"cluster/policy/v1alpha1", "translate/event", "translate/kinds"},
-	"translate": {"translate/internal/restrict",
-		"cluster/fleet/v1alpha1", "translate/address", "translate/envoy", "translate/event",
-		"cluster/policy/v1alpha1", "translate/format", "translate/internal/attach", "translate/internal/feature",
-		"translate/kinds", "translate/record", "translate/smallset", "xds/resource"},
-	"translate/kinds": {"cluster/fleet/v1alpha1", "cluster/policy/v1alpha1", "translate/event",
-		"translate/record"},
-	"translate/internal/feature": {"cluster/policy/v1alpha1", "translate/credential", "translate/envoy",
-		"translate/jwks", "translate/login", "translate/record", "xds/resource"},
-	"cluster/policy/v1alpha1":     {},
-	"cmd/internal/policytest":     {}, // it contains only tests
-	"translate/internal/restrict": {"translate/envoy", "translate/record"},
-	"translate/internal/attach":   {"translate/record"},
-	"translate/assemble": {"translate/format", "translate/internal/restrict",
-		"translate/envoy", "translate/parallel", "translate/record", "translate/smallset",
-		"xds/resource"},
-	"translate/envoy":      {"xds/resource"},
-	"cluster/sim":          {}, // a simulation, which contains only tests
-	"cluster/pki":          {"cluster/atomicfile"},
-	"cluster/seal":         {"cluster/atomicfile"},
-	"cluster/installation": {"cluster/fleet", "cluster/kubeclient", "cluster/scope"},
-	"cluster/registration": {"cluster/kubeclient", "cluster/scope", "deploy"},
-	"cluster/member/directory": {"cluster/atomicfile", "cluster/member", "cluster/member/manifest",
-		"cluster/store", "translate/event"},
-	"cluster/store": {"cluster/atomicfile", "cluster/scope", "translate/format", "translate/parallel", "translate/record",
-		"translate/smallset", "cluster/internal/boltfile"},
-	"cluster/internal/boltfile": {},
-	"translate/changes":         {"translate/envoy", "translate/record"},
-	"translate/explain":         {"translate/assemble", "translate/envoy", "translate/record", "xds/resource"},
-	"translate/record":          {"translate/format"},
-	"translate/format":          {},
-	"translate/smallset":        {},
-	"translate/parallel":        {},
-	"cluster/member/manifest": {"translate/event",
-		"cluster/fleet/v1alpha1", "cluster/member", "translate/kinds",
-		"cluster/policy/v1alpha1", "cluster/suggest", "deploy"},
-	"cluster/suggest":         {},
-	"cluster/member":          {"translate/event"},
-	"deploy":                  {},
-	"deploy/image":            {"deploy/internal/program"},
-	"deploy/internal/release": {"deploy/image", "deploy/internal/program"},
-	"deploy/internal/program": {},
-	"cmd/image":               {"deploy/image"},
-	"cluster/member/provision": {"cluster/enroll", "cluster/fleet", "cluster/fleet/v1alpha1",
-		"cluster/kubeclient", "cluster/scope", "cluster/xbackend"},
-	"cluster/edge": {"cluster/contain",
-		"cluster/atomicfile", "cluster/retry", "cluster/store", "translate/format", "translate/record",
-		"xds"},
-	"cluster/enroll":         {"cluster/atomicfile", "cluster/pki", "cluster/retry", "xds"},
-	"cluster/fleet":          {"cluster/fleet/v1alpha1", "cluster/workqueue"},
-	"cluster/xbackend":       {"cluster/fleet/v1alpha1", "cluster/workqueue"},
-	"cluster/workqueue":      {"cluster/retry"},
-	"cluster/retry":          {},
-	"cluster/fleet/v1alpha1": {"translate/event"},
-	"cluster/atomicfile":     {},
-	"xds":                    {"cluster/handshake", "translate/format", "xds/resource"},
-	"cluster/handshake":      {},
-	"cluster/kubeclient": {"cluster/contain",
-		"cluster/scope", "translate/address"},
-	"cluster/scope":     {},
-	"translate/address": {},
-	"translate/jwks":    {},
-	"translate/login":   {"translate/address"},
-	"xds/resource":      {},
-	"translate/event":   {},
-
-	"cluster/fleet/v1alpha1/internal/crd": {"cluster/fleet/v1alpha1"},
-	"translate/credential":                {},
-
-	"cmd/internal/convert/envoygateway": {"cluster/member/manifest", "cmd/internal/convert", "translate/explain"},
-	"cmd/internal/convert/nginx":        {"cluster/suggest", "cmd/internal/convert", "translate/envoy"},
-
-	"cmd/internal/convert": {"translate/event",
-		"cluster/member/manifest", "cmd/internal/escape", "cmd/internal/gitops"},
-	"cmd/internal/jsonpath": {},
+// rankOf returns the index of a package's rank, or -1 if it has none.
+func rankOf(name string) int {
+	rank, longest := -1, -1
+	for i, r := range ranks {
+		for _, pattern := range r.patterns {
+			root, below := strings.CutSuffix(pattern, "/...")
+			if (name == root || below && within(name, root)) && len(root) > longest {
+				rank, longest = i, len(root)
+			}
+		}
+	}
+	return rank
 }
 
 // confined lists dependencies that only their owners may import, and why.
@@ -238,8 +83,8 @@ var forbidden = []struct{ pkg, dependency, why string }{
 // impure lists packages that pure packages must not import directly.
 var impure = []string{"context", "log", "log/slog", "os", "net/http", "math/rand", "math/rand/v2", "crypto/rand"}
 
-var pure = []string{"translate", "translate/address", "translate/assemble", "translate/envoy", "translate/record",
-	"translate/internal/attach", "translate/internal/feature", "xds/resource"}
+// isPure reports whether a package must give the same result on every replica and at any time.
+func isPure(name string) bool { return within(name, "translate") || name == "xds/resource" }
 
 var badNames = []string{"util", "utils", "common", "helpers", "types", "models"}
 
@@ -277,7 +122,9 @@ func TestLayers(t *testing.T) {
 		if slices.Contains(badNames, path.Base(name)) {
 			t.Errorf("%s: a package is named for what it holds, not %q", name, path.Base(name))
 		}
-		checkInternal(t, name, p)
+		for _, problem := range rankProblems(name, p.imports) {
+			t.Error(problem)
+		}
 		for _, c := range confined {
 			if i := slices.IndexFunc(p.imports, func(d string) bool { return within(d, c.dependency) }); i >= 0 &&
 				!slices.Contains(c.owners, name) && !ofHarness(name) {
@@ -299,24 +146,39 @@ func ofHarness(name string) bool {
 	return strings.HasPrefix(name, "loadtest") || name == "cmd/loadtest"
 }
 
-func checkInternal(t *testing.T, name string, p goPackage) {
-	if ofHarness(name) {
-		return
+// rankProblems describes the imports of a package that go against the ranks.
+func rankProblems(name string, imports []string) (problems []string) {
+	own := rankOf(name)
+	if own < 0 {
+		return []string{name + " has no rank: move it below cmd/internal, or add it to ranks"}
 	}
-	allowed, known := internal[name]
-	if !known {
-		t.Errorf(
-			"package %s is not in the layers: add it to the list here, and say in its package comment what it holds",
-			name)
-	}
-	for _, d := range p.imports {
-		if rel, ours := strings.CutPrefix(d, module+"/"); ours && !slices.Contains(allowed, rel) {
-			t.Errorf("%s imports %s, which is against the direction of the list here", name, rel)
+	for _, d := range imports {
+		if rel, ours := strings.CutPrefix(d, module+"/"); ours && rankOf(rel) > own {
+			problems = append(problems, fmt.Sprintf("%s (%s) imports %s, which has a higher rank (%s): pass in what it "+
+				"needs, or move that down", name, ranks[own].name, rel, ranks[rankOf(rel)].name))
 		}
 	}
-	for _, a := range allowed {
-		if !slices.Contains(p.imports, module+"/"+a) {
-			t.Errorf("%s no longer imports %s: remove it from the list here", name, a)
+	return problems
+}
+
+func TestImportsAgainstTheRanksAreFound(t *testing.T) {
+	for _, c := range []struct {
+		name, imports string
+		allowed       bool
+	}{
+		{"translate", "cluster/policy/v1alpha1", true},
+		{"translate", "cluster/store", false},
+		{"translate/record", "translate/envoy", false},
+		{"cluster/new", "xds", true},
+		{"xds", "cmd/api", false},
+		{"cluster/registration", "deploy", true},
+		{"cluster/registration", "deploy/image", false},
+		{"cmd/replica/internal/new", "cmd/replica", false},
+		{"cmd/fleetgate", "loadtest/freeport", false},
+		{"cmd/new", "translate/record", false},
+	} {
+		if got := rankProblems(c.name, []string{module + "/" + c.imports}); (len(got) == 0) != c.allowed {
+			t.Errorf("%s imports %s: got %q, want allowed = %v", c.name, c.imports, got, c.allowed)
 		}
 	}
 }
@@ -326,8 +188,11 @@ func checkInternal(t *testing.T, name string, p goPackage) {
 func TestPurePackagesHaveNoWorld(t *testing.T) {
 	packages := goList(t)
 	clock := regexp.MustCompile(`\btime\.(Now|Since|Until|Sleep|After|NewTimer|NewTicker)\b`)
-	for _, name := range pure {
-		for _, d := range packages[name].imports {
+	for name, p := range packages {
+		if !isPure(name) {
+			continue
+		}
+		for _, d := range p.imports {
 			if slices.Contains(impure, d) {
 				t.Errorf("%s imports %s: it is pure", name, d)
 			}
