@@ -54,6 +54,11 @@ type View struct {
 	Edge        *EdgeReplica    `json:"edgeReplica,omitempty"` // nil = a replica of the group has answered
 	Format      *Format         `json:"format,omitempty"`      // nil = the replica's release has no format levels
 
+	// Failures are the most urgent causes of failing requests that no condition shows, such as an expired certificate.
+	// MoreFailures counts the others. Both are set only if the query has nothing but OmitLive.
+	Failures     []Finding `json:"failures,omitempty"`
+	MoreFailures int       `json:"moreFailures,omitempty"`
+
 	// Selector is that of the query, if the replica has applied it. Unlabelled counts the objects that it left out
 	// because their labels are unknown.
 	Selector   string `json:"selector,omitempty"`

@@ -78,6 +78,9 @@ func Summarize(v View) Status {
 	if v.Notice != "" {
 		s.find("", "%s", v.Notice)
 	}
+	s.failures(v)
+	s.gateways(v)
+	s.routes(v)
 	for _, m := range v.Replicas {
 		s.Replicas.add(m.Live && m.Trouble == "")
 		if m.Trouble != "" {
@@ -89,8 +92,6 @@ func Summarize(v View) Status {
 			s.find("", "replica %s is drained for maintenance: undo that with fleetgate replica drain %s --undo", m.ID, m.ID)
 		}
 	}
-	s.gateways(v)
-	s.routes(v)
 	s.exports(v)
 	for _, p := range v.Proxies {
 		state, why := ProxyState(p)
@@ -103,6 +104,22 @@ func Summarize(v View) Status {
 	s.rollouts(v)
 	s.Healthy = len(s.Findings) == 0
 	return s.Status
+}
+
+// failures adds the causes of failing requests that no condition shows. A directory of manifests reports a missing
+// class itself, with the file and the line.
+func (s *summary) failures(v View) {
+	for _, f := range v.Failures {
+		what := fmt.Sprintf("%s %s/%s", f.Subject.Kind, f.Subject.Namespace, f.Subject.Name)
+		if f.Reason != "ClassNotFound" || !slices.ContainsFunc(v.Problems, func(p Problem) bool {
+			return p.Cluster == f.Subject.Cluster && p.Object == what && p.Field == "spec.gatewayClassName"
+		}) {
+			s.find(f.Subject.Cluster, "%s: %s: %s", what, f.Reason, f.Message)
+		}
+	}
+	if v.MoreFailures > 0 {
+		s.find("", "%d more certificates, backends or Gateways make requests fail", v.MoreFailures)
+	}
 }
 
 // gateways checks Gateways and ListenerSets. It reports no unprogrammed Gateway of a cluster that is no longer

@@ -26,6 +26,9 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	beats, now := r.heartbeats(), time.Now()
 	v := r.viewGroup(beats, now)
 	reported := reports(beats, now)
+	if q == (api.Query{OmitLive: true}) { // part of the revision, since a certificate expires without any change
+		v.Failures, v.MoreFailures = r.survey.Failures()
+	}
 	// The revision is determined before the objects are read, so that a change in the meantime leads to a new one.
 	if revision = r.revision(v, reported); known != "" && revision == known && !q.Fresh {
 		return nil, revision

@@ -98,7 +98,7 @@ func leader(ctx context.Context, b *study.Bench) (string, error) {
 	status, err := kubectl(b).Ask(ctx, "-n", install.Namespace, "exec", "fleetgate-0", "--", "fleetgate", "status",
 		"-o",
 		"json")
-	if err != nil {
+	if err != nil && status == "" { // it also ends with an error if it has findings
 		return "", err
 	}
 	var parsed struct {

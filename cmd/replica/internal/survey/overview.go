@@ -155,8 +155,9 @@ func count(out *api.Overview, v api.View, clusters []api.ClusterSummary, trouble
 	}
 }
 
-// reach orders the kinds of subjects by how much a finding about them affects.
-var reach = map[string]int{"Group": -4, "Cluster": -3, "Gateway": -2, "Replica": -1, "Proxy": 1}
+// reach orders the kinds of subjects by how much a finding about them affects. Objects come before a cluster that is
+// not being read, because requests are still answered there.
+var reach = map[string]int{"Group": -3, "Gateway": -2, "Secret": -1, "Cluster": 1, "Replica": 2, "Proxy": 3}
 
 // urgency orders troubles by severity, then by reach, and then has the newest first.
 func urgency(a, b *trouble) int {

@@ -31,7 +31,9 @@ type Source struct {
 	Record func(record.Key) (*store.Record, error)
 	// Due returns the index that a fleet must have acknowledged for everything up to an index to be live.
 	Due func(fleet string, index uint64) uint64
-	Log *slog.Logger
+	// Open decrypts a Secret.
+	Open func(sealed, additional []byte) ([]byte, error)
+	Log  *slog.Logger
 }
 
 // Survey keeps the findings of one replica. Source must be set before any method but Observe is called.
@@ -45,6 +47,7 @@ type Survey struct {
 	state     *assemble.State
 	troubles  map[record.Key]*trouble
 	empty     map[record.Key]struct{} // backends without a ready endpoint
+	listening map[record.Key]listening
 }
 
 // Observe notes what a change of the state may have affected.

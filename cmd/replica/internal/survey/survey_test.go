@@ -37,6 +37,7 @@ func newWorld(t *testing.T) *world {
 	w := &world{t: t, contents: map[record.Key]record.Content{},
 		served: assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Source = Source{State: func() *assemble.State { return w.served }, View: w.view,
+		Open:   func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Record: func(k record.Key) (*store.Record, error) { return &store.Record{Cur: w.contents[k]}, nil },
 		Due:    func(_ string, index uint64) uint64 { return min(index, w.index) }}
 	return w
@@ -69,7 +70,8 @@ func (w *world) put(cluster string, manifests ...string) {
 		w.t.Fatal(problems)
 	}
 	compiler := translate.New(translate.Config{Cluster: cluster, ControllerNames: []string{replicatest.Controller},
-		KeepSpecs: true, Owns: func(string) bool { return true }})
+		KeepSpecs: true, Owns: func(string) bool { return true }, Version: record.Hash,
+		Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }})
 	var events []event.Event
 	for _, o := range objects {
 		events = append(events, event.Of(o))

@@ -2,15 +2,16 @@ package survey
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -35,18 +36,22 @@ func (s *Survey) examine() (left int) {
 	state := s.State() // after take: the state has all changes that marked these records
 	if s.state == nil {
 		s.troubles, s.empty = map[record.Key]*trouble{}, map[record.Key]struct{}{}
+		s.listening = map[record.Key]listening{}
 	}
 	if state != s.state { // a rebuilt state does not report what it lacks
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
+		keys = slices.AppendSeq(keys, maps.Keys(s.listening))
 		s.state = state
 	}
 	for _, k := range keys {
 		delete(s.troubles, k)
 		delete(s.empty, k)
+		delete(s.listening, k)
 		t := s.guarded(k, func() *trouble {
 			if k.Kind == record.KindBackend && explain.LacksEndpoints(state, k) {
 				s.empty[k] = struct{}{}
 			}
+			s.examineListeners(k)
 			return troubleOf(state, k)
 		})
 		if t != nil {
@@ -61,13 +66,7 @@ func (s *Survey) current() (all []*trouble, unchecked int) {
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	unchecked = s.examine()
-	all = slices.Collect(maps.Values(s.troubles))
-	for k := range s.empty {
-		if t := s.guarded(k, func() *trouble { return emptyBackend(s.state, k) }); t != nil {
-			all = append(all, t)
-		}
-	}
-	return all, unchecked
+	return slices.AppendSeq(s.failures(time.Now()), maps.Values(s.troubles)), unchecked
 }
 
 // troubleOf returns what is wrong with the object of a record, nil = nothing. The view has the findings about Gateways.
@@ -222,15 +221,8 @@ func emptyBackend(state *assemble.State, k record.Key) *trouble {
 	if n == 0 {
 		return nil
 	}
-	b, ref := explain.BackendOf(k), refOf(route)
 	s, _ := state.RouteStatus(route)
-	routes := fmt.Sprintf("%s %s/%s", ref.Kind, ref.Namespace, ref.Name)
-	if n > 1 {
-		routes += fmt.Sprintf(" and %d more", n-1)
-	}
-	t := &trouble{key: k, gateways: gatewaysOf(route, s), Finding: api.Finding{Severity: api.SeverityError,
-		Subject: api.Ref{Cluster: k.Cluster, Kind: b.Kind, Namespace: b.Namespace, Name: b.Name}, Graph: &ref,
-		Reason: "NoEndpoints", Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s", b, routes)}}
+	t := &trouble{key: k, gateways: gatewaysOf(route, s), Finding: *problems.OfEmptyBackend(k, refOf(route), n)}
 	t.Hostnames, _ = head(s.Hostnames, 3)
 	return t
 }

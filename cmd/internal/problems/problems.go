@@ -1,0 +1,48 @@
+// Package problems finds the causes of failing requests that no condition shows: a certificate that clients refuse, a
+// backend without ready endpoints, and a Gateway whose class does not exist. It words each of them once, for `fleetgate
+// status` and for the console.
+package problems
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// OfClass returns the finding about a Gateway whose class does not exist, or nil. Such a Gateway has no status, because
+// it belongs to no controller. A Gateway of another controller's class has no record, and therefore no finding.
+func OfClass(state *assemble.State, k record.Key) *api.Finding {
+	served, _ := state.InEffect("", k)
+	g, ok := served.Value.(*record.Gateway)
+	if !ok {
+		return nil
+	}
+	for _, p := range g.Problems {
+		if p.Reason == "Pending" && strings.HasPrefix(p.Message, fmt.Sprintf("GatewayClass %q ", g.Class)) {
+			return failure(k, "Gateway", "ClassNotFound", p.Message)
+		}
+	}
+	return nil
+}
+
+// OfEmptyBackend returns the finding about a backend without a ready endpoint. first is one of the n routes that lead
+// to it.
+func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
+	b, routes := explain.BackendOf(k), fmt.Sprintf("%s %s/%s", first.Kind, first.Namespace, first.Name)
+	if n > 1 {
+		routes += fmt.Sprintf(" and %d more", n-1)
+	}
+	return &api.Finding{Severity: api.SeverityError, Graph: &first, Reason: "NoEndpoints",
+		Subject: api.Ref{Cluster: k.Cluster, Kind: b.Kind, Namespace: b.Namespace, Name: b.Name},
+		Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s: check that its pods run and are ready",
+			b, routes)}
+}
+
+func failure(k record.Key, kind, reason, message string) *api.Finding {
+	return &api.Finding{Severity: api.SeverityError, Reason: reason, Message: message,
+		Subject: api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: k.Namespace, Name: k.Name}}
+}
