@@ -1,0 +1,163 @@
+package promises
+
+import (
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
+)
+
+// healthySite adds an HTTPS listener to base, with a route and a Service. Its arguments are their ports.
+const healthySite = `  - {name: https, protocol: HTTPS, port: %d, hostname: shop.example,
+    tls: {certificateRefs: [{name: tls}]}}
+---
+{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: shop, namespace: default}, spec: {
+  parentRefs: [{name: gw, sectionName: https}], hostnames: [shop.example],
+  rules: [{backendRefs: [{name: web, port: 80}]}]}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web, namespace: default}, spec: {ports: [{port: 80}]}}
+---
+{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: "", port: %d}],
+  metadata: {name: web, namespace: default, labels: {kubernetes.io/service-name: web}},
+  endpoints: [{addresses: [127.0.0.1]}]}
+`
+
+// secretBetween returns the Secret tls, whose certificate is valid between two days that count from today.
+func (a *signer) secretBetween(host string, from, until int) string {
+	key := newKey(a.t)
+	cert := a.sign(&x509.Certificate{SerialNumber: big.NewInt(2), DNSNames: []string{host},
+		NotBefore: time.Now().AddDate(0, 0, from), NotAfter: time.Now().AddDate(0, 0, until)}, a.cert, key)
+	private, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, "+
+		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n",
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+}
+
+// mistake replaces a text in the manifests.
+type mistake struct {
+	name, old, new string
+	answer         int    // to a request, 0 = there is none
+	cause          string // in the first finding
+}
+
+func ordinaryMistakes(ca *signer, secret string) []mistake {
+	const backend, parent, pod = "{name: web, port: 80}", "{name: gw, sectionName: https}", "[127.0.0.1]"
+	const ref = "certificateRefs: [{name: tls}]"
+	return []mistake{
+		{"expired certificate", secret, ca.secretBetween("shop.example", -9, -1), 0, "CertificateExpired"},
+		{"early certificate", secret, ca.secretBetween("shop.example", 2, 9), 0, "CertificateNotYetValid"},
+		{"another host's certificate", secret, ca.secretBetween("blog.example", -1, 9), 0, "HostnameNotCovered"},
+		{"deleted Secret", secret, "", 0, "InvalidCertificateRef"},
+		{"misspelt Secret", ref, "certificateRefs: [{name: tsl}]", 0, "InvalidCertificateRef"},
+		{"Secret without a grant", ref, "certificateRefs: [{name: tls, namespace: pki}]", 0, "RefNotPermitted"},
+		{"opaque Secret", "kubernetes.io/tls", "Opaque", 0, "InvalidCertificateRef"},
+		{"damaged key", "BEGIN PRIVATE", "BEGIN PRIVAT", 0, "InvalidCertificateRef"},
+		{"pod not ready", pod, pod + ", conditions: {ready: false}", 503, "NoEndpoints"},
+		{"no pods", "[{addresses: " + pod + "}]", "[]", 503, "NoEndpoints"},
+		{"pods of another Service", "service-name: web", "service-name: other", 503, "NoEndpoints"},
+		{"misspelt Service", backend, "{name: wbe, port: 80}", 500, "BackendNotFound"},
+		{"renamed Service", "Service, metadata: {name: web", "Service, metadata: {name: www", 500, "BackendNotFound"},
+		{"wrong port in the route", backend, "{name: web, port: 81}", 500, "port 81"},
+		{"changed port of the Service", "ports: [{port: 80}]", "ports: [{port: 81}]", 500, "port 80"},
+		{"Service without a grant", backend, "{name: web, namespace: pay, port: 80}", 500, "RefNotPermitted"},
+		{"wrong kind of backend", backend, "{kind: Deployment, name: web, port: 80}", 500, "InvalidKind"},
+		{"misspelt Gateway", parent, "{name: wg}", 404, "NoMatchingParent"},
+		{"misspelt listener", parent, "{name: gw, sectionName: htps}", 404, "NoMatchingParent"},
+		{"wrong port of the parent", parent, "{name: gw, port: 1}", 404, "NoMatchingParent"},
+		{"another hostname", "[shop.example]", "[blog.example]", 404, "NoMatchingListenerHostname"},
+		{"kind of route not admitted", "hostname: shop.example,",
+			"hostname: shop.example, allowedRoutes: {kinds: [{kind: GRPCRoute}]},", 404, "NotAllowedByListeners"},
+		{"namespace not admitted", "hostname: shop.example,", "hostname: shop.example, allowedRoutes: {namespaces: " +
+			"{from: Selector, selector: {matchLabels: {team: a}}}},", 404, "NotAllowedByListeners"},
+	}
+}
+
+// firstCauses returns the first finding of status and of the console's first page, "" = there is none.
+func (r *rig) firstCauses() (status, console string, err error) {
+	read := func(page string, into any) error {
+		resp, err := patient.Get("http://" + r.adminAddresses()[0] + page)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = resp.Body.Close() }()
+		return json.NewDecoder(resp.Body).Decode(into)
+	}
+	var o api.Overview
+	if err := read("/v1/overview", &o); err != nil {
+		return "", "", err
+	}
+	if len(o.Findings) > 0 {
+		console = o.Findings[0].Reason + ": " + o.Findings[0].Message
+	}
+	var s api.Status
+	out, code := r.ask(r.adminAddresses()[0], "status", "-o", "json")
+	if json.NewDecoder(strings.NewReader(out)).Decode(&s) != nil || (code == 0) != (len(s.Findings) == 0) {
+		return "", "", fmt.Errorf("status ends with %d: %s", code, out)
+	}
+	if len(s.Findings) > 0 {
+		status = s.Findings[0]
+	}
+	return status, console, nil
+}
+
+// TestTheCauseComesFirst breaks an installation in one ordinary way after another. Once requests fail, the cause must be
+// the first finding of status and of the console. After the repair, neither may have any.
+func TestTheCauseComesFirst(t *testing.T) {
+	long(t)
+	pod := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(pod.Close)
+	ca, port := newSigner(t), freeport.Take(t)
+	secret := ca.secretBetween("shop.example", -1, 9)
+	healthy := strings.Replace(base, "PORT", fmt.Sprint(freeport.Take(t)), 1) +
+		fmt.Sprintf(healthySite, port, pod.Listener.Addr().(*net.TCPAddr).Port)
+	r := start(t, map[string]string{"site.yaml": healthy})
+	healthy += secret // not before, since start would replace letters of its key that spell PORT
+	trust := ca.trust()
+	trust.ServerName = "shop.example"
+	browser := &http.Client{Timeout: sayWithin,
+		Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}}
+	answer := func() int {
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprint("https://127.0.0.1:", port), nil)
+		req.Host = trust.ServerName
+		resp, err := browser.Do(req)
+		if err != nil {
+			return 0
+		}
+		_ = resp.Body.Close()
+		return resp.StatusCode
+	}
+	last := ""
+	defer func() { t.Log("last seen:", last) }()
+	apply := func(what, manifests string, want int, cause string) {
+		r.save("site.yaml", manifests)
+		r.until(what, soon, func() bool {
+			if got := answer(); got != want {
+				last = fmt.Sprint("the answer ", got)
+				return false
+			}
+			status, console, err := r.firstCauses()
+			last = fmt.Sprintf("%q, %q, %v", status, console, err)
+			return err == nil && strings.Contains(status, cause) && strings.Contains(console, cause) &&
+				(cause != "" || status+console == "")
+		})
+	}
+	apply("all is well", healthy, http.StatusOK, "")
+	for _, m := range ordinaryMistakes(ca, secret) {
+		apply(m.name, strings.Replace(healthy, m.old, m.new, 1), m.answer, m.cause)
+		apply("repaired: "+m.name, healthy, http.StatusOK, "")
+	}
+}
