@@ -13,6 +13,9 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // certificate returns the Secret tls, which is valid for a host between two days that count from today.
@@ -82,5 +85,19 @@ func TestStatusAndOverviewShowFailuresAlike(t *testing.T) {
 			!strings.HasSuffix(status.Findings[0], all[0].Reason+": "+all[0].Message) {
 			t.Errorf("%s: status finds %q, and the overview %v", c.want, status.Findings, all)
 		}
+	}
+}
+
+// BenchmarkFailures measures what each call of status adds with 10,000 tenants, whose certificates have been examined.
+func BenchmarkFailures(b *testing.B) {
+	state := assemble.New(assemble.Config{})
+	s := &Survey{Source: Source{State: func() *assemble.State { return state }}}
+	s.examineBatch()
+	for i := range 10000 {
+		k := record.Key{Namespace: fmt.Sprint("tenant-", i), Kind: record.KindListenerSet}
+		s.listening[k] = listening{certificates: []problems.Certificate{{Secret: k, Until: time.Now().Add(time.Hour)}}}
+	}
+	for b.Loop() {
+		s.Failures()
 	}
 }
