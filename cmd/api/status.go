@@ -256,7 +256,7 @@ func (s *summary) member(c MemberCluster) {
 				c.Name, c.Name)
 		}
 	}
-	for _, r := range c.Replicas {
+	for _, r := range alike(c.Replicas) {
 		if r.Synced && r.Disconnected {
 			s.find("", "member cluster %s is not being read by %s since %s", c.Name, r.Replica, clock(r.Since))
 		}
@@ -270,6 +270,25 @@ func (s *summary) member(c MemberCluster) {
 		s.find("", "member cluster %s is not in the configuration of %s: give every replica the same --cluster", c.Name,
 			id)
 	}
+}
+
+// alike merges the replicas that report the same of a member cluster, so that its outage is one finding. Each result
+// names all of them, and has the earliest of their times.
+func alike(replicas []ClusterReplica) (out []ClusterReplica) {
+	for _, r := range replicas {
+		i := slices.IndexFunc(out, func(o ClusterReplica) bool {
+			return o.Synced == r.Synced && o.Disconnected == r.Disconnected && o.Reason == r.Reason
+		})
+		if i < 0 {
+			out = append(out, r)
+			continue
+		}
+		out[i].Replica += ", " + r.Replica
+		if r.Since.Before(out[i].Since) {
+			out[i].Since = r.Since
+		}
+	}
+	return out
 }
 
 // registration reports a registered cluster that is being removed, is paused, or needs new credentials soon.

@@ -39,6 +39,11 @@ func TestStatusKnowsWhatEachReplicaReports(t *testing.T) {
 			"b": {Clusters: []shard.ClusterReport{{Name: "east", Reason: "connection refused", Since: t0}}}}, nil,
 			[]string{"member cluster east has not been read completely by b since 2026-12-17T12:00:00Z: it keeps its " +
 				"last good configuration (connection refused)"}},
+		"no replica can read a cluster": {map[string]shard.Report{
+			"a": {Clusters: []shard.ClusterReport{{Name: "east", Reason: "refused", Since: t0.Add(time.Second)}}},
+			"b": {Clusters: []shard.ClusterReport{{Name: "east", Reason: "refused", Since: t0}}}}, nil,
+			[]string{"member cluster east has not been read completely by a, b since 2026-12-17T12:00:00Z: it keeps " +
+				"its last good configuration (refused)"}},
 		"two replicas see one problem": {map[string]shard.Report{"a": {Clusters: synced("east"),
 			Problems: []shard.Problem{broken}}, "b": {Clusters: synced("east"), Problems: []shard.Problem{broken}}},
 			nil,
