@@ -104,7 +104,7 @@ func (c *Client) View(ctx context.Context, q api.Query) (api.View, error) {
 	if best != nil {
 		return *best, nil
 	}
-	return api.View{}, fmt.Errorf("%w: %w", ErrNotReached, errors.Join(errs...))
+	return api.View{}, unanswered(errs)
 }
 
 func (c *Client) viewOf(ctx context.Context, server string, q api.Query) (api.View, error) {
@@ -160,6 +160,11 @@ func (c *Client) Read(ctx context.Context, page string, into any) error {
 		}
 		errs = append(errs, err)
 	}
+	return unanswered(errs)
+}
+
+// unanswered joins the errors of all replicas. The result wraps ErrNotReached unless one was reached, and has failed.
+func unanswered(errs []error) error {
 	if err := errors.Join(errs...); errors.As(err, new(failure)) {
 		return err
 	}

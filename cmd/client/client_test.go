@@ -87,8 +87,12 @@ func TestReplicaThatFailsWasReached(t *testing.T) {
 		http.Error(w, "a bug", http.StatusInternalServerError)
 	}))
 	defer s.Close()
-	err := (&Client{Servers: []string{s.URL}}).Read(t.Context(), "/v1/config", new(any))
-	if err == nil || errors.Is(err, ErrNotReached) {
-		t.Errorf("the error is %v", err)
+	c := &Client{Servers: []string{s.URL}}
+	_, view := c.View(t.Context(), api.Query{})
+	_, change := c.Change(t.Context(), "/v1/rollback", nil)
+	for _, err := range []error{c.Read(t.Context(), "/v1/config", new(any)), view, change} {
+		if err == nil || errors.Is(err, ErrNotReached) {
+			t.Errorf("the error is %v", err)
+		}
 	}
 }
