@@ -114,8 +114,8 @@ func (r *rig) firstCauses() (status, console string, err error) {
 	return status, console, nil
 }
 
-// TestTheCauseComesFirst breaks an installation in one ordinary way after another. Once requests fail, the cause must be
-// the first finding of status and of the console. After the repair, neither may have any.
+// TestTheCauseComesFirst breaks an installation in one ordinary way after another. Once requests fail, the cause must
+// be the first finding of status and of the console. After the repair, neither may have any.
 func TestTheCauseComesFirst(t *testing.T) {
 	long(t)
 	pod := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
