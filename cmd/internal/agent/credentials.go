@@ -26,6 +26,17 @@ type Credentials struct {
 	deleted string        // the name that was deleted last
 
 	awaiting atomic.Int32
+	missed   chan struct{} // see misses; guarded by mu
+}
+
+// misses returns a channel that has a value after a request has begun to wait for credentials.
+func (c *Credentials) misses() chan struct{} {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.missed == nil {
+		c.missed = make(chan struct{}, 1)
+	}
+	return c.missed
 }
 
 // secret is one version of some credentials.
@@ -100,6 +111,10 @@ func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
 	s, added := c.lookup(name)
 	if s != nil {
 		return s, nil
+	}
+	select {
+	case c.misses() <- struct{}{}:
+	default:
 	}
 	ctx, cancel := context.WithTimeout(ctx, skew)
 	defer cancel()

@@ -7,14 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
-	"slices"
+	"sync/atomic"
 	"time"
 
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
 	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
-	secretv3 "github.com/envoyproxy/go-control-plane/envoy/service/secret/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -26,50 +24,38 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// connectTimeout is how long one replica may take to accept a connection.
-const connectTimeout = 3 * time.Second
-
 // Follow keeps the credentials current until ctx ends. It reaches the replicas as an Envoy with this bootstrap does.
-// Only the replica that serves that Envoy accepts the agent (see xds/agent.go), so it tries one after the other.
+// Only the replica that serves that Envoy accepts the agent (see xds/agent.go), so it searches for that one.
 func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
-	var next []string
 	var pauses backoff
-	for tried := ""; ctx.Err() == nil; {
-		if len(next) == 0 {
-			next = resolve(ctx, c.XDSAddresses)
-			if i := slices.Index(next, tried); i >= 0 { // if it is silent, it would delay the others
-				next = append(slices.Delete(next, i, i+1), tried)
-			}
+	for last := ""; ctx.Err() == nil; {
+		var lasted time.Duration
+		l, err := search(resolve(ctx, c.XDSAddresses, last), func(to string) candidate { return connect(ctx, c, to) })
+		if l != nil {
+			began := time.Now()
+			err = a.receive(l)
+			last, lasted = l.address, time.Since(began)
 		}
-		began := time.Now()
-		tried, next = next[0], next[1:]
-		err := a.receive(ctx, c, tried)
-		pause, report := pauses.after(status.Code(err), time.Since(began))
+		pause, report := pauses.after(status.Code(err), lasted)
 		if report && ctx.Err() == nil {
 			a.log.Warn("the agent gets no credentials, and keeps those that it has", "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		a.rest(ctx, pause)
 	}
 }
 
-// resolve returns all addresses of the replicas, in random order. A name that cannot be resolved stays, so that the
-// attempt to connect reports why.
-func resolve(ctx context.Context, addresses []string) (out []string) {
-	for _, address := range addresses {
-		host, port, _ := net.SplitHostPort(address)
-		ips, err := net.DefaultResolver.LookupHost(ctx, host)
-		if err != nil || len(ips) == 0 {
-			out = append(out, address)
-		}
-		for _, ip := range ips {
-			out = append(out, net.JoinHostPort(ip, port))
-		}
+// rest waits between two searches. A request that waits for credentials cuts that short.
+func (a *Agent) rest(ctx context.Context, pause time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, pause)
+	defer cancel()
+	select {
+	case <-ctx.Done():
+	case <-time.After(missGap):
 	}
-	rand.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	return out
+	select {
+	case <-ctx.Done():
+	case <-a.Credentials.misses():
+	}
 }
 
 // backoff chooses the pauses between the attempts to connect.
@@ -78,8 +64,8 @@ type backoff struct {
 	failures int // of these, since a replica last answered
 }
 
-// after returns the pause after an attempt, and whether it is time to report that none succeeds. A wrong replica is no
-// failure, and the next attempt follows quickly, because one address may lead to any replica.
+// after returns the pause after a search, and whether it is time to report that none succeeds. A wrong replica is no
+// failure, and the next search follows quickly, because one address may lead to any replica.
 func (b *backoff) after(code codes.Code, lasted time.Duration) (pause time.Duration, report bool) {
 	const outage, fruitless = 10, 100
 	if lasted > 2*connectTimeout || code == codes.Aborted && b.failures >= outage {
@@ -99,33 +85,20 @@ func (b *backoff) after(code codes.Code, lasted time.Duration) (pause time.Durat
 	return pause/2 + rand.N(pause/2), report
 }
 
-// receive applies what one replica sends, until the stream ends.
-func (a *Agent) receive(ctx context.Context, c xds.BootstrapConfig, address string) error {
-	conn, err := dial(c, address)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	slow := time.AfterFunc(connectTimeout, cancel)
-	stream, err := secretv3.NewSecretDiscoveryServiceClient(conn).DeltaSecrets(ctx)
-	if slow.Stop(); err != nil {
-		return fmt.Errorf("connecting to %s: %w", address, err)
-	}
-	go cancelIfSilent(ctx, conn, cancel)
-	if header, _ := stream.Header(); header == nil { // refused: do not send all versions to each wrong replica
-		_, err := stream.Recv()
-		return err
-	}
+// receive applies what a replica sends, until the stream ends. It closes the link.
+func (a *Agent) receive(l *link) error {
+	defer l.close()
+	var received atomic.Uint64
+	go cancelIfSilent(l.stream.Context(), l.conn, a.Credentials.misses(), &received, l.close)
 	kind := resource.URLs[resource.Secret]
 	out := &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, InitialResourceVersions: a.Credentials.versions()}
 	for {
-		_ = stream.Send(out) // Recv returns the reason
-		in, err := stream.Recv()
+		_ = l.stream.Send(out) // Recv returns the reason
+		in, err := l.stream.Recv()
 		if err != nil {
 			return err
 		}
+		received.Add(1)
 		a.apply(in)
 		out = &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, ResponseNonce: in.GetNonce()}
 	}
@@ -134,20 +107,55 @@ func (a *Agent) receive(ctx context.Context, c xds.BootstrapConfig, address stri
 // An agent must leave a silent replica as soon as its Envoy does, and gRPC allows only one ping in ten seconds.
 const probeInterval, probeTimeout = 5 * time.Second, 4 * time.Second
 
-// cancelIfSilent calls cancel once a replica does not answer. Any answer counts, even that it has no such service.
-func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, cancel func()) {
-	defer cancel()
-	for silent := false; !silent; {
+// hurriedTimeout replaces probeTimeout once a request waits for credentials: Envoy may have left already.
+const hurriedTimeout = time.Second
+
+// missGap is the shortest time between two probes or searches that requests cause.
+const missGap = 250 * time.Millisecond
+
+// cancelIfSilent calls cancel once a replica neither answers a probe nor sends anything else, which received counts. A
+// value in misses means that a request waits for credentials.
+func cancelIfSilent(ctx context.Context, conn *grpc.ClientConn, misses <-chan struct{}, received *atomic.Uint64,
+	cancel func()) {
+	for {
+		timeout := probeTimeout
 		select {
 		case <-ctx.Done():
 			return
+		case <-misses:
+			timeout = hurriedTimeout
 		case <-time.After(probeInterval):
 		}
-		probe, stop := context.WithCancel(ctx) // a deadline would be sent along, and the replica could answer with it
-		timer := time.AfterFunc(probeTimeout, stop)
-		err := conn.Invoke(probe, "/grpc.health.v1.Health/Check", &emptypb.Empty{}, &emptypb.Empty{})
-		silent = !timer.Stop() && status.Code(err) == codes.Canceled
-		stop()
+		before := received.Load()
+		if !answers(ctx, conn, timeout, misses) && received.Load() == before {
+			cancel()
+			return
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(missGap):
+		}
+	}
+}
+
+// answers probes a replica. Any answer counts, even that it has no such service. A miss shortens the timeout.
+func answers(ctx context.Context, conn *grpc.ClientConn, timeout time.Duration, misses <-chan struct{}) bool {
+	ctx, stop := context.WithCancel(ctx) // A deadline would be sent along, and the replica could answer with it.
+	defer stop()
+	answered, end := make(chan struct{}), time.Now().Add(timeout)
+	go func() {
+		defer close(answered)
+		_ = conn.Invoke(ctx, "/grpc.health.v1.Health/Check", &emptypb.Empty{}, &emptypb.Empty{})
+	}()
+	for {
+		select {
+		case <-answered:
+			return true
+		case <-misses:
+			end, misses = time.Now().Add(min(time.Until(end), hurriedTimeout)), nil
+		case <-time.After(time.Until(end)):
+			return false
+		}
 	}
 }
 

@@ -16,6 +16,22 @@ import (
 )
 
 func TestAgentLeavesOnlyASilentReplica(t *testing.T) {
+	const period = probeInterval + missGap
+	const well = 10*period + time.Second
+	for name, c := range map[string]struct {
+		misses []time.Duration // when requests begin to wait for credentials
+		want   time.Duration
+	}{
+		"no request waits":        {nil, 10*period + probeInterval + probeTimeout},
+		"before the next probe":   {[]time.Duration{well + 1}, well + 1 + hurriedTimeout},
+		"during a probe":          {[]time.Duration{11 * period}, 11*period + hurriedTimeout},
+		"while the replica works": {[]time.Duration{probeInterval - 1}, 10*period + probeInterval + probeTimeout - 1},
+	} {
+		t.Run(name, func(t *testing.T) { leaveSilentReplica(t, well, c.misses, c.want) })
+	}
+}
+
+func leaveSilentReplica(t *testing.T, well time.Duration, misses []time.Duration, want time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		var silent atomic.Bool
 		server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, s grpc.ServerStream) error {
@@ -33,13 +49,51 @@ func TestAgentLeavesOnlyASilentReplica(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = conn.Close() }()
-		const well = 10*probeInterval + time.Second
+		var all Credentials
+		for _, at := range misses {
+			time.AfterFunc(at, func() { _, _ = all.await(t.Context(), "new") })
+		}
 		time.AfterFunc(well, func() { silent.Store(true) })
 		began := time.Now()
 		ctx, cancel := context.WithCancel(t.Context())
-		cancelIfSilent(ctx, conn, cancel)
-		if took := time.Since(began); took != 11*probeInterval+probeTimeout || ctx.Err() == nil {
+		cancelIfSilent(ctx, conn, all.misses(), new(atomic.Uint64), cancel)
+		if took := time.Since(began); took != want || ctx.Err() == nil {
 			t.Errorf("it left after %v, with %v", took, ctx.Err())
+		}
+	})
+}
+
+func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var closed atomic.Int32
+		var asked atomic.Int32
+		open := func(address string) candidate {
+			switch address {
+			case "silent":
+				time.Sleep(connectTimeout)
+				return failed(context.DeadlineExceeded)
+			case "wrong":
+				return failed(status.Error(codes.Aborted, "elsewhere"))
+			case "slow":
+				time.Sleep(connectTimeout - 1)
+			}
+			return candidate{func() (*link, error) { asked.Add(1); return &link{address: address}, nil },
+				func() { closed.Add(1) }}
+		}
+		began := time.Now()
+		l, err := search([]string{"silent", "wrong", "slow", "silent", "right"}, open)
+		if took := time.Since(began); err != nil || l.address != "right" || took != 3*headStart {
+			t.Errorf("found %v after %v: %v", l, took, err)
+		}
+		if l, err = search([]string{"wrong", "silent"}, open); l != nil || status.Code(err) != codes.Aborted {
+			t.Errorf("without the right one: %v, %v", l, err)
+		}
+		if l, err = search([]string{"slow", "wrong"}, open); err != nil || l.address != "slow" {
+			t.Errorf("with a slow one: %v, %v", l, err)
+		}
+		if closed.Load() != 1 || asked.Load() != 2 {
+			t.Errorf("%d connections were closed and %d used, but the one that came too late must only be closed",
+				closed.Load(), asked.Load())
 		}
 	})
 }
