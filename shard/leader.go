@@ -77,6 +77,8 @@ type Leader struct {
 	Session  string
 	// Former returns the ID of the replica that led before, "" = unknown. nil = never known.
 	Former func() string
+	// FormerHeard returns when that replica was last heard as the leader. nil = just now.
+	FormerHeard func() time.Time
 	// Timeout returns the group's current heartbeat timeout. Silence grows by as much as that exceeds a second, so that
 	// shards stay with replicas that are slow. nil = it never does.
 	Timeout func() time.Duration
@@ -151,10 +153,7 @@ func (l *Leader) Live() map[string]Heartbeat {
 
 // Last returns the last heartbeat of every session, however old, except of those that announced their shutdown.
 func (l *Leader) Last() map[string]Heartbeat {
-	var grace time.Duration
-	if l.Timeout != nil {
-		grace = max(l.Timeout()-time.Second, 0)
-	}
+	grace := l.grace()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := make(map[string]Heartbeat, len(l.seen))
@@ -163,6 +162,14 @@ func (l *Leader) Last() map[string]Heartbeat {
 		out[s] = b
 	}
 	return out
+}
+
+// grace returns the current Heartbeat.Grace.
+func (l *Leader) grace() time.Duration {
+	if l.Timeout == nil {
+		return 0
+	}
+	return max(l.Timeout()-time.Second, 0)
 }
 
 // Loads returns the share of each shard in the load of all shards, as of the last plan. Only the leader knows it.
@@ -219,12 +226,15 @@ func (l *Leader) pause(live map[string]Heartbeat) time.Duration {
 
 // Begin treats every owner in the table as alive: a new leader has received no heartbeats yet, except perhaps the
 // shutdown announcement of its predecessor. The predecessor has only half of Silence to send one: a silent leader is
-// the usual reason for an election.
+// the usual reason for an election. The time for which the group has already waited for it counts towards its grace.
 func (l *Leader) Begin() {
 	_, shards := l.Store.Table()
-	former := ""
+	former, spent := "", time.Duration(0)
 	if l.Former != nil {
 		former = l.Former()
+	}
+	if l.FormerHeard != nil {
+		spent = min(max(l.Now().Sub(l.FormerHeard()), 0), l.grace())
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -237,7 +247,7 @@ func (l *Leader) Begin() {
 		}
 		heard := l.Now()
 		if ReplicaOf(r.Owner) == former {
-			heard = heard.Add(-Silence / 2)
+			heard = heard.Add(-Silence/2 - spent)
 		}
 		l.seen[r.Owner] = Heartbeat{Session: r.Owner, Heard: heard, assumed: true}
 	}

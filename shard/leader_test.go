@@ -135,6 +135,29 @@ func TestSilentPredecessor(t *testing.T) {
 	}
 }
 
+// TestPredecessorIsNotAwaitedTwice: after delays, the election has already waited for the longer timeout.
+func TestPredecessorIsNotAwaitedTwice(t *testing.T) {
+	s := newSingle(t)
+	table := &store.TableCommand{Shards: []store.Shard{{ID: 1, Cluster: "c", Owner: "a@1", Epoch: 1}}}
+	if _, err := s.Propose(t.Context(), store.Command{Version: 1, Table: table}); err != nil {
+		t.Fatal(err)
+	}
+	for silent, grace := range map[time.Duration]time.Duration{0: 7 * time.Second, 5 * time.Second: 2 * time.Second,
+		time.Minute: 0} {
+		now := time.Now()
+		heard := now.Add(-silent)
+		l := &Leader{Store: s.db, Now: func() time.Time { return now }, Former: func() string { return "a" },
+			FormerHeard: func() time.Time { return heard }, Timeout: func() time.Duration { return 8 * time.Second }}
+		l.Begin()
+		now = now.Add(Silence/2 + grace - 1)
+		before := len(l.Live())
+		now = now.Add(1)
+		if after := len(l.Live()); before != 1 || after != 0 {
+			t.Errorf("silent for %v: %d are live until the end of a grace of %v, and then %d", silent, before, grace, after)
+		}
+	}
+}
+
 // TestPlannedMovesWait: shards of live sessions move only when all voters are up and the table has been at rest.
 func TestPlannedMovesWait(t *testing.T) {
 	s := newSingle(t)

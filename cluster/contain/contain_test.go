@@ -45,6 +45,7 @@ var uncontained = map[string]string{
 	"replica.serveXDS":               "package xds guards each stream",
 	"admin.ask":                      "it only sends a call or a proposal, or waits",
 	"serving.Run":                    "it only sends a call or a proposal, or waits",
+	"serving.unheard":                "it only sends a call or a proposal, or waits",
 	"serving.askOwners":              "it only sends a call or a proposal, or waits",
 	"replica.surveyKeys":             "it only sends a call or a proposal, or waits",
 	"shard.reconsider":               "it only sends a call or a proposal, or waits",

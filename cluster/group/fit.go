@@ -179,6 +179,9 @@ func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raf
 		}
 		err = send(to, func() error { return g.NetworkTransport.AppendEntries(id, to, args, resp) })
 	}
+	if err == nil && resp.Term <= args.Term {
+		g.answers.record(id)
+	}
 	g.notifier.record(id, to, args, err == nil && resp.Success)
 	return err
 }

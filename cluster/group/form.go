@@ -69,6 +69,8 @@ type hello struct {
 	Leaving    bool      `json:"leaving,omitempty"` // it is stopping for good: see Leave
 	Trouble    diagnosis `json:"trouble,omitzero"`  // why it sees no leader
 	Keys       []string  `json:"keys,omitempty"`    // see Config.Keys
+
+	Quiet time.Duration `json:"quiet,omitempty"` // see Group.Quiet; only set with Leader
 }
 
 // position is a place in the log.
@@ -631,6 +633,9 @@ func (g *Group) hello() hello {
 	}
 	if leader, _ := g.raft.LeaderWithID(); m.Joined {
 		h.Leader = string(leader)
+	}
+	if h.Leader != "" {
+		h.Quiet = g.Quiet()
 	}
 	return h
 }

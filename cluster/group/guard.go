@@ -20,6 +20,7 @@ type guard struct {
 	work   sync.WaitGroup
 	member atomic.Bool // vote requests are answered only if this is set
 
+	answers   answers
 	stream    *stream
 	backoff   *backoff
 	notifier  *notifier

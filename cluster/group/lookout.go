@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
@@ -46,10 +47,13 @@ type Outlook struct {
 	Applied  uint64 // the highest index that one of them has applied
 }
 
-// Applied returns the index that the replica at host:port has applied.
-func (l *Lookout) Applied(ctx context.Context, hostport string) (uint64, error) {
+// LongQuiet is the Group.Quiet from which a replica counts as one without a leader, although Raft may still wait.
+const LongQuiet = 3 * time.Second
+
+// Progress returns the index that the replica at host:port has applied, and its Group.Quiet.
+func (l *Lookout) Progress(ctx context.Context, hostport string) (applied uint64, quiet time.Duration, err error) {
 	h, err := requestHello(ctx, l.client, hostport, "")
-	return h.Applied, err
+	return h.Applied, h.Quiet, err
 }
 
 // Poll asks the configured peers and the voters, which are host:port addresses, until ctx ends or one of them has a
@@ -85,7 +89,7 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 				silent++
 			}
 		case r.fresh() || group != "" && r.ClusterID != group:
-		case r.Leader != "" && peer.HostPort(r.Leader) != l.cfg.Advertise:
+		case r.Leader != "" && r.Quiet < LongQuiet && peer.HostPort(r.Leader) != l.cfg.Advertise:
 			return Outlook{Led: true, Applied: r.Applied}
 		default:
 			if out.Applied = max(out.Applied, r.Applied); r.votes && r.Votes {

@@ -104,7 +104,7 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 	}
 	source.Only(serving.EndpointKinds...)
 	endpoints := serving.NewOwnEndpoints(c.Name, r.pipe)
-	endpoints.Hears = source.Connected
+	endpoints.Hears, endpoints.Heard = source.Connected, source.Heard
 	c.DeliverTo(endpoints.Observe)
 	run("following the group", r.follower.Run)
 	run("checking the store", r.watchCopy)

@@ -102,7 +102,7 @@ type replica struct {
 	ready   chan struct{} // closed when this replica takes part in the group
 	ended   chan error    // receives the reason why the group stops this replica; see stopFor
 	leading atomic.Bool   // whether this replica leads: only the leader queues changed objects and writes statuses
-	former  atomic.Value  // ID of the last leader that was another replica
+	former  formerLeader
 	// counts status writes and deliveries of events from member clusters: each may change a view
 	observed   atomic.Uint64
 	news       group.Signal // fires when a view may have changed
@@ -339,7 +339,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
-		Open: r.key.Open, AskOwner: r.ownerCaller(),
+		Open: r.key.Open, AskOwner: r.ownerCaller(), Heard: r.registry.Heard,
 		Issuer: r.issuer, Check: r.checkSealed, Touch: r.touch, Selects: r.touchSelections,
 		Changed: r.survey.Observe, Stepped: r.tracker.Assembled}, records)
 	if err != nil {
@@ -481,7 +481,7 @@ func (r *replica) build() {
 		Guarded: r.manager.Guarded,
 		Expect:  func() int { return len(r.group.Members()) }, Session: r.session, Timeout: r.group.Timeout,
 		HandOver: r.group.TransferLeadershipTo, ChangeRates: r.manager.ChangeRates, Voters: r.group.Voters,
-		Former: func() string { id, _ := r.former.Load().(string); return id }}
+		Former: r.former.id, FormerHeard: r.former.heard}
 }
 
 // makeStatus creates the status writer, and acks, from which it reads. Both must exist before anything that reports to
@@ -518,7 +518,8 @@ func (r *replica) committedPayload(k record.Key) []byte {
 // lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
 func (r *replica) lead(ctx context.Context) {
 	r.log.Info("leading the group")
-	r.leader.Begin() // determines the live sessions before writeStatus asks whether all have reported
+	r.leader.Begin()    // determines the live sessions before writeStatus asks whether all have reported
+	r.former.set("", 0) // If this replica is elected again, it is its own predecessor.
 	r.acks.Lead(r.group.Term())
 	r.routeViews.Forget()
 	r.tracker.Begin(r.pipe.LastChanges)
@@ -615,7 +616,7 @@ func (r *replica) sendHeartbeats(ctx context.Context) {
 			registered = r.register(ctx)
 		}
 		if id := r.leaderID(); id != "" && id != r.group.ID() {
-			r.former.Store(id)
+			r.former.set(id, r.group.Quiet())
 		}
 		r.sendHeartbeat(ctx, r.withTrouble(state.get(heartbeatTimeout)))
 		select {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -24,6 +25,7 @@ import (
 
 const (
 	probeEvery   = time.Second
+	probeGap     = 250 * time.Millisecond // after a probe that Heard has asked for
 	probeTimeout = 4 * time.Second
 	auditEvery   = 2 * time.Second
 	auditTimeout = 30 * time.Second // enough to list a kind again
@@ -33,9 +35,65 @@ var errLagging = errors.New("the API server does not deliver changes in time")
 
 // probe notes whether watches are current, until ctx ends.
 func (r *runner) probe(ctx context.Context) {
-	for pause(ctx, probeEvery) {
-		if err := r.probeOnce(ctx); ctx.Err() == nil {
+	for gap := time.Duration(0); pause(ctx, gap); {
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.hearing.asked:
+			gap = probeGap
+		case <-time.After(probeEvery - gap):
+			gap = 0
+		}
+		began := time.Now()
+		answered, err := r.probeOnce(ctx)
+		if ctx.Err() == nil {
 			r.note(noteWatches, err)
+		}
+		if answered {
+			r.hearing.record(began)
+		}
+	}
+}
+
+// hearing holds when the last probe began that the API server has answered.
+type hearing struct {
+	asked chan struct{} // holds a token if the next probe must begin at once
+
+	mu      sync.Mutex
+	last    time.Time
+	changed chan struct{} // closed and replaced with last
+}
+
+func (h *hearing) record(began time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	close(h.changed)
+	h.last, h.changed = began, make(chan struct{})
+}
+
+func (h *hearing) get() (time.Time, <-chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.last, h.changed
+}
+
+// Heard returns the last time at which changes are known to have reached the Source; Connected needs seconds to notice
+// that they do not. It probes at once, and waits until that time is after the call, or ctx ends.
+func (s *Source) Heard(ctx context.Context) time.Time {
+	called := time.Now()
+	select {
+	case s.hearing.asked <- struct{}{}:
+	default:
+	}
+	for {
+		last, changed := s.hearing.get()
+		if !last.Before(called) {
+			return last
+		}
+		select {
+		case <-ctx.Done():
+			return last
+		case <-changed:
 		}
 	}
 }
@@ -72,8 +130,8 @@ func (r *runner) audit(ctx context.Context) {
 }
 
 // probeOnce returns errLagging if a new watch does not deliver the newest state in time. The followers report all other
-// errors.
-func (r *runner) probeOnce(ctx context.Context) error {
+// errors. A lack of rights counts as an answer, but no error that a proxy may send.
+func (r *runner) probeOnce(ctx context.Context) (answered bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem}
@@ -88,9 +146,9 @@ func (r *runner) probeOnce(ctx context.Context) error {
 		err = r.api.firstEvent(ctx, f, metav1.ListOptions{})
 	}
 	if err != nil && (ctx.Err() != nil || apierrors.IsTimeout(err)) {
-		return errLagging
+		return false, errLagging
 	}
-	return nil
+	return err == nil || apierrors.IsForbidden(err), nil
 }
 
 // firstEvent starts a watch, and waits for its first event.

@@ -37,6 +37,7 @@ type Source struct {
 	inbox   *inbox
 	budget  *kubeclient.Budget
 	nudge   chan struct{} // triggers discovery
+	hearing hearing
 
 	identified chan struct{} // closed when uid is set
 
@@ -87,9 +88,10 @@ func New(c kubeclient.Cluster, hold func(context.Context) (bool, error)) (*Sourc
 	s := &Source{
 		name: c.Name, connect: connect, hold: hold, log: c.Log(), api: a, inbox: newInbox(),
 		nudge: make(chan struct{}, 1), identified: make(chan struct{}),
-		budget: kubeclient.NewBudget(c.MaxObjects, c.MaxBytes),
-		writes: flowcontrol.NewTokenBucketRateLimiter(writesPerSecond, writesAtOnce),
-		kept:   map[*kind]*kept{}, versions: map[*kind]string{}, missing: map[*kind]bool{},
+		hearing: hearing{asked: make(chan struct{}, 1), changed: make(chan struct{})},
+		budget:  kubeclient.NewBudget(c.MaxObjects, c.MaxBytes),
+		writes:  flowcontrol.NewTokenBucketRateLimiter(writesPerSecond, writesAtOnce),
+		kept:    map[*kind]*kept{}, versions: map[*kind]string{}, missing: map[*kind]bool{},
 		unknown: map[*kind]bool{}, hidden: map[string]bool{}, answered: map[member.Ref]bool{},
 		requests: newRequests(), problems: map[string]string{},
 		ownStatuses: map[member.Ref]ownStatus{}, unreadable: map[member.Ref]string{},

@@ -23,6 +23,11 @@ var networkKinds = []*kind{
 			f.await("changes", func() error { return expect(f.judge.Has(f.a.name, mark), "Envoy a lacks some") })
 			f.restartEnvoy(f.a, func() { f.must(f.replacePod(f.ctx, f.a)) }, f.victim)
 		}},
+	{name: "partition-after-stalls", about: "a replica is cut off after stalls have raised the group's timeout to 8 s",
+		target: onGroup, weight: 3, lasting: true, named: silent, inject: func(f *fault) {
+			f.raiseTimeout()
+			partition.inject(f)
+		}},
 	{name: "partition-leader", about: "a follower is cut off from the leader only", weight: 3, lasting: true,
 		weakens: true, follower: true, inject: func(f *fault) {
 			leader, err := f.leader(f.ctx, f.others()[0])

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"os"
+	"regexp"
 	"syscall"
 	"time"
 
@@ -59,6 +61,26 @@ var processKinds = []*kind{
 			}, nil)
 			f.witness = f.victim
 		}},
+}
+
+var loggedTimeout = regexp.MustCompile(`replicas answer .* timeout=(\w+)`)
+
+// raiseTimeout stalls a follower until the victim waits for the other replicas as long as it ever does.
+func (f *fault) raiseTimeout() {
+	f.confirm("the longest timeout", func() error {
+		others := f.others()
+		if leader, err := f.leader(f.ctx, f.victim); err == nil && leader == others[0] {
+			others = others[1:]
+		}
+		resume, err := machine.Suspend(others[0].PID())
+		f.untilEnd(resume, err)
+		pause(f.ctx, 3*time.Second)
+		f.must(resume())
+		pause(f.ctx, time.Second)
+		log, err := os.ReadFile(f.victim.Log)
+		all := loggedTimeout.FindAllSubmatch(log, -1)
+		return errors.Join(err, expect(len(all) > 0 && string(all[len(all)-1][1]) == "8s", "the timeout is shorter"))
+	})
 }
 
 // stop ends a replica with a signal, and waits for that.

@@ -99,6 +99,18 @@ func (r *Registry) IsFollowing(cluster string) bool {
 	return ok && s.Connected()
 }
 
+// Heard implements serving.Config.Heard. Only an API server can be lost without notice.
+func (r *Registry) Heard(ctx context.Context, cluster string) time.Time {
+	c := r.Get(cluster)
+	if c == nil {
+		return time.Time{}
+	}
+	if s, ok := c.Source.(*kube.Source); ok {
+		return s.Heard(ctx)
+	}
+	return time.Now()
+}
+
 // CatchUp implements shard.Config.CatchUp.
 func (r *Registry) CatchUp(ctx context.Context, cluster string, urgent <-chan struct{}) error {
 	c := r.Get(cluster)

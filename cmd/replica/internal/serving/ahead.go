@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -20,6 +21,12 @@ import (
 // endpoints. If the shard has a new owner by then, the update stays until that one sends another or confirms the log
 // (confirm.go): a replica that was cut off replays entries of the new owner that are older than the update.
 
+// ahead is an update that is served, and the time at which it first arrived.
+type ahead struct {
+	shard.EndpointUpdate
+	arrived time.Time
+}
+
 // TakeUncommitted serves endpoints that are newer than the served ones, and remembers them, since endpoints that are
 // committed later may be older.
 func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
@@ -28,11 +35,11 @@ func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 	for _, a := range all {
 		old, was := p.uncommitted[a.Key]
 		rec, err := p.db.Get(a.Key)
-		if was && !a.Newer(old) || p.logged[a.Key].supersedes(a) || err != nil || rec == nil ||
+		if was && !a.Newer(old.EndpointUpdate) || p.logged[a.Key].supersedes(a) || err != nil || rec == nil ||
 			a.Epoch < p.epoch(a.Key) {
 			continue
 		}
-		p.uncommitted[a.Key] = a
+		p.uncommitted[a.Key] = ahead{a, time.Now()}
 		if p.serveEndpoints(a.Key, a.Payload, p.server.Endpoints) {
 			continue
 		}
@@ -104,7 +111,7 @@ func (p *Pipeline) dropCommitted(put *store.PutCommand, changes []store.Change) 
 			p.logged[op.Key] = now
 		}
 		a, ok := p.uncommitted[op.Key]
-		if !ok || a.Epoch != put.Epoch || !now.supersedes(a) {
+		if !ok || a.Epoch != put.Epoch || !now.supersedes(a.EndpointUpdate) {
 			continue
 		}
 		if op.Content == nil && !slices.ContainsFunc(changes, func(c store.Change) bool { return c.Key == op.Key }) {
@@ -145,16 +152,16 @@ func (p *Pipeline) doubtStale() {
 }
 
 // uncommittedNow returns a copy of the uncommitted endpoints.
-func (p *Pipeline) uncommittedNow() map[store.Key]shard.EndpointUpdate {
+func (p *Pipeline) uncommittedNow() map[store.Key]ahead {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return maps.Clone(p.uncommitted)
 }
 
-func sameUpdate(a, b shard.EndpointUpdate) bool { return a.Epoch == b.Epoch && a.Seq == b.Seq }
+func sameUpdate(a, b ahead) bool { return a.Epoch == b.Epoch && a.Seq == b.Seq }
 
 // revert serves the committed endpoints in place of updates, unless newer ones have arrived since.
-func (p *Pipeline) revert(updates map[store.Key]shard.EndpointUpdate) {
+func (p *Pipeline) revert(updates map[store.Key]ahead) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for k, a := range updates {

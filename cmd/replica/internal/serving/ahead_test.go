@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
@@ -21,6 +22,8 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 		p   *Pipeline
 		op  store.Op
 		seq uint64
+
+		unheard time.Duration
 	}
 	change := func(o *of, content string) store.Op {
 		o.t.Helper()
@@ -56,7 +59,8 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 	confirm := func(o *of, pending ...shard.EndpointUpdate) {
 		_, shards := o.c.DB.Table()
 		o.p.confirming.call = func(context.Context, string) ([]byte, error) {
-			return json.Marshal(ownerAnswer{Shards: shards, Index: o.c.DB.Applied(), Updates: pending})
+			return json.Marshal(ownerAnswer{Shards: shards, Index: o.c.DB.Applied(), Updates: pending,
+				Unheard: map[string]time.Duration{replicatest.Cluster: o.unheard}})
 		}
 		if got := o.p.askOwners(o.t.Context()); len(got) != 1 {
 			o.t.Fatalf("confirmed: %v", got)
@@ -126,6 +130,15 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 			handOver(o)
 			confirm(o)
 		}, "of the new owner"},
+		{"a new owner that has lost its cluster confirms older endpoints", func(o *of) {
+			o.p.TakeUncommitted([]shard.EndpointUpdate{say(o, "x")})
+			handOver(o)
+			o.unheard = time.Hour
+			confirm(o)
+			older := say(o, "older")
+			older.Epoch, older.After = 2, 1
+			confirm(o, older)
+		}, "x"},
 		{"an owner's answer drops what it has not committed yet", func(o *of) {
 			confirm(o, say(o, "x"))
 		}, "x"},

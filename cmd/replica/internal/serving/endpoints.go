@@ -26,6 +26,8 @@ type OwnEndpoints struct {
 	// Hears reports whether the changes of the cluster reach this replica; nil = they always do. It must be set before
 	// Run.
 	Hears func() bool
+	// Heard is Config.Heard for the cluster. It must be set before Run.
+	Heard func(context.Context) time.Time
 
 	cluster string
 	db      *store.Store

@@ -7,7 +7,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
-	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -78,7 +77,7 @@ func (p *Pipeline) prepare(records []*store.Record) error {
 	p.events, p.cancel = p.db.Subscribe()
 	p.loading.index, p.loading.complete = p.db.Applied(), CompleteClusters(p.db)
 	p.state, p.fleets, p.missedStep = assemble.New(p.config), map[string]uint64{}, map[string]bool{}
-	p.uncommitted = map[store.Key]shard.EndpointUpdate{}
+	p.uncommitted = map[store.Key]ahead{}
 	pins := map[store.Key][]store.Pin{}
 	for _, pin := range p.db.Pins() {
 		pins[pin.Key] = append(pins[pin.Key], pin)

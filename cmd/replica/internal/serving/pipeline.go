@@ -14,7 +14,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
-	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -50,13 +49,13 @@ type Pipeline struct {
 	config assemble.Config
 	// fleets whose last update failed: their next one contains all resources
 	missedStep  map[string]bool
-	fleets      map[string]uint64                  // fleet -> index of the last step that changed something for it
-	uncommitted map[store.Key]shard.EndpointUpdate // endpoints that the store does not have yet
-	logged      map[store.Key]logged               // last committed proposal of each key's endpoints since the start
-	from        uint64                             // index of the last rebuild
-	served      uint64                             // index up to which every step has been handed to xds
-	advanced    chan struct{}                      // closed when served changes
-	rebuilt     chan struct{}                      // holds a token after a rebuild
+	fleets      map[string]uint64    // fleet -> index of the last step that changed something for it
+	uncommitted map[store.Key]ahead  // endpoints that the store does not have yet
+	logged      map[store.Key]logged // last committed proposal of each key's endpoints since the start
+	from        uint64               // index of the last rebuild
+	served      uint64               // index up to which every step has been handed to xds
+	advanced    chan struct{}        // closed when served changes
+	rebuilt     chan struct{}        // holds a token after a rebuild
 	cancel      func()
 	events      <-chan store.Event
 }

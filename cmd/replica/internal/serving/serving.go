@@ -24,6 +24,9 @@ type Config struct {
 	Open func(sealed, additional []byte) ([]byte, error)
 	// AskOwner sends OwnerCall to a replica of the group, which may be this one; nil = this replica is in no group.
 	AskOwner func(ctx context.Context, replica string) ([]byte, error)
+	// Heard returns the last time at which the changes of a member cluster are known to have reached this replica. It
+	// tries to make sure of that anew until ctx ends. nil = they always do.
+	Heard func(ctx context.Context, cluster string) time.Time
 
 	// The rest may be nil. Touch, Selects and Changed are called during a step, so they must not call the pipeline.
 	Standing *standing.Monitor // Run runs it; without it, no proxy is sent to another replica
@@ -46,7 +49,7 @@ func New(c Config, records []*store.Record) (*Pipeline, error) {
 	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopes, p.scopes.has
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm
-		p.confirming.call, p.confirming.caughtUp = c.AskOwner, c.XDS.WaitCaughtUp
+		p.confirming.call, p.confirming.caughtUp, p.confirming.heard = c.AskOwner, c.XDS.WaitCaughtUp, c.Heard
 	}
 	if c.Standing != nil {
 		c.XDS.Refer = p.referWith(c.Standing)

@@ -34,7 +34,10 @@ const grace = 3 * time.Second
 // a change, and a needless question to the others costs little.
 const longestTimeout = 2 * time.Second
 
-var errNotJoined = errors.New("this replica has not joined the group")
+var (
+	errNotJoined  = errors.New("this replica has not joined the group")
+	errNoMajority = errors.New("this replica has no contact with a leader that a majority follows")
+)
 
 // Trouble implements Source.
 func (m *Member) Trouble(ctx context.Context) error {
@@ -78,7 +81,7 @@ func (m *Member) complain(ctx context.Context, reason error) {
 	}()
 }
 
-// compare advances confirmed. It returns why that is not the present time.
+// compare advances confirmed. It returns the reason to report if that is long ago.
 func (m *Member) compare(ctx context.Context, g *group.Group) error {
 	now := time.Now()
 	leader, address := g.Leader()
@@ -86,18 +89,18 @@ func (m *Member) compare(ctx context.Context, g *group.Group) error {
 		return errors.New("this replica has no contact with a leader")
 	}
 	if m.led.Store(true); leader == g.ID() {
-		m.confirmed, m.target = now, 0
-		return nil
+		m.confirm(now.Add(-g.Quiet()))
+		return errNoMajority
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(pollTimeout, g.Timeout()))
 	defer cancel()
-	index, err := m.Lookout.Applied(ctx, address)
+	index, quiet, err := m.Lookout.Progress(ctx, address)
 	if err != nil {
 		return fmt.Errorf("this replica cannot reach the leader: %w", err)
 	}
 	if m.Store.WaitApplied(ctx, index) == nil {
-		m.confirmed, m.target = now, 0
-		return nil
+		m.confirm(now.Add(-quiet))
+		return errNoMajority
 	}
 	if m.target != 0 && m.Store.Applied() >= m.target { // it keeps up, at a distance
 		m.confirmed, m.target = m.asked, 0
@@ -106,6 +109,13 @@ func (m *Member) compare(ctx context.Context, g *group.Group) error {
 		m.target, m.asked = index, now
 	}
 	return errors.New("this replica applies the log too slowly, or does not receive it")
+}
+
+// confirm records that the store has all that was committed until a time.
+func (m *Member) confirm(until time.Time) {
+	if m.target = 0; until.After(m.confirmed) {
+		m.confirmed = until
+	}
 }
 
 // CatchUp implements Source.
@@ -130,7 +140,8 @@ func (m *Member) CatchUp(ctx context.Context) error {
 func (m *Member) Others(ctx context.Context) group.Outlook {
 	var voters []string
 	if g := m.Group(); g != nil {
-		if leader, _ := g.Leader(); leader != "" && leader != g.ID() { // its heartbeats arrive, whatever else does
+		leader, _ := g.Leader()
+		if leader != "" && leader != g.ID() && g.Quiet() < group.LongQuiet { // its heartbeats arrive, whatever else does
 			return group.Outlook{Led: true}
 		}
 		for _, member := range g.Members() {

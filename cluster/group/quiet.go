@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package group
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// After delays, Raft keeps a leader that is cut off for up to Config.MaxHeartbeat, and so do its followers. Whoever
+// must know sooner whether changes arrive asks how long the group has been quiet.
+
+// Quiet returns for how long a follower has not heard from a leader, or a leader from a majority of the voters.
+func (g *Group) Quiet() time.Duration {
+	if g.raft.State() != raft.Leader {
+		return time.Since(g.raft.LastContact())
+	}
+	return g.guard.answers.quiet(raft.ServerID(g.id), g.servers())
+}
+
+// answers holds when each member last answered this replica as its leader.
+type answers struct{ last sync.Map }
+
+func (a *answers) record(id raft.ServerID) { a.last.Store(id, time.Now()) }
+
+// quiet returns the time within which a majority of the voters has answered. The leader counts as one of them.
+func (a *answers) quiet(leader raft.ServerID, servers []raft.Server) time.Duration {
+	var ages []time.Duration
+	for _, s := range servers {
+		switch at, answered := a.last.Load(s.ID); {
+		case s.Suffrage != raft.Voter:
+		case s.ID == leader:
+			ages = append(ages, 0)
+		case answered:
+			ages = append(ages, time.Since(at.(time.Time)))
+		default:
+			ages = append(ages, math.MaxInt64)
+		}
+	}
+	if len(ages) == 0 {
+		return math.MaxInt64
+	}
+	slices.Sort(ages)
+	return ages[majority(len(ages))-1]
+}
