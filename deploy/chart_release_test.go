@@ -4,7 +4,6 @@ package deploy_test
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,7 +43,6 @@ func TestReleases(t *testing.T) {
 		{"an uninstall keeps EnvoyFleets", operator.keepsEnvoyFleets},
 		{"a release of the earlier chart stays where it is", operator.upgradesEarlierChart},
 		{"a namespace that exists is used and left alone", operator.usesExistingNamespace},
-		{"an account that is being deleted stops an install", operator.refusesDeletedAccount},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.do(operator{t, kubeconfig}) }) {
 			return
@@ -176,12 +174,4 @@ func (o operator) usesExistingNamespace() {
 	o.isIn("fleetgate-system")
 	o.run("helm uninstall fleetgate")
 	o.keeps("namespace/fleetgate-system")
-}
-
-func (o operator) refusesDeletedAccount() {
-	const account = "kubectl -n fleetgate-system %s serviceaccount fleetgate"
-	o.run(fmt.Sprintf(account, "create"))
-	o.run(fmt.Sprintf(account, "patch") + ` -p {"metadata":{"finalizers":["fleetgate.io/holds-gatewayclasses"]}}`)
-	o.run(fmt.Sprintf(account, "delete --wait=false"))
-	o.fails("helm install fleetgate chart --take-ownership", "fleetgate check prints")
 }

@@ -441,15 +441,13 @@ subjects:
   name: fleetgate
   namespace: fleetgate-system
 ---
-# An install that includes the CRDs of the Gateway API must remove its finalizer from GatewayClasses before its rights are
-# gone, or the deletion of their CRD never ends. Only in such an install, the binding below has the annotation
-# fleetgate.io/includes-gateway-api, and the replicas put a finalizer on it and on their service account. The leader then
-# creates the role of the binding, with the binding as its owner. A test compares these rules with the code.
+# What an install needs to be deleted whole, in whatever order: before its rights are gone, it has to take its finalizer off the GatewayClasses that are in use. So while a class is held, the
+# service account and the binding below are held too, by a finalizer that replicas put on them and take away. The role of the binding stands in no file: the leader makes it, owned by the
+# binding, which outlives by it every other right. A test holds this against the code.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: fleetgate-release
-  annotations: {fleetgate.io/includes-gateway-api: "true"}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole

@@ -52,11 +52,6 @@ func together(t *testing.T, name string, files []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f == "release-rbac.yaml" && name == "install-with-gateway-api.yaml" {
-			const binding = "\nmetadata:\n  name: fleetgate-release\n"
-			b = bytes.Replace(b, []byte(binding),
-				[]byte(binding+`  annotations: {fleetgate.io/includes-gateway-api: "true"}`+"\n"), 1)
-		}
 		want = append(append(want, "---\n"...), bytes.TrimPrefix(b, []byte("---\n"))...)
 	}
 	if *update {

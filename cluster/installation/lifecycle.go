@@ -25,15 +25,14 @@ import (
 // Lifecycle detects that the installation that this process belongs to is being deleted, from the objects of
 // deploy/install.yaml that the process depends on.
 //
-// A GatewayClass in use is held: it has a finalizer that only Fleetgate removes. That delays no uninstall, unless the
-// CRD of GatewayClasses is deleted with the install, as with deploy/install-with-gateway-api.yaml. Such an install must
-// release its classes before it disappears. But `kubectl delete -f` deletes the objects of the file without waiting in
-// between, and the replicas would lose their rights before they notice it. Therefore, while a class is held, the
-// objects that grant the necessary rights are held too (Hold): the service account and one ClusterRoleBinding have a
-// finalizer. The ClusterRole of that binding is in no file: the leader creates it with the binding as its owner, so
-// that the garbage collector removes it after the binding. A replica that notices that the install is being deleted
-// (Stays), at the latest when it is stopped, releases first the classes and then these two objects (Release). In all
-// other installs, these objects have no finalizers (KeepIfNeeded).
+// A GatewayClass in use is held: it has a finalizer that only Fleetgate removes, and its CRD is part of the install. So
+// an install that is being deleted must release its classes before it disappears. But `kubectl delete -f` deletes the
+// objects of the file without waiting in between, and the replicas would lose their rights before they notice it.
+// Therefore, while a class is held, the objects that grant the necessary rights are held too (Hold): the service
+// account and one ClusterRoleBinding have a finalizer. The ClusterRole of that binding is in no file: the leader
+// creates it with the binding as its owner, so that the garbage collector removes it after the binding. A replica that
+// notices that the install is being deleted (Stays), at the latest when it is stopped, releases first the classes and
+// then these two objects (Release). If no class is held, these objects have no finalizers either.
 type Lifecycle struct {
 	client    dynamic.Interface
 	namespace string
@@ -50,8 +49,6 @@ const (
 	accountName      = "fleetgate"
 	releaseName      = "fleetgate-release"
 	releaseFinalizer = "fleetgate.io/holds-gatewayclasses"
-	// ownsGatewayAPI annotates the binding of an install that includes the CRDs of the Gateway API.
-	ownsGatewayAPI = "fleetgate.io/includes-gateway-api"
 )
 
 var (
@@ -142,23 +139,11 @@ func (l *Lifecycle) Hold(ctx context.Context) (bool, error) { return l.Keep(ctx,
 // Keep does the same as Hold if holding is true, which means that a class is held, and otherwise the same as Release.
 // It returns false, and changes nothing, if the install is being deleted.
 func (l *Lifecycle) Keep(ctx context.Context, holding bool) (stays bool, err error) {
-	return l.keep(ctx, func(*unstructured.Unstructured) bool { return holding })
-}
-
-// KeepIfNeeded is like Keep, but adds finalizers only to an install that includes the CRDs of the Gateway API. From any
-// other, it removes those that an earlier release has added.
-func (l *Lifecycle) KeepIfNeeded(ctx context.Context, holding bool) (stays bool, err error) {
-	return l.keep(ctx, func(binding *unstructured.Unstructured) bool {
-		return holding && binding.GetAnnotations()[ownsGatewayAPI] == "true"
-	})
-}
-
-func (l *Lifecycle) keep(ctx context.Context, holds func(binding *unstructured.Unstructured) bool) (bool, error) {
 	account, binding, stays, err := l.inspect(ctx)
 	if err != nil || !stays {
 		return false, err
 	}
-	if !holds(binding) {
+	if !holding {
 		return true, l.release(ctx, account, binding)
 	}
 	if err := l.grantOnce(ctx, binding.GetUID()); err != nil {

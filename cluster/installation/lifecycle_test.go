@@ -2,7 +2,6 @@ package installation
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +63,6 @@ func installIsHeldNoLongerThanItsClasses(t *testing.T, s *apiserver.Server) {
 		t.Fatal(err)
 	}
 	t.Run("what stays", func(t *testing.T) { stays(t, s, install) })
-	t.Run("only an install with the Gateway API is held", func(t *testing.T) { heldIfNeeded(t, s, install) })
 	t.Run("rights outlive the order to delete them", func(t *testing.T) { outlive(t, s, src, install) })
 }
 
@@ -91,31 +89,6 @@ func stays(t *testing.T, s *apiserver.Server, install *Lifecycle) {
 	if _, err := (&Lifecycle{client: install.client, namespace: "fleetgate-system",
 		workload: "other"}).Stays(t.Context()); err == nil {
 		t.Error("an object that may not be read was treated as missing")
-	}
-}
-
-func heldIfNeeded(t *testing.T, s *apiserver.Server, install *Lifecycle) {
-	if _, err := install.Hold(t.Context()); err != nil { // as earlier releases do in every install
-		t.Fatal(err)
-	}
-	for _, file := range []string{"install.yaml", "install-with-gateway-api.yaml"} {
-		all, err := os.ReadFile("../../deploy/" + file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for document := range strings.SplitSeq(string(all), "\n---\n") {
-			if strings.Contains(document, "\nmetadata:\n  name: "+releaseName+"\n") {
-				s.Apply(bindingPath, document)
-			}
-		}
-		if stays, err := install.KeepIfNeeded(t.Context(), true); !stays || err != nil {
-			t.Fatalf("%s: stays is %t (%v)", file, stays, err)
-		}
-		for _, path := range []string{accountPath, bindingPath} {
-			if held := strings.Contains(s.Read(path), releaseFinalizer); held != (file != "install.yaml") {
-				t.Errorf("%s: %s has the finalizer: %t", file, path, held)
-			}
-		}
 	}
 }
 

@@ -1,10 +1,6 @@
 {{- /* The objects are those of deploy/install.yaml, the same that kubectl and kustomize apply. Values change some of their fields.
 Values that earlier charts lacked may be missing, because helm upgrade --reuse-values ignores their defaults. */ -}}
 {{- $namespace := include "fleetgate.namespace" . }}
-{{- $account := dig "metadata" (dict) (lookup "v1" "ServiceAccount" $namespace "fleetgate") }}
-{{- if $account.deletionTimestamp }}
-{{- fail (printf "ServiceAccount %s/fleetgate of an earlier installation is still being deleted, so no replica could start: fleetgate check prints the commands that remove it" $namespace) }}
-{{- end }}
 {{- range regexSplit "(?m)^---$" (.Files.Get "install.yaml") -1 }}
 {{- $object := fromYaml . | toJson | replace "fleetgate-system" $namespace | fromJson }}
 {{- if $object.kind }}
