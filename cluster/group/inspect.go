@@ -34,6 +34,10 @@ func CheckDirectory(dir, group string) error {
 	if reason := damage(dir); reason != nil {
 		return fmt.Errorf("%w: its replica has found: %q", ErrDamaged, reason.Error())
 	}
+	// An edge replica has a store of the group, but no such directory.
+	if _, err := os.Stat(d.file("raft")); err == nil && m.ClusterID == "" && group != "" {
+		return fmt.Errorf("%w: its store belongs to a group, but %s is missing", ErrDamaged, membershipFile)
+	}
 	if m.ClusterID != "" && group != "" && m.ClusterID != group {
 		return fmt.Errorf("%w: its log belongs to group %q, and its store to group %q", ErrDamaged, m.ClusterID, group)
 	}

@@ -30,8 +30,8 @@ func (in *installation) watch(ctx, work context.Context) error {
 			v = in.unreachable()
 		case err == nil:
 			in.fleets.follow(work, v)
-			shownOnce = shownOnce || allProgrammed(v) && len(v.Proxies) >= in.Envoys*len(v.Gateways) ||
-				time.Now().After(settled)
+			shownOnce = shownOnce || time.Now().After(settled) ||
+				allProgrammed(v) && len(v.Failures) == 0 && len(v.Proxies) >= in.Envoys*len(v.Gateways)
 		}
 		if shownOnce && ctx.Err() == nil {
 			in.show(v)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/table"
@@ -19,7 +21,7 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show whether everything works, and what to fix", Args: cobra.NoArgs,
 		Long: "Show how many replicas, Gateways, routes and proxies are healthy, and a list of all problems.\n\n" +
 			"Exit codes: 0 everything is healthy, 2 problems were found, 3 no replica answers, 4 there is no\n" +
-			"leader.",
+			"leader. With --timeout, backends without ready pods, bad certificates and missing classes are only notices.",
 		Example: "  fleetgate status\n" +
 			"  fleetgate --context home status --timeout 5m",
 	}
@@ -32,7 +34,9 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 			if err != nil {
 				return false, err
 			}
-			report = api.Summarize(v)
+			if report = api.Summarize(v); wait > 0 {
+				report = withFailuresAsNotices(v, report.Findings)
+			}
 			return report.Healthy, nil
 		})
 		if err != nil && !errors.Is(err, errNotYet) {
@@ -44,6 +48,16 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 		return verdict(report)
 	}
 	return cmd
+}
+
+// withFailuresAsNotices returns the status for those who wait for an installation or a rollout. They must not wait for
+// a backend that its tenant has scaled to zero. findings are those of the whole view.
+func withFailuresAsNotices(v api.View, findings []string) api.Status {
+	v.Failures, v.MoreFailures = nil, 0
+	s := api.Summarize(v)
+	kept := sets.New(s.Findings...)
+	s.Notices = append(s.Notices, slices.DeleteFunc(findings, kept.Has)...)
+	return s
 }
 
 // errFindings causes exit code 2.

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+)
+
+func TestWaitingForStatusIgnoresEmptyBackends(t *testing.T) {
+	v := api.View{Leader: "a", Failures: []api.Finding{{Reason: "NoEndpoints"}}}
+	if api.Summarize(v).Healthy {
+		t.Error("a backend without pods is no problem")
+	}
+	s := withFailuresAsNotices(v, api.Summarize(v).Findings)
+	if !s.Healthy || len(s.Notices) != 1 || !strings.Contains(s.Notices[0], "NoEndpoints") {
+		t.Errorf("findings %q, notices %q", s.Findings, s.Notices)
+	}
+	v.Leader = ""
+	if s = withFailuresAsNotices(v, api.Summarize(v).Findings); s.Healthy || len(s.Notices) != 1 {
+		t.Errorf("without a leader: findings %q, notices %q", s.Findings, s.Notices)
+	}
+}
