@@ -36,7 +36,8 @@ func CheckDirectory(dir, group string) error {
 	}
 	// An edge replica has a store of the group, but no such directory.
 	if _, err := os.Stat(d.file("raft")); err == nil && m.ClusterID == "" && group != "" {
-		return fmt.Errorf("%w: its store belongs to a group, but %s is missing", ErrDamaged, membershipFile)
+		return fmt.Errorf("%w: its store belongs to a group, but %s is missing: %s", ErrDamaged, membershipFile,
+			rejoinAdvice)
 	}
 	if m.ClusterID != "" && group != "" && m.ClusterID != group {
 		return fmt.Errorf("%w: its log belongs to group %q, and its store to group %q", ErrDamaged, m.ClusterID, group)

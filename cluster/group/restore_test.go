@@ -44,6 +44,13 @@ func TestRestore(t *testing.T) {
 	if err := CheckDirectory(first.cfg.Dir, "another"); !errors.Is(err, ErrDamaged) {
 		t.Errorf("the store of another group: got %v, want ErrDamaged", err)
 	}
+	for _, name := range []string{membershipFile, "raft/wal-meta.db"} {
+		file := filepath.Join(first.cfg.Dir, name)
+		hidden, checked, back := os.Rename(file, file+"~"), CheckDirectory(first.cfg.Dir, group), os.Rename(file+"~", file)
+		if err := errors.Join(hidden, back); err != nil || !errors.Is(checked, ErrDamaged) {
+			t.Errorf("without %s: got %v, want ErrDamaged (%v)", name, checked, err)
+		}
+	}
 	restore := func() error {
 		return errors.Join(RequestRestore(first.cfg.StoreDir, bytes.NewReader(backup)), Restore(t.Context(), first.cfg))
 	}

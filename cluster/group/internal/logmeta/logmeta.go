@@ -37,17 +37,26 @@ type Store struct {
 	file *os.File   // of db, which closes it
 }
 
-// Check inspects the file in a directory that no process is using. A missing file is no error.
+// Check inspects the file in a directory that no process is using. It may be missing only with the log.
 func Check(dir string) error {
 	f, err := os.Open(filepath.Join(dir, metadb.FileName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return checkNoLog(dir)
 	}
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
 	return check(f)
+}
+
+// checkNoLog returns an error if a directory without the file has a part of a log, whose term and vote are then lost.
+func checkNoLog(dir string) error {
+	entries, _ := os.ReadDir(dir) // Whoever opens the log reports why it cannot.
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == ".wal" }) {
+		return boltfile.Damagef("%s is missing", filepath.Join(dir, metadb.FileName))
+	}
+	return nil
 }
 
 func check(f *os.File) error {
@@ -122,6 +131,9 @@ func (s *Store) Load(dir string) (state types.PersistentState, err error) {
 func (s *Store) open(dir string) (err error) {
 	path := filepath.Join(dir, metadb.FileName)
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		if err := checkNoLog(dir); err != nil {
+			return err
+		}
 		var creator metadb.BoltMetaDB // it creates the file atomically
 		_, err := creator.Load(dir)
 		if err := errors.Join(err, creator.Close()); err != nil {
