@@ -14,12 +14,15 @@ import (
 // After delays, Raft keeps a leader that is cut off for up to Config.MaxHeartbeat, and so do its followers. Whoever
 // must know sooner whether changes arrive asks how long the group has been quiet.
 
-// Quiet returns for how long a follower has not heard from a leader, or a leader from a majority of the voters.
+// Quiet returns for how long a follower has not heard from a leader, or a leader from a majority of the voters. If
+// Config.Heartbeat is above a second, heartbeats are rarer, and the longer gap between them does not count.
 func (g *Group) Quiet() time.Duration {
-	if g.raft.State() != raft.Leader {
-		return time.Since(g.raft.LastContact())
+	quiet := time.Since(g.raft.LastContact())
+	if g.raft.State() == raft.Leader {
+		quiet = g.guard.answers.quiet(raft.ServerID(g.id), g.servers())
 	}
-	return g.guard.answers.quiet(raft.ServerID(g.id), g.servers())
+	gap := max(g.cfg.Heartbeat-time.Second, 0) * 3 / 10 // See setTimeouts.
+	return max(quiet-gap, 0)
 }
 
 // answers holds when each member last answered this replica as its leader.

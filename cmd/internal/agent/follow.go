@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 	"sync/atomic"
 	"time"
@@ -28,9 +29,11 @@ import (
 // Only the replica that serves that Envoy accepts the agent (see xds/agent.go), so it searches for that one.
 func (a *Agent) Follow(ctx context.Context, c xds.BootstrapConfig) {
 	var pauses backoff
+	names := resolver{lookup: net.DefaultResolver.LookupHost, known: map[string][]string{}}
 	for last := ""; ctx.Err() == nil; {
 		var lasted time.Duration
-		l, err := search(resolve(ctx, c.XDSAddresses, last), func(to string) candidate { return connect(ctx, c, to) })
+		addresses := names.resolve(ctx, c.XDSAddresses, last)
+		l, err := search(addresses, func(to string) candidate { return connect(ctx, c, to) })
 		if l != nil {
 			began := time.Now()
 			err = a.receive(l)

@@ -97,3 +97,29 @@ func TestSilentReplicasDoNotHoldUpTheSearch(t *testing.T) {
 		}
 	})
 }
+
+func TestSilentDNSDoesNotHoldUpTheSearch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answer, delay := []string{"192.0.2.1", "192.0.2.2"}, time.Duration(0)
+		r := resolver{known: map[string][]string{}, lookup: func(ctx context.Context, _ string) ([]string, error) {
+			select {
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			case <-time.After(delay):
+				return answer, nil
+			}
+		}}
+		expect := func(want string, within time.Duration) {
+			t.Helper()
+			began := time.Now()
+			got := r.resolve(t.Context(), []string{"replicas:1"}, "192.0.2.1:1")
+			if took := time.Since(began); len(got) != 2 || got[0] != want || took != within {
+				t.Errorf("got %v after %v, want %s first, after %v", got, took, want, within)
+			}
+		}
+		expect("192.0.2.2:1", 0)
+		answer, delay = []string{"192.0.2.1", "192.0.2.3"}, skew
+		expect("192.0.2.2:1", lookupTimeout)
+		expect("192.0.2.3:1", skew)
+	})
+}

@@ -25,6 +25,8 @@ const (
 	// headStart is how long the agent waits for one replica before it also tries the next. Requests wait for credentials
 	// meanwhile, so a silent replica must not hold up the search.
 	headStart = 250 * time.Millisecond
+	// lookupTimeout is how long DNS may take to answer for a host whose addresses are known.
+	lookupTimeout = 500 * time.Millisecond
 )
 
 // link is a stream that a replica has accepted.
@@ -35,13 +37,37 @@ type link struct {
 	close   func()
 }
 
+// resolver finds the addresses of the replicas.
+type resolver struct {
+	lookup func(ctx context.Context, host string) ([]string, error)
+	known  map[string][]string // the last answer for each host
+}
+
+// ipsOf returns the addresses of a host. A lost node may take a DNS server along, so it does not wait long for a host
+// that it has resolved before.
+func (r *resolver) ipsOf(ctx context.Context, host string) []string {
+	if len(r.known[host]) > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, lookupTimeout)
+		defer cancel()
+	}
+	ips, err := r.lookup(ctx, host)
+	if err != nil { // The next lookup may take its time, or a slow server would never correct these.
+		ips = r.known[host]
+		delete(r.known, host)
+		return ips
+	}
+	r.known[host] = ips
+	return ips
+}
+
 // resolve returns all addresses of the replicas, in random order but with last at the end. A name that cannot be
 // resolved stays, so that the attempt to connect reports why.
-func resolve(ctx context.Context, addresses []string, last string) (out []string) {
+func (r *resolver) resolve(ctx context.Context, addresses []string, last string) (out []string) {
 	for _, address := range addresses {
 		host, port, _ := net.SplitHostPort(address)
-		ips, err := net.DefaultResolver.LookupHost(ctx, host)
-		if err != nil || len(ips) == 0 {
+		ips := r.ipsOf(ctx, host)
+		if len(ips) == 0 {
 			out = append(out, address)
 		}
 		for _, ip := range ips {
