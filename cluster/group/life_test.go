@@ -309,6 +309,13 @@ func TestRemoveStoppedReplica(t *testing.T) {
 // restarted restarts replicas that stop by themselves, as a kubelet does, until ok returns true.
 func restarted(t *testing.T, ns []*node, what string, ok func() bool) {
 	t.Helper()
+	defer func() {
+		if t.Failed() {
+			for _, n := range ns {
+				t.Logf("%s: %v; %+v", n.cfg.Pod, n.Ready(), n.hello())
+			}
+		}
+	}()
 	eventually(t, what, func() bool {
 		for _, n := range ns {
 			select {

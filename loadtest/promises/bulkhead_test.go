@@ -144,9 +144,13 @@ func flood(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	route := list["items"].([]any)[0].(map[string]any)
 	route["apiVersion"], route["kind"] = list["apiVersion"], "HTTPRoute"
 	var events [2][]byte
+	metadata, spec := route["metadata"].(map[string]any), route["spec"].(map[string]any)
+	version, hostnames := metadata["resourceVersion"], spec["hostnames"]
 	for i := range events {
-		route["metadata"].(map[string]any)["resourceVersion"] = strconv.Itoa(newest - i)
-		route["spec"].(map[string]any)["hostnames"] = []any{fmt.Sprintf("flood-%d.example", i)}
+		metadata["resourceVersion"], spec["hostnames"] = strconv.Itoa(newest-i), []any{fmt.Sprintf("flood-%d.example", i)}
+		if metadata["resourceVersion"] == version { // One version of an object has one content.
+			spec["hostnames"] = hostnames
+		}
 		events[i], _ = json.Marshal(map[string]any{"type": "MODIFIED", "object": route})
 	}
 	w.Header().Set("Content-Type", "application/json")
