@@ -46,6 +46,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/uninstall"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -84,6 +85,7 @@ type replica struct {
 	proxies     *pki.Source             // certificates for serving proxies
 	registry    *registry.Registry      // nil until the store is open
 	installed   *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
+	uninstall   uninstall.Watcher
 	metrics     *metrics.Metrics
 	tracker     *propagation.Tracker
 	departed    converge.Departed // proxies whose pods were deleted
@@ -211,11 +213,11 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 	}
 	r.log.Info("stopping: handing over leadership, draining streams")
 	r.announceShutdown()
-	r.retire()
 	if r.group != nil {
+		r.uninstall.Retire(r.group.Leave)
 		err = errors.Join(err, r.group.Close())
 	}
-	r.leave()
+	r.uninstall.Leave()
 	stopXDS()
 	stopWork()
 	running.Wait()
@@ -537,7 +539,7 @@ func (r *replica) lead(ctx context.Context) {
 	run("rotating keys", r.rotateKeys)
 	run("following certificates", r.followCertificates)
 	run("selecting the pods of XBackends", r.onceAssembled(r.selectPods))
-	run("holding the installation", r.maintainHold)
+	run("holding the installation", r.uninstall.Lead)
 	run("leading member clusters", r.registry.Lead)
 	run("removing former members", func(ctx context.Context) {
 		loop.Every(ctx, time.Second, func() { r.removeNonMembers(ctx) })
@@ -791,8 +793,9 @@ func (r *replica) groupConfig() group.Config {
 	cfg := group.Config{
 		Dir: filepath.Join(r.cfg.DataDir, "raft"), StoreDir: filepath.Join(r.cfg.DataDir, "store"), Pod: r.cfg.Pod,
 		Advertise: r.cfg.Advertise, Listen: r.cfg.RaftListen, Peers: r.cfg.Peers,
-		Certs: r.peers, Logger: r.log, Heartbeat: r.cfg.HeartbeatTimeout, Fatal: r.stopFor, ScaledAway: r.scaledAway,
-		Recovery: r.cfg.howToRecover, Keys: r.sealFingerprints,
+		Certs: r.peers, Logger: r.log, Heartbeat: r.cfg.HeartbeatTimeout, Fatal: r.stopFor,
+		ScaledAway: r.uninstall.ScaledAway,
+		Recovery:   r.cfg.howToRecover, Keys: r.sealFingerprints,
 	}
 	if r.progress != nil {
 		cfg.Accepted = r.progress.Accepted

@@ -136,6 +136,9 @@ func (c *Config) locate(ctx context.Context) error {
 	}
 }
 
+// addressCheckInterval is how often a voter reads the address of its load balancer.
+const addressCheckInterval = 5 * time.Second
+
 // followAddress stops this replica when its address for other clusters changes. After its restart, the replica asks the
 // group to use the new address.
 func (r *replica) followAddress(ctx context.Context) error {
@@ -144,7 +147,7 @@ func (r *replica) followAddress(ctx context.Context) error {
 		return err
 	}
 	file := filepath.Join(r.cfg.KeysDir, addressFile)
-	tick := time.NewTicker(releaseCheckInterval)
+	tick := time.NewTicker(addressCheckInterval)
 	defer tick.Stop()
 	for {
 		select {

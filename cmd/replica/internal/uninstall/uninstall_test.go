@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package uninstall
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+)
+
+type fakeInstallation struct {
+	stays, released bool
+	err             error
+}
+
+func (f *fakeInstallation) Stays(context.Context) (bool, error)      { return f.stays, f.err }
+func (f *fakeInstallation) Keep(context.Context, bool) (bool, error) { return f.stays, f.err }
+func (f *fakeInstallation) Release(context.Context) error            { f.released = true; return nil }
+func (f *fakeInstallation) ScaledAway(string) bool                   { return false }
+
+type fakeCluster struct {
+	held bool
+	err  error
+}
+
+func (f *fakeCluster) Holding([]string) bool { return f.held }
+
+func (f *fakeCluster) Release(context.Context, []string) error {
+	f.held = f.err != nil
+	return f.err
+}
+
+func TestLeave(t *testing.T) {
+	down, revoked := errors.New("connection refused"), apierrors.NewUnauthorized("the token has expired")
+	for name, c := range map[string]struct {
+		installation               fakeInstallation
+		home                       error
+		memberHeld, rightsReleased bool
+	}{
+		"a restart releases nothing":                 {installation: fakeInstallation{stays: true}, memberHeld: true},
+		"an outage releases nothing":                 {installation: fakeInstallation{err: down}, memberHeld: true},
+		"an uninstall releases everything":           {rightsReleased: true},
+		"an unreachable cluster blocks no uninstall": {home: down, rightsReleased: true},
+		"a refused token releases nothing":           {installation: fakeInstallation{err: revoked}, memberHeld: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			member := &fakeCluster{held: true}
+			Watcher{Installation: &c.installation, Log: slog.New(slog.DiscardHandler),
+				Clusters: func() []Cluster { return []Cluster{&fakeCluster{held: true, err: c.home}, member} }}.Leave()
+			if member.held != c.memberHeld || c.installation.released != c.rightsReleased {
+				t.Errorf("%s: the member is held: %t, the rights are released: %t", name, member.held,
+					c.installation.released)
+			}
+		})
+	}
+}
+
+func TestWhoMayAddAFinalizer(t *testing.T) {
+	for name, c := range map[string]struct {
+		Watcher
+		want bool
+	}{
+		"outside of a Pod":           {Watcher{}, true},
+		"a voter in another cluster": {Watcher{Voter: true}, false},
+		"installed":                  {Watcher{Installation: &fakeInstallation{stays: true}}, true},
+		"being deleted":              {Watcher{Installation: &fakeInstallation{}}, false},
+	} {
+		if got, err := c.MayHold(t.Context()); got != c.want || err != nil {
+			t.Errorf("%s: got %t (%v)", name, got, err)
+		}
+	}
+}
