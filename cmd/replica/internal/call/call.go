@@ -1,0 +1,89 @@
+// Package call declares calls between replicas, so that both sides agree on the name, the request and the answer.
+package call
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+)
+
+// A Call is the name of a call between replicas, with a request of type Q and an answer of type A in JSON. Replicas of
+// different releases call each other, so the name never changes, and the types only gain optional fields.
+type Call[Q, A any] string
+
+// Empty is a request or an answer without a body. Whatever is received in its place is ignored.
+type Empty struct{}
+
+// Mux is the part of a *group.Group that receives calls.
+type Mux interface {
+	Handle(name string, h group.Handler)
+	HandleAction(name string, h group.Handler)
+}
+
+// Caller is the part of a *group.Group that sends calls.
+type Caller interface {
+	Call(ctx context.Context, replica, name string, body []byte) ([]byte, error)
+	CallLeader(ctx context.Context, name string, body []byte) ([]byte, error)
+}
+
+// Handle lets f answer the call.
+func (c Call[Q, A]) Handle(m Mux, f func(context.Context, Q) (A, error)) {
+	m.Handle(string(c), c.Handler(f))
+}
+
+// HandleAction is like Handle, for a function that obeys group.IsDryRun.
+func (c Call[Q, A]) HandleAction(m Mux, f func(context.Context, Q) (A, error)) {
+	m.HandleAction(string(c), c.Handler(f))
+}
+
+// Handler returns a handler that decodes the request, calls f, and encodes its answer.
+func (c Call[Q, A]) Handler(f func(context.Context, Q) (A, error)) group.Handler {
+	return func(ctx context.Context, from string, body []byte) ([]byte, error) {
+		q, err := decode[Q](body)
+		if err != nil {
+			return nil, fmt.Errorf("decoding the call %s of replica %s: %w", c, from, err)
+		}
+		answer, err := f(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		return encode(answer)
+	}
+}
+
+// Ask sends the call to a replica, which may be this one.
+func (c Call[Q, A]) Ask(ctx context.Context, g Caller, replica string, q Q) (A, error) {
+	return exchange[A](q, func(body []byte) ([]byte, error) { return g.Call(ctx, replica, string(c), body) })
+}
+
+// AskLeader sends the call to the leader.
+func (c Call[Q, A]) AskLeader(ctx context.Context, g Caller, q Q) (A, error) {
+	return exchange[A](q, func(body []byte) ([]byte, error) { return g.CallLeader(ctx, string(c), body) })
+}
+
+func exchange[A any](q any, send func([]byte) ([]byte, error)) (answer A, err error) {
+	body, err := encode(q)
+	if err == nil {
+		body, err = send(body)
+	}
+	if err != nil {
+		return answer, err
+	}
+	return decode[A](body)
+}
+
+func encode(v any) ([]byte, error) {
+	if _, empty := v.(Empty); empty {
+		return nil, nil
+	}
+	return json.Marshal(v)
+}
+
+func decode[T any](body []byte) (v T, err error) {
+	if _, empty := any(v).(Empty); !empty {
+		err = json.Unmarshal(body, &v)
+	}
+	return v, err
+}
