@@ -61,6 +61,7 @@ var uncontained = map[string]string{
 	"directory.newWatcher":           "it sees no object",
 	"kube.served":                    "it sees no object",
 	"kubeclient.start":               "it only passes events on",
+	"servingtest.Pipeline":           "only tests use it",
 	"replicatest.Asks":               "only tests use it",
 	"shard.start":                    "Manager.runOnce reports a panic as a failure of its shard",
 	"kube.start":                     "Link.Reflect uses Keep",

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -64,44 +63,14 @@ func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
 func (r *replica) openAdmin(port *admin.Server) {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: r.liveness}
-	r.views = admin.Views{Compose: r.view, Following: r.following, Proxies: r.xds.Proxies,
+	r.views = admin.Views{Compose: r.view, Following: r.membership.Following, Proxies: r.xds.Proxies,
 		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.news.Wait() }}
 	waiting := DataDir(r.cfg.DataDir).actions()
 	if r.cfg.EdgeOf != "" { // it cannot write to the group's history
 		waiting = ""
 	}
-	r.journal = admin.OpenJournal(waiting, r.db, r.membership, r.log)
+	r.journal = admin.OpenJournal(waiting, r.db, r.membership.Require, r.log)
 	port.Open(r.adminTable(), r.journal)
-}
-
-// joined reports whether this replica takes part in the group.
-func (r *replica) joined() bool {
-	select {
-	case <-r.ready:
-		return true
-	default:
-		return false
-	}
-}
-
-// membership implements admin.Membership.
-func (r *replica) membership() (admin.Group, error) {
-	switch {
-	case r.cfg.EdgeOf != "":
-		return nil, admin.Errorf(http.StatusConflict,
-			"this is an edge replica: use the context of the cluster where Fleetgate is installed")
-	case !r.joined():
-		return nil, admin.Errorf(http.StatusServiceUnavailable, "this replica is not a member of the group yet")
-	}
-	return r.group, nil
-}
-
-// following returns the group if another replica leads it, else nil.
-func (r *replica) following() admin.Group {
-	if r.joined() && !r.group.IsLeader() && r.leaderID() != "" {
-		return r.group
-	}
-	return nil
 }
 
 // changeTimeout limits the wait for a change of an operator.
@@ -116,7 +85,7 @@ func committing[Q any](r *replica, change func(context.Context, Q) error) func(c
 
 // accept calls a function that proposes what an operator wants, and gives its error an HTTP status.
 func (r *replica) accept(ctx context.Context, change func(context.Context) error) error {
-	if _, err := r.membership(); err != nil {
+	if _, err := r.membership.Require(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -125,40 +94,9 @@ func (r *replica) accept(ctx context.Context, change func(context.Context) error
 	case errors.As(err, new(unknownName)):
 		return admin.Errorf(http.StatusConflict, "%w", err)
 	case err != nil:
-		return admin.Errorf(http.StatusServiceUnavailable, "%s (%w)", r.noLeader(), err)
+		return admin.Errorf(http.StatusServiceUnavailable, "%s (%w)", r.membership.NoLeader(), err)
 	}
 	return nil
-}
-
-// readyz answers 200 once this replica has a vote and has applied what was committed when it started. A rolling update
-// waits for that, so it never takes a second disk down while the first is being replaced. The replica stays ready when
-// the group loses its leader: proxies are then served from this replica's disk, and a Service that drops unready
-// replicas must not drop all of them at once.
-func (r *replica) readyz(w http.ResponseWriter, _ *http.Request) {
-	if r.cfg.EdgeOf != "" {
-		r.edgeReadyz(w)
-		return
-	}
-	if err := r.unready(); err != nil {
-		http.Error(w, err.Error()+"; "+r.whereProxiesGo(), http.StatusServiceUnavailable)
-		return
-	}
-	_, _ = fmt.Fprintln(w, "ok")
-	if err := r.group.Trouble(); err != nil {
-		_, _ = fmt.Fprintln(w, err)
-	}
-}
-
-// noLeader explains why no change can be accepted.
-func (r *replica) noLeader() string {
-	why := "this replica is not a member of the group yet"
-	if r.joined() {
-		why = group.ErrNoLeader.Error()
-		if err := r.group.Trouble(); err != nil {
-			why = err.Error()
-		}
-	}
-	return "no change can be accepted: " + why + "; " + r.whereProxiesGo()
 }
 
 // setFleet sets which proxies count for a Gateway in a directory of manifests; `fleetgate dev` calls it. It does not
@@ -183,4 +121,13 @@ func (r *replica) setFleet(ctx context.Context, f api.FleetRequest) (none admin.
 		}
 		return err
 	})
+}
+
+// readyz answers the readiness probe.
+func (r *replica) readyz(w http.ResponseWriter, req *http.Request) {
+	if r.cfg.EdgeOf != "" {
+		r.edgeReadyz(w)
+		return
+	}
+	r.membership.Readyz(w, req)
 }

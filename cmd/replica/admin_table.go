@@ -102,7 +102,7 @@ func (r *replica) readingEndpoints() []admin.Endpoint {
 // groupEndpoints operate the group.
 func (r *replica) groupEndpoints() []admin.Endpoint {
 	route := []string{"cluster", "namespace", "kind", "name"}
-	levels := admin.LogLevels{Own: r.logLevel, Pod: r.cfg.Pod, Member: r.membership, Replicas: r.replicaIDs}
+	levels := admin.LogLevels{Own: r.logLevel, Pod: r.cfg.Pod, Member: r.membership.Require, Replicas: r.replicaIDs}
 	return []admin.Endpoint{
 		{Route: "POST /v1/rollback", Needs: admin.Operate, Requires: route,
 			About:   "Serves an earlier version of a route, or ends that.",
@@ -125,7 +125,7 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 		{Route: "GET /v1/upgrade/changes", Needs: admin.View, Serial: true, Handler: admin.Get(r.comingChanges),
 			About: "The objects that are answered differently once the upgrade is [finished](upgrade.md#finish)."},
 		{Route: "POST /v1/upgrade/finish", Needs: admin.Operate, About: "Raises the [format level](formats.md).",
-			Handler: admin.Change(admin.OnLeader[api.FinishRequest, api.Format](r.membership, finishCall),
+			Handler: admin.Change(admin.OnLeader[api.FinishRequest, api.Format](r.membership.Require, finishCall),
 				admin.Finished)},
 		{Route: "POST /v1/fleets", Needs: admin.Operate, Requires: []string{"name"},
 			Handler: admin.Change(r.setFleet, admin.FleetSet),
@@ -139,11 +139,11 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			Parameters: admin.Parameters{{Name: "index", Type: admin.Integer,
 				About: "has no effect, because the leader answers"}},
 			Handler: admin.Get(func(ctx context.Context) ([]api.Key, error) {
-				return admin.OnLeader[admin.None, []api.Key](r.membership, listKeysCall)(ctx, admin.None{})
+				return admin.OnLeader[admin.None, []api.Key](r.membership.Require, listKeysCall)(ctx, admin.None{})
 			})},
 		{Route: "POST /v1/keys/rotate", Needs: admin.Operate, Requires: []string{"name", "fingerprint"},
 			About: "Begins the rotation of a key.",
-			Handler: admin.Change(admin.OnLeader[api.RotateKeyRequest, struct{}](r.membership, rotateKeyCall),
+			Handler: admin.Change(admin.OnLeader[api.RotateKeyRequest, struct{}](r.membership.Require, rotateKeyCall),
 				admin.KeyRotated)},
 		// A backup is a POST because a permission to read pages must not give the group's keys.
 		{Route: "POST /v1/backup", Needs: admin.Operate, Serial: true,
@@ -175,11 +175,11 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 func clusterChange[Q any](r *replica, action, about string, describe func(Q) admin.Action) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Needs: admin.Operate, About: about,
 		Requires: []string{"cluster"},
-		Handler:  admin.Change(admin.OnLeader[Q, api.ClusterAnswer](r.membership, clusterCall(action)), describe)}
+		Handler:  admin.Change(admin.OnLeader[Q, api.ClusterAnswer](r.membership.Require, clusterCall(action)), describe)}
 }
 
 func clusterInquiry[Q any](r *replica, action, about string) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Needs: admin.Operate, About: about,
 		Requires: []string{"cluster"},
-		Handler:  admin.Inquiry(admin.OnLeader[Q, api.ClusterAnswer](r.membership, clusterCall(action)))}
+		Handler:  admin.Inquiry(admin.OnLeader[Q, api.ClusterAnswer](r.membership.Require, clusterCall(action)))}
 }

@@ -9,12 +9,14 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
 // TestSetFleetIsOnlyForDirectories: setFleet does not know its caller, and in a cluster every pod can reach the admin
 // port.
 func TestSetFleetIsOnlyForDirectories(t *testing.T) {
-	r := &replica{registry: newRegistry(t), ready: make(chan struct{}), metrics: metrics.New()}
+	r := &replica{registry: servingtest.Registry(t), membership: session.NewMembership(), metrics: metrics.New()}
 	port := admin.NewServer(nil, slog.Default())
 	port.Open(r.adminTable(), nil)
 	for _, c := range []struct {

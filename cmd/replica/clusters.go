@@ -39,7 +39,7 @@ func (r *replica) clusterCalls() map[string]func(context.Context, []byte) (api.C
 // requestRegistration passes a registration on to the leader. One that names no scope keeps the cluster's, like its
 // other settings. That is decided here, because the leader cannot tell it from one for the whole cluster.
 func (r *replica) requestRegistration(ctx context.Context, q api.RegisterRequest) (api.ClusterAnswer, error) {
-	if _, err := r.membership(); err != nil {
+	if _, err := r.membership.Require(); err != nil {
 		return api.ClusterAnswer{}, err
 	}
 	var notes []string
@@ -48,7 +48,8 @@ func (r *replica) requestRegistration(ctx context.Context, q api.RegisterRequest
 		notes = []string{"the request names no scope, so the cluster keeps its scope: " + known.Scope.String() +
 			`; to use all of it, send "scope": {}, as this release's command line does`}
 	}
-	answer, err := admin.OnLeader[api.RegisterRequest, api.ClusterAnswer](r.membership, clusterCall("register"))(ctx, q)
+	answer, err := admin.OnLeader[api.RegisterRequest, api.ClusterAnswer](r.membership.Require,
+		clusterCall("register"))(ctx, q)
 	answer.Notes = append(answer.Notes, notes...)
 	return answer, err
 }

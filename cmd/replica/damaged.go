@@ -10,7 +10,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
-	"github.com/fleetgate/fleetgate/shard"
 )
 
 // salvageDelay is how long a replica with a damaged store waits before it serves proxies from the readable part. If
@@ -116,12 +115,4 @@ func (r *replica) sealFingerprints() (fingerprints []string) {
 		fingerprints = append(fingerprints, key.Fingerprint())
 	}
 	return fingerprints
-}
-
-// damageProblems returns the damage that only an operator can repair.
-func (r *replica) damageProblems() []shard.Problem {
-	if err := r.group.Irreparable(); err != nil {
-		return []shard.Problem{{Object: "Replica " + r.cfg.Pod, Message: err.Error()}}
-	}
-	return nil
 }

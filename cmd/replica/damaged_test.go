@@ -21,6 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -54,7 +55,7 @@ func servesWhatCanBeRead(t *testing.T, others ...string) {
 	copyDamaged(t, c.DB, in("data/store/store.db"), []byte("rotten-rotten"))
 
 	peer := freeport.Address(t)
-	r := &replica{log: slog.New(slog.DiscardHandler), ready: make(chan struct{}), metrics: metrics.New(),
+	r := &replica{log: slog.New(slog.DiscardHandler), membership: session.NewMembership(), metrics: metrics.New(),
 		cfg: Config{
 			DataDir: in("data"), Pod: "r-0", Advertise: peer, RaftListen: peer,
 			Peers:     append(others, peer),

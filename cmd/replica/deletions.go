@@ -5,48 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"slices"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
-	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
-	"github.com/fleetgate/fleetgate/shard"
 )
-
-// held returns the deletions that this replica holds back, both in its own shards and while it reads its member
-// clusters.
-func (r *replica) held() []shard.Held {
-	out := r.manager.Held()
-	for _, c := range r.registry.List() {
-		if src, ok := c.Source.(member.DeletionHolder); ok {
-			for _, h := range src.Held() {
-				out = append(out, shard.NewHeld(c.Name, h.Reason, h.Objects))
-			}
-		}
-	}
-	return out
-}
-
-// release releases deletions that this replica holds back, and returns how many.
-func (r *replica) release(ctx context.Context, q api.ReleaseRequest) (n int) {
-	if group.IsDryRun(ctx) {
-		for _, h := range r.held() {
-			if h.Cluster == q.Cluster && slices.Contains(q.IDs, h.ID) {
-				n += h.Count
-			}
-		}
-		return n
-	}
-	n = r.manager.Release(q.Cluster, q.IDs)
-	if src, ok := r.Source(q.Cluster).(member.DeletionHolder); ok {
-		n += src.ReleaseHeld(func(objects []string) bool {
-			return slices.Contains(q.IDs,
-				shard.NewHeld("", "", objects).ID)
-		})
-	}
-	return n
-}
 
 // releaseEverywhere releases deletions on every replica. Each replica reads all member clusters, so several may hold
 // back the same deletions.
@@ -78,7 +40,7 @@ func (r *replica) confirmDeletions(ctx context.Context, q api.ReleaseRequest) (a
 		return answer, admin.Errorf(http.StatusBadRequest,
 			`the body must be {"cluster": "...", "ids": ["..."]}, as in heldDeletions of /v1/view`)
 	}
-	if _, err := r.membership(); err != nil {
+	if _, err := r.membership.Require(); err != nil {
 		return answer, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)

@@ -11,6 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -38,7 +39,7 @@ func TestDecideWithoutARecord(t *testing.T) {
 		{"gone", []event.Event{class("ours")}, true, fleet.Forget},
 	} {
 		r := &replica{manager: shard.NewManager(shard.Config{}),
-			pipe: newPipeline(t, replicatest.NewCommitted(t), nil),
+			pipe: servingtest.Pipeline(t, replicatest.NewCommitted(t), nil),
 			cfg:  Config{ControllerNames: []string{"ours"}}}
 		r.manager.Observe("home", c.seen, c.synced)
 		if g, got := r.decide("home", "n", "g"); got != c.want || got == fleet.Remove && g.Class != "c" {
@@ -68,7 +69,7 @@ func TestFleetsOfGatewaysThatWentUnseenAreLookedAt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := &replica{db: db, pipe: newPipeline(t, replicatest.NewCommitted(t), nil)}
+	r := &replica{db: db, pipe: servingtest.Pipeline(t, replicatest.NewCommitted(t), nil)}
 	if got, want := r.fleetsOf("home"), [][2]string{{"n", "gone"}}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -5,13 +5,12 @@ import (
 	"log/slog"
 	"net/http/httptest"
 	"testing"
-	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
-	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
 // FuzzAdmin sends arbitrary bytes to all admin endpoints that change something, before this replica is in the group.
@@ -22,9 +21,9 @@ func FuzzAdmin(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	c := replicatest.NewCommitted(f)
-	r := &replica{db: c.DB, pipe: newPipeline(f, c, nil),
-		registry: newRegistry(f),
-		ready:    make(chan struct{}), metrics: metrics.New()}
+	r := &replica{db: c.DB, pipe: servingtest.Pipeline(f, c, nil),
+		registry:   servingtest.Registry(f),
+		membership: session.NewMembership(), metrics: metrics.New()}
 	port, table := admin.NewServer(nil, slog.Default()), r.adminTable()
 	port.Open(table, nil)
 	f.Fuzz(func(t *testing.T, body []byte) {
@@ -40,30 +39,5 @@ func FuzzAdmin(f *testing.F) {
 				t.Errorf("%s answers %d", e.Route, w.Code)
 			}
 		}
-	})
-}
-
-// FuzzCalls passes arbitrary bytes to the handlers of calls between replicas. A message from a replica of another
-// version, or with damaged memory, must affect nothing but itself.
-func FuzzCalls(f *testing.F) {
-	for _, body := range []string{
-		`[{"key": {"Cluster": "dev", "Namespace": "default", "Kind": "endpoints", "Name": "web/80/auto"}, "epoch": 1,` +
-			` "seq": 1, "payload": "/w=="}]`,
-		`{"Session": "a@1", "Drained": {"1": 2}, "Running": {"1": 1}, "Report": {"Clusters": [{"Name": "dev"}], ` +
-			`"Held": [{}], "Problems": [{}]}}`,
-		`null`,
-	} {
-		f.Add([]byte(body))
-	}
-	c := replicatest.NewCommitted(f)
-	c.Put(replicatest.GatewayWith("8080") + replicatest.OneBackend)
-	p := newPipeline(f, c, nil)
-	f.Fuzz(func(t *testing.T, body []byte) {
-		r := &replica{pipe: p, leader: &shard.Leader{Store: c.DB, Now: time.Now}}
-		r.leader.Begin()
-		for _, answer := range []group.Handler{r.handleHeartbeat, p.HandleEndpoints} {
-			_, _ = answer(t.Context(), "b-1", body)
-		}
-		reports(r.leader.Last(), time.Now())
 	})
 }

@@ -40,7 +40,7 @@ func (r *replica) liveness(ctx context.Context, changes []propagation.Change) []
 }
 
 func (r *replica) askLiveness(ctx context.Context, changes []propagation.Change) (out []api.Liveness, err error) {
-	if !r.joined() || r.leaderID() == "" {
+	if !r.joined() || r.membership.LeaderID() == "" {
 		return nil, group.ErrNoLeader
 	}
 	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)

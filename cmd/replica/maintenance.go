@@ -64,8 +64,8 @@ const transferCall = "transfer-leadership"
 
 // requestTransfer asks the leader to hand leadership on. Its answer is lost if the new leader is known first.
 func (r *replica) requestTransfer(ctx context.Context, q api.TransferRequest) (admin.None, error) {
-	none, err := admin.OnLeader[api.TransferRequest, admin.None](r.membership, transferCall)(ctx, q)
-	if err != nil && r.joined() && q.Replica != "" && r.leaderID() == q.Replica {
+	none, err := admin.OnLeader[api.TransferRequest, admin.None](r.membership.Require, transferCall)(ctx, q)
+	if err != nil && r.joined() && q.Replica != "" && r.membership.LeaderID() == q.Replica {
 		return none, nil
 	}
 	return none, err

@@ -17,9 +17,9 @@ func (r *replica) measureReplica() metrics.Replica {
 		XDS: r.xds.Stats(), Refers: r.standing.Standing().Referral.Reason != ""}
 	held := map[string]int{}
 	if r.joined() {
-		m.Leads, m.HasLeader, m.Ready = r.group.IsLeader(), r.leaderID() != "", r.unready() == nil
+		m.Leads, m.HasLeader, m.Ready = r.group.IsLeader(), r.membership.LeaderID() != "", r.membership.Unready() == nil
 		m.Compiled, m.ShardFailures = r.manager.Compiled(), r.manager.Failures()
-		for _, h := range r.held() {
+		for _, h := range r.session.Held() {
 			held[h.Cluster] += h.Count
 		}
 	}
@@ -46,7 +46,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 	if !r.leading.Load() {
 		return metrics.Group{}, false
 	}
-	v := r.viewGroup(r.heartbeats(), time.Now())
+	v := r.viewGroup(r.membership.Heartbeats(), time.Now())
 	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks()}
 	lag, rollouts := r.tracker.Lag(), r.rollouts()
 	for _, c := range r.registry.List() {

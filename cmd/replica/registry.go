@@ -1,17 +1,12 @@
 package replica
 
-import (
-	"time"
-
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
-	"github.com/fleetgate/fleetgate/shard"
-)
+import "github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 
 // openRegistry opens the member clusters.
 func (r *replica) openRegistry() (err error) {
 	r.registry, err = registry.Open(r.cfg.registry(), registry.Parts{Store: r.db, Key: r.key, Proxies: r.proxies,
 		Acks: r.acks, Log: r.log, Installed: r.installed, Home: r.cfg.home, Hold: r.uninstall.MayHold,
-		Reports:  func() map[string]shard.Report { return reports(r.heartbeats(), time.Now()) },
+		Reports:  r.membership.Reports,
 		Observed: r.noteObserved, TouchStatus: r.touchStatus})
 	return err
 }

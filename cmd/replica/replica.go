@@ -28,7 +28,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
-	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
@@ -39,18 +38,17 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/uninstall"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
-	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -59,39 +57,37 @@ import (
 type replica struct {
 	coming coming.Finder
 
-	cfg         Config
-	log         *slog.Logger
-	db          *store.Store
-	key         *seal.Key
-	keys        keyring
-	edgeKeys    edgeKeys
-	rotation    rotation // used only while this replica leads
-	pipe        *serving.Pipeline
-	issuer      *serving.Issuer // of certificates for traffic between clusters
-	xds         *xds.Server
-	standing    *standing.Monitor
-	obstacle    atomic.Pointer[error] // see obstacleToJoin
-	group       *group.Group
-	session     string
-	manager     *shard.Manager
-	broadcaster *serving.Broadcaster
-	leader      *shard.Leader
-	status      *status.Writer
-	acks        *converge.Acks
-	crashes     *crashes.Recorder
-	progress    *converge.Progress
-	versions    *converge.Versions      // nil until this replica has joined
-	peers       *pki.Source             // certificates for connections between replicas
-	proxies     *pki.Source             // certificates for serving proxies
-	registry    *registry.Registry      // nil until the store is open
-	installed   *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
-	uninstall   uninstall.Watcher
-	metrics     *metrics.Metrics
-	tracker     *propagation.Tracker
-	departed    converge.Departed // proxies whose pods were deleted
-	reporter    reporter
-	follower    *edge.Follower // keeps an edge replica's store up to date; nil in all other replicas
-	feed        *edge.Feed     // sends edge replicas their copy; nil = this replica issues no certificates
+	cfg        Config
+	log        *slog.Logger
+	db         *store.Store
+	key        *seal.Key
+	keys       keyring
+	edgeKeys   edgeKeys
+	rotation   rotation // used only while this replica leads
+	pipe       *serving.Pipeline
+	issuer     *serving.Issuer // of certificates for traffic between clusters
+	xds        *xds.Server
+	standing   *standing.Monitor
+	group      *group.Group
+	membership *session.Membership
+	session    *session.Session // nil until this replica has opened its group
+	manager    *shard.Manager
+	leader     *shard.Leader
+	status     *status.Writer
+	acks       *converge.Acks
+	crashes    *crashes.Recorder
+	progress   *converge.Progress
+	versions   *converge.Versions      // nil until this replica has joined
+	peers      *pki.Source             // certificates for connections between replicas
+	proxies    *pki.Source             // certificates for serving proxies
+	registry   *registry.Registry      // nil until the store is open
+	installed  *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
+	uninstall  uninstall.Watcher
+	metrics    *metrics.Metrics
+	tracker    *propagation.Tracker
+	departed   converge.Departed // proxies whose pods were deleted
+	follower   *edge.Follower    // keeps an edge replica's store up to date; nil in all other replicas
+	feed       *edge.Feed        // sends edge replicas their copy; nil = this replica issues no certificates
 
 	logLevel  *admin.LogLevel
 	journal   *admin.Journal
@@ -99,10 +95,8 @@ type replica struct {
 	views     admin.Views
 	survey    survey.Survey
 
-	ready   chan struct{} // closed when this replica takes part in the group
-	ended   chan error    // receives the reason why the group stops this replica; see stopFor
-	leading atomic.Bool   // whether this replica leads: only the leader queues changed objects and writes statuses
-	former  formerLeader
+	ended   chan error  // receives the reason why the group stops this replica; see stopFor
+	leading atomic.Bool // whether this replica leads: only the leader queues changed objects and writes statuses
 	// counts status writes and deliveries of events from member clusters: each may change a view
 	observed   atomic.Uint64
 	news       group.Signal // fires when a view may have changed
@@ -113,8 +107,11 @@ type replica struct {
 // Run runs a replica until ctx is done, then hands over leadership, drains the streams and stops.
 func Run(ctx context.Context, cfg Config) error {
 	level := admin.NewLogLevel(cfg.LogLevel)
-	r := &replica{cfg: cfg, log: cfg.loggerAt(os.Stderr, level), logLevel: level, ready: make(chan struct{}),
+	r := &replica{cfg: cfg, log: cfg.loggerAt(os.Stderr, level), logLevel: level, membership: session.NewMembership(),
 		ended: make(chan error, 1), metrics: metrics.New(), crashes: crashes.New()}
+	if cfg.EdgeOf != "" {
+		r.membership = session.NoMembership()
+	}
 	if err := r.cfg.closeFiles(); err != nil {
 		return err
 	}
@@ -199,8 +196,8 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 	if r.cfg.EdgeOf != "" {
 		err = r.followGroup(run)
 	} else if err = r.join(active, run); err == nil {
-		close(r.ready)
-		r.log.Info("replica is up", "session", r.session, "xds", r.cfg.XDSListen, "admin", r.cfg.AdminListen)
+		r.membership.Join(r.session)
+		r.log.Info("replica is up", "session", r.session.ID, "xds", r.cfg.XDSListen, "admin", r.cfg.AdminListen)
 	}
 	if err == nil {
 		select {
@@ -212,7 +209,9 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 		err = context.Cause(active)
 	}
 	r.log.Info("stopping: handing over leadership, draining streams")
-	r.announceShutdown()
+	if r.session != nil {
+		r.session.AnnounceShutdown()
+	}
 	if r.group != nil {
 		r.uninstall.Retire(r.group.Leave)
 		err = errors.Join(err, r.group.Close())
@@ -332,6 +331,11 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	if r.standing, stopMonitor, err = r.newMonitor(); err != nil {
 		return nil, err
 	}
+	r.membership.Standing = r.standing
+	askOwner := r.membership.AskOwner
+	if r.cfg.EdgeOf != "" {
+		askOwner = nil
+	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,
 		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.acks.Local, Gate: !r.cfg.TestGateOff,
 			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, Stays: r.isOnlyReplicaOf,
@@ -339,7 +343,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
-		Open: r.key.Open, AskOwner: r.ownerCaller(), Heard: r.registry.Heard,
+		Open: r.key.Open, AskOwner: askOwner, Heard: r.registry.Heard,
 		Issuer: r.issuer, Check: r.checkSealed, Touch: r.touch, Selects: r.touchSelections,
 		Changed: r.survey.Observe, Stepped: r.tracker.Assembled}, records)
 	if err != nil {
@@ -414,17 +418,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	if config.Marker, err = r.cfg.marker(); err != nil {
 		return err
 	}
-	g, err := group.Open(ctx, config)
-	for errors.Is(err, syscall.ENOSPC) && ctx.Err() == nil { // proxies are served meanwhile
-		r.obstacle.Store(new(fmt.Errorf("the volume of its data directory is full: %w", err)))
-		r.log.Error("this replica does not take part in the group until the volume of --data-dir has free space", "err",
-			err)
-		select {
-		case <-time.After(5 * time.Second):
-		case <-ctx.Done():
-		}
-		g, err = group.Open(ctx, config)
-	}
+	g, err := r.membership.Open(ctx, config)
 	if errors.Is(err, group.ErrDamaged) {
 		if err = group.AwaitReplacement(ctx, config, err); err == nil {
 			err = errors.New("this replica's state is damaged: it restarts to fetch the group's state")
@@ -435,19 +429,18 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	if err != nil {
 		return fmt.Errorf("joining the group (--data-dir, --advertise, --raft-listen): %w", err)
 	}
-	r.group = g
-	r.session = fmt.Sprintf("%s@%d", g.ID(), time.Now().UnixNano())
-	r.build()
+	s := session.New(g, r.sessionParts())
+	r.session, r.group, r.manager, r.leader, r.versions = s, g, s.Manager, s.Leader, s.Versions
 	r.registry.Join(g, r.manager, r.pipe)
 	r.handle()
 	run("recording the actions of operators", r.journal.Run)
 	run("following the shard table", func(ctx context.Context) error { r.manager.Run(ctx); return nil })
-	run("broadcasting endpoints", r.broadcaster.Run)
+	run("broadcasting endpoints", s.Broadcaster.Run)
 	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
 	run("checking for deleted pods", r.checkPods)
-	run("sending heartbeats", func(ctx context.Context) error { r.sendHeartbeats(ctx); return nil })
+	run("sending heartbeats", func(ctx context.Context) error { s.SendHeartbeats(ctx); return nil })
 	run("reporting proxies", func(ctx context.Context) error {
-		r.acks.Send(ctx, r.session, g)
+		r.acks.Send(ctx, s.ID, g)
 		return nil
 	})
 	run("following the registrations of member clusters", r.registry.FollowRegistrations)
@@ -462,27 +455,18 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	return nil
 }
 
-func (r *replica) leaderID() string { id, _ := r.group.Leader(); return id }
-
-// build creates the parts that only a member of the group has.
-func (r *replica) build() {
-	r.broadcaster = serving.NewBroadcaster(r.pipe, r.group)
-	r.manager = shard.NewManager(shard.Config{SendEndpoints: r.broadcaster.Send, Corrupt: r.group.ReplaceState,
-		Session: r.session, Store: r.db, Proposer: r.group, Logger: r.log, Guard: shard.Guard{Share: 0.5, Min: 10},
-		Request: r.registry.Request, SlicesFollow: r.registry.SlicesFollow, Hears: r.registry.IsFollowing,
-		Addresses: r.registry.ConfiguredAddresses, CatchUp: r.registry.CatchUp, Paused: r.registry.IsPaused,
+// sessionParts returns what the session needs of this replica.
+func (r *replica) sessionParts() session.Parts {
+	return session.Parts{Pod: r.cfg.Pod, FleetImage: r.cfg.FleetImage,
+		Addresses: store.Replica{Raft: r.cfg.Advertise, XDS: r.cfg.XDSAdvertise, Admin: r.cfg.AdminAdvertise},
 		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.key.Seal, Version: r.key.Version,
-			Committed: r.committedPayload, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
-			Limits: r.cfg.Limits.ofNamespaces()},
-	})
-	r.versions = &converge.Versions{Store: r.db, Pipeline: r.pipe, Acks: r.acks, Group: r.group, Shards: r.manager,
-		Log: r.log}
-	r.leader = &shard.Leader{Store: r.db, Proposer: r.group, Weights: r.manager.Weights, Logger: r.log, Now: time.Now,
-		Guarded: r.manager.Guarded,
-		Expect:  func() int { return len(r.group.Members()) }, Session: r.session, Timeout: r.group.Timeout,
-		HandOver: r.group.TransferLeadershipTo, ChangeRates: r.manager.ChangeRates, Voters: r.group.Voters,
-		Former: r.former.id, FormerHeard: r.former.heard}
+			KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits, Limits: r.cfg.Limits.ofNamespaces()},
+		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.acks, Standing: r.standing, Proxies: r.proxies,
+		Feed: r.feed, Heard: r.news.Fire, Log: r.log}
 }
+
+// joined reports whether this replica takes part in the group.
+func (r *replica) joined() bool { return r.membership.Session() != nil }
 
 // makeStatus creates the status writer, and acks, from which it reads. Both must exist before anything that reports to
 // them runs.
@@ -505,26 +489,15 @@ func (r *replica) makeStatus() {
 		RecheckAll: func() { r.reviewStatus(r.pipe.Objects()) }, Received: r.news.Fire, Crashed: r.crashes.Observe})
 }
 
-// committedPayload returns the committed payload of a record. It stays in use if the record's object makes the compiler
-// panic.
-func (r *replica) committedPayload(k record.Key) []byte {
-	rec, err := r.db.Get(k)
-	if err != nil || rec == nil {
-		return nil
-	}
-	return rec.Cur.Payload
-}
-
 // lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
 func (r *replica) lead(ctx context.Context) {
 	r.log.Info("leading the group")
-	r.leader.Begin()    // determines the live sessions before writeStatus asks whether all have reported
-	r.former.set("", 0) // If this replica is elected again, it is its own predecessor.
+	r.session.BeginTerm() // The status writer asks which sessions are live, so this comes first.
 	r.acks.Lead(r.group.Term())
 	r.routeViews.Forget()
 	r.tracker.Begin(r.pipe.LastChanges)
 	r.leading.Store(true)
-	ctx = kubeclient.WithFence(ctx, r.newLease().await)
+	ctx = r.session.Fence(ctx)
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
 	run("assigning shards", r.leader.Run)
@@ -541,9 +514,7 @@ func (r *replica) lead(ctx context.Context) {
 	run("selecting the pods of XBackends", r.onceAssembled(r.selectPods))
 	run("holding the installation", r.uninstall.Lead)
 	run("leading member clusters", r.registry.Lead)
-	run("removing former members", func(ctx context.Context) {
-		loop.Every(ctx, time.Second, func() { r.removeNonMembers(ctx) })
-	})
+	run("removing former members", r.session.RemoveNonMembers)
 	wg.Wait()
 	r.leading.Store(false)
 	r.status.Forget()
@@ -562,19 +533,9 @@ func (r *replica) writeStatus(ctx context.Context) {
 	}
 }
 
-func (r *replica) propose(ctx context.Context, cmd store.Command) {
-	if _, err := r.group.Propose(ctx, cmd); err != nil && ctx.Err() == nil {
-		r.log.Warn("a proposal was not accepted, retrying", "err", err)
-	}
-}
-
 // handle registers the handlers for calls of other replicas.
 func (r *replica) handle() {
-	r.group.Handle("beat", r.handleHeartbeat)
-	r.group.Handle(converge.ReportsCall, r.acks.HandleReports)
-	r.group.Handle(serving.EndpointsCall, r.pipe.HandleEndpoints)
-	r.group.Handle(OwnerCall, r.handleOwnerCall)
-	r.group.Handle(serving.AlignCall, r.pipe.HandleAlign)
+	r.session.Handle(r.group)
 	r.group.Handle(livenessCall, r.handleLiveness)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
@@ -585,117 +546,11 @@ func (r *replica) handle() {
 		if err := json.Unmarshal(body, &q); err != nil {
 			return nil, fmt.Errorf("decoding a request to release deletions: %w", err)
 		}
-		return json.Marshal(api.ReleaseAnswer{Released: r.release(ctx, q)})
+		return json.Marshal(api.ReleaseAnswer{Released: r.session.Release(ctx, q)})
 	})
 	r.group.Handle(admin.ViewCall, r.views.Answer)
 	r.group.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 	r.group.HandleAction(transferCall, admin.ForPeers(r.transfer))
-}
-
-func (r *replica) handleHeartbeat(_ context.Context, _ string, body []byte) ([]byte, error) {
-	var b shard.Heartbeat
-	if err := json.Unmarshal(body, &b); err != nil {
-		return nil, fmt.Errorf("decoding a heartbeat: %w", err)
-	}
-	r.leader.Beat(b)
-	r.news.Fire()
-	return nil, nil
-}
-
-// heartbeatTimeout limits the time to collect the state that a heartbeat reports. It must be well below shard.Silence:
-// the leader reassigns the shards of a session that has been silent for that long.
-const heartbeatTimeout = 100 * time.Millisecond
-
-// sendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
-// state for seconds. In that case, sendHeartbeats repeats the previous heartbeat.
-func (r *replica) sendHeartbeats(ctx context.Context) {
-	registered := false
-	state := lastKnown[shard.Heartbeat]{read: r.heartbeat, log: r.log}
-	for {
-		if !registered || !r.listed() {
-			registered = r.register(ctx)
-		}
-		if id := r.leaderID(); id != "" && id != r.group.ID() {
-			r.former.set(id, r.group.Quiet())
-		}
-		r.sendHeartbeat(ctx, r.withTrouble(state.get(heartbeatTimeout)))
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(group.Tick(500 * time.Millisecond)):
-		}
-	}
-}
-
-// register stores this replica's addresses, so that every replica can read them.
-func (r *replica) register(ctx context.Context) bool {
-	cctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	_, err := r.group.Propose(cctx, store.Command{Replica: &store.Replica{
-		ID: r.group.ID(), Raft: r.cfg.Advertise, XDS: r.cfg.XDSAdvertise, Admin: r.cfg.AdminAdvertise,
-		Version: api.BuildVersion()}})
-	return err == nil
-}
-
-// listed reports whether this replica is on the list of replicas. It is removed from the list when it is removed from
-// the group.
-func (r *replica) listed() bool {
-	return slices.ContainsFunc(r.db.Replicas(), func(rep store.Replica) bool { return rep.ID == r.group.ID() })
-}
-
-// removeNonMembers removes replicas from the list that are not members of the group, such as those whose disks were
-// lost when the group was recovered.
-func (r *replica) removeNonMembers(ctx context.Context) {
-	for _, id := range nonMembers(r.db.Replicas(), r.group.Members()) {
-		r.propose(ctx, store.Command{Replica: &store.Replica{ID: id}})
-	}
-}
-
-func nonMembers(listed []store.Replica, members []group.Member) (ids []string) {
-	for _, rep := range listed {
-		if !slices.ContainsFunc(members, func(m group.Member) bool { return m.ID == rep.ID }) {
-			ids = append(ids, rep.ID)
-		}
-	}
-	return ids
-}
-
-// heartbeat returns this session's heartbeat for the leader.
-func (r *replica) heartbeat() shard.Heartbeat {
-	b := r.manager.Heartbeat()
-	b.Proxies, b.Report, b.Level = r.xds.Stats().Streams, r.report(), format.Newest
-	return b
-}
-
-func (r *replica) sendHeartbeat(ctx context.Context, b shard.Heartbeat) {
-	body, err := json.Marshal(b)
-	if err != nil {
-		return
-	}
-	cctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if _, err := r.group.CallLeader(cctx, "beat", body); err != nil {
-		r.log.Debug("the heartbeat was not delivered", "err", err)
-	}
-}
-
-// announceShutdown hands over leadership, and lets the leader move this replica's shards at once.
-func (r *replica) announceShutdown() {
-	if r.manager == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	if r.group.IsLeader() {
-		err := r.group.TransferLeadership(ctx)
-		if err == nil {
-			err = r.group.WaitLeader(ctx) // the new leader is elected by now, but may not have announced itself yet
-		}
-		if err != nil {
-			r.log.Debug("leadership was not handed over", "err", err)
-		}
-	}
-	r.sendHeartbeat(ctx, shard.Heartbeat{Session: r.session, Leaving: true})
 }
 
 // catchUp waits until this replica serves everything up to the leader's commit index. This is necessary if a proxy has
@@ -707,14 +562,7 @@ func (r *replica) catchUp(ctx context.Context, _ string) error {
 		}
 		return r.pipe.Await(ctx, r.db.Applied())
 	}
-	select {
-	case <-r.ready:
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(500 * time.Millisecond):
-		return group.ErrNoLeader
-	}
-	index, err := r.group.AskCommitIndex(ctx)
+	index, err := r.membership.CommitIndex(ctx)
 	if err != nil {
 		return err
 	}
@@ -804,4 +652,14 @@ func (r *replica) groupConfig() group.Config {
 		cfg.Store = r.db
 	}
 	return cfg
+}
+
+// onceAssembled returns a task that begins when all that is in the store has been assembled. Until then, a new leader
+// would write older statuses and fleets than its predecessor.
+func (r *replica) onceAssembled(task func(context.Context)) func(context.Context) {
+	return func(ctx context.Context) {
+		if r.pipe.Await(ctx, r.db.Applied()) == nil {
+			task(ctx)
+		}
+	}
 }

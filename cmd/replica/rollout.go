@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/shard"
 )
 
@@ -57,7 +58,7 @@ func (e *envoyRollout) plan() (unfinished bool) {
 	e.planning.Lock()
 	defer e.planning.Unlock()
 	r, now := e.r, time.Now()
-	differ := replicasDiffer(r.db.Replicas(), reports(r.heartbeats(), now), r.cfg.FleetImage)
+	differ := replicasDiffer(r.db.Replicas(), session.Reports(r.membership.Heartbeats(), now), r.cfg.FleetImage)
 	if differ == "" && !r.progress.HasReports(r.leader) { // they may tell of crashes
 		differ = "the leader waits for the replicas to report their proxies"
 	}

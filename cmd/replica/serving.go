@@ -71,20 +71,3 @@ func NewServing(c ServingConfig, records []*store.Record) (*Serving, error) {
 	p, err := serving.New(config, records)
 	return &Serving{p, p.Server()}, err
 }
-
-// ownerCaller returns serving.Config.AskOwner.
-func (r *replica) ownerCaller() func(context.Context, string) ([]byte, error) {
-	if r.cfg.EdgeOf != "" {
-		return nil
-	}
-	return func(ctx context.Context, replica string) ([]byte, error) {
-		if !r.joined() {
-			return nil, group.ErrNoLeader
-		}
-		return r.group.Call(ctx, replica, OwnerCall, nil)
-	}
-}
-
-func (r *replica) handleOwnerCall(context.Context, string, []byte) ([]byte, error) {
-	return r.pipe.AnswerAsOwner(r.manager.Current())
-}

@@ -12,27 +12,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 	"github.com/fleetgate/fleetgate/translate"
-	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
-
-// newPipeline returns a running pipeline over the committed store. touch may be nil.
-func newPipeline(t testing.TB, c *replicatest.Committed, touch func([]record.Key)) *serving.Pipeline {
-	t.Helper()
-	p, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler), Touch: touch,
-		Assembly: assemble.Config{ControllerNames: []string{replicatest.Controller}}}, c.Records())
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.Load()
-	ctx, done := t.Context(), make(chan error, 1)
-	go func() { done <- p.Run(ctx) }()
-	t.Cleanup(func() { <-done })
-	return p
-}
 
 // Before the cluster was read completely, a status would claim that there are no routes, and a fleet would lose the
 // ports of ListenerSets.
@@ -40,7 +24,7 @@ func TestNothingIsSaidOrChangedOfAHalfReadCluster(t *testing.T) {
 	c := replicatest.NewCommitted(t)
 	var touched []record.Key
 	r := &replica{db: c.DB, log: slog.New(slog.DiscardHandler),
-		pipe: newPipeline(t, c, func(keys []record.Key) { touched = append(touched, keys...) })}
+		pipe: servingtest.Pipeline(t, c, func(keys []record.Key) { touched = append(touched, keys...) })}
 	served := func() {
 		if err := r.pipe.Await(t.Context(), c.DB.Applied()); err != nil {
 			t.Fatal(err)
@@ -78,19 +62,6 @@ func TestSecretThatCannotBeReadEndsNoStart(t *testing.T) {
 	c.Propose(store.Op{Key: secret, Content: &store.Content{Payload: []byte{0xff}}})
 	if err := c.DB.Scan((&replica{}).checkSealed); err != nil {
 		t.Error(err)
-	}
-}
-
-// The status of an object whose record cannot be read does not show the problem, so the replica reports it.
-func TestUnreadableRecordIsReported(t *testing.T) {
-	c := replicatest.NewCommitted(t)
-	key := store.Key{Cluster: replicatest.Cluster, Namespace: "default", Kind: record.KindRoute, Name: "HTTPRoute/web"}
-	c.Propose(store.Op{Key: key, Content: &store.Content{Payload: []byte{0xff}}})
-	problems := unusableRecords(newPipeline(t, c, nil).SetAside())
-	if len(problems) != 1 || problems[0].Cluster != replicatest.Cluster ||
-		problems[0].Object != "HTTPRoute default/web" ||
-		!strings.Contains(problems[0].Message, "change the object") {
-		t.Errorf("problems: %+v", problems)
 	}
 }
 

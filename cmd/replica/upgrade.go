@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/xds"
@@ -24,7 +25,7 @@ func (r *replica) viewFormat(v api.View, beats map[string]shard.Heartbeat, now t
 	for _, b := range beats {
 		f.Target = max(f.Target, b.Level)
 	}
-	known := reports(beats, now)
+	known := session.Reports(beats, now)
 	for _, rep := range v.Replicas {
 		_, heard := known[rep.ID]
 		switch level := format.Reported(beats[rep.ID].Level); {
@@ -90,7 +91,7 @@ func (r *replica) handleFinish(ctx context.Context, _ string, body []byte) ([]by
 	if err := json.Unmarshal(body, &q); err != nil {
 		return nil, fmt.Errorf("decoding a request to finish the upgrade: %w", err)
 	}
-	f := r.viewGroup(r.heartbeats(), time.Now()).Format
+	f := r.viewGroup(r.membership.Heartbeats(), time.Now()).Format
 	if f.Level >= f.Target {
 		return json.Marshal(f)
 	}

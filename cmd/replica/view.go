@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -23,9 +24,9 @@ import (
 // view returns the objects that a query selects, and what this replica knows of the group. On the leader that is
 // everything. The revision is an ETag of the content, except for its times. If it equals known, the view is nil.
 func (r *replica) view(q api.Query, known string) (view *api.View, revision string) {
-	beats, now := r.heartbeats(), time.Now()
+	beats, now := r.membership.Heartbeats(), time.Now()
 	v := r.viewGroup(beats, now)
-	reported := reports(beats, now)
+	reported := session.Reports(beats, now)
 	if q == (api.Query{OmitLive: true}) { // part of the revision, since a certificate expires without any change
 		v.Failures, v.MoreFailures = r.survey.Failures()
 	}
@@ -182,10 +183,10 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		return !p.Connected && r.pipe.Due(p.Fleet, math.MaxUint64) == 0 // its Gateway is gone too
 	})
 	if r.joined() {
-		v.Leader = r.leaderID()
+		v.Leader = r.membership.LeaderID()
 	}
 	if v.Leader == "" {
-		v.Notice = r.noLeader()
+		v.Notice = r.membership.NoLeader()
 		v.Proxies = r.xds.Proxies()
 	}
 	r.asEdge(&v)
@@ -198,7 +199,7 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	for _, rep := range r.db.Replicas() {
 		b := beats[rep.ID]
 		out := api.Replica{ID: rep.ID, Raft: rep.Raft, XDS: rep.XDS, Admin: rep.Admin, Version: rep.Version,
-			Role: "Follower", Live: live(b, now), Drained: rep.Drained,
+			Role: "Follower", Live: b.IsLive(now), Drained: rep.Drained,
 			Applied: b.Applied, Shards: b.Shards, Proxies: b.Proxies, LastHeard: b.Heard.UTC().Truncate(time.Second)}
 		if out.Live && b.Report != nil {
 			out.Trouble = b.Report.Trouble

@@ -19,10 +19,10 @@ var faults = []seeded.Fault{
 	{Name: "each xDS response is half a second late", File: "xds/stream.go",
 		Right: "func (s *stream) send(r *response) error {\n",
 		Wrong: "func (s *stream) send(r *response) error {\ntime.Sleep(500 * time.Millisecond)\n"},
-	{Name: "heartbeats are busy", File: "cmd/replica/replica.go",
-		Right: "	body, err := json.Marshal(b)\n",
-		Wrong: "for began := time.Now(); time.Since(began) < 40*time.Millisecond; {\n}\nbody, err := " +
-			"json.Marshal(b)\n"},
+	{Name: "heartbeats are busy", File: "cmd/replica/internal/session/heartbeat.go",
+		Right: "	ctx, cancel := context.WithTimeout(ctx, time.Second)\n",
+		Wrong: "for began := time.Now(); time.Since(began) < 40*time.Millisecond; {\n}\n" +
+			"ctx, cancel := context.WithTimeout(ctx, time.Second)\n"},
 	{Name: "statuses wait for long", File: "cluster/status/writer.go",
 		Right: "settleDelay = 300 * time.Millisecond", Wrong: "settleDelay = 6 * time.Second"},
 	{Name: "elections begin late", File: "cmd/replica/config.go",

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package replica
+package session
 
 import (
 	"context"
 	"sync/atomic"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
@@ -36,21 +37,13 @@ func (l *lease) await(ctx context.Context) error {
 	}
 }
 
-// newLease returns the lease of the current term.
-func (r *replica) newLease() *lease {
-	term := r.group.Term()
-	return &lease{confirm: func(ctx context.Context) bool {
-		_, err := r.group.AskCommitIndex(ctx)
-		return err == nil && r.group.IsLeader() && r.group.Term() == term
+// Fence returns a context for the current term. Each write to a member cluster that uses it waits until a majority has
+// confirmed that this replica still leads.
+func (s *Session) Fence(ctx context.Context) context.Context {
+	term := s.Group.Term()
+	l := &lease{confirm: func(ctx context.Context) bool {
+		_, err := s.Group.AskCommitIndex(ctx)
+		return err == nil && s.Group.IsLeader() && s.Group.Term() == term
 	}}
-}
-
-// onceAssembled returns a task that begins when all that is in the store has been assembled. Until then, a new leader
-// would write older statuses and fleets than its predecessor.
-func (r *replica) onceAssembled(task func(context.Context)) func(context.Context) {
-	return func(ctx context.Context) {
-		if r.pipe.Await(ctx, r.db.Applied()) == nil {
-			task(ctx)
-		}
-	}
+	return kubeclient.WithFence(ctx, l.await)
 }

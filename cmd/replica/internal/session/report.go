@@ -1,4 +1,4 @@
-package replica
+package session
 
 import (
 	"fmt"
@@ -27,23 +27,23 @@ func (p *reporter) next(fresh shard.Report, now time.Time) *shard.Report {
 
 // report returns what only this replica knows. The leader gets it with every heartbeat. `fleetgate status` shows
 // nothing that is missing here.
-func (r *replica) report() *shard.Report {
-	out := shard.Report{Held: r.held(), Problems: append(r.manager.Problems(), unusableRecords(r.pipe.SetAside())...)}
-	out.FleetImage = r.cfg.FleetImage
-	out.Problems = append(out.Problems, r.damageProblems()...)
-	out.Problems = append(out.Problems, r.registry.UnconnectedProblems()...)
-	if expires, _ := r.proxies.Expiry(); time.Now().After(expires) {
-		out.Problems = append(out.Problems, shard.Problem{Object: "replica " + r.cfg.Pod, Message: "its certificate " +
+func (s *Session) report() *shard.Report {
+	out := shard.Report{Held: s.Held(), Problems: append(s.Manager.Problems(), unusableRecords(s.Pipeline.SetAside())...)}
+	out.FleetImage = s.FleetImage
+	out.Problems = append(out.Problems, s.damageProblems()...)
+	out.Problems = append(out.Problems, s.Registry.UnconnectedProblems()...)
+	if expires, _ := s.Proxies.Expiry(); time.Now().After(expires) {
+		out.Problems = append(out.Problems, shard.Problem{Object: "replica " + s.Pod, Message: "its certificate " +
 			"for proxies has expired, so no Envoy can connect to it: check its clock, and see its log or --proxy-cert"})
 	}
-	for _, c := range r.registry.List() {
-		state := shard.ClusterReport{Name: c.Name, Synced: r.manager.Synced(c.Name),
+	for _, c := range s.Registry.List() {
+		state := shard.ClusterReport{Name: c.Name, Synced: s.Manager.Synced(c.Name),
 			Fixed: !c.Registered(), Home: c.InCluster,
-			Disconnected: !r.registry.IsFollowing(c.Name) || r.manager.IsUnproven(c.Name)}
-		if r.feed != nil {
-			state.Edges = r.feed.Followers(c.Name)
+			Disconnected: !s.Registry.IsFollowing(c.Name) || s.Manager.IsUnproven(c.Name)}
+		if s.Feed != nil {
+			state.Edges = s.Feed.Followers(c.Name)
 		}
-		if entry, _ := r.db.Cluster(c.Name); state.Fixed && entry.Registered() && !c.InCluster {
+		if entry, _ := s.Store.Cluster(c.Name); state.Fixed && entry.Registered() && !c.InCluster {
 			out.Problems = append(out.Problems, shard.Problem{Cluster: c.Name, Message: "it is both registered " +
 				"and in the configuration of this replica, which takes precedence: remove it from --cluster, or remove " +
 				"the cluster and register it again"})
@@ -56,12 +56,12 @@ func (r *replica) report() *shard.Report {
 		}
 		out.Clusters = append(out.Clusters, state)
 	}
-	if r.feed != nil {
-		for _, e := range r.feed.Replicas() {
+	if s.Feed != nil {
+		for _, e := range s.Feed.Replicas() {
 			out.Edges = append(out.Edges, shard.EdgeReport(e))
 		}
 	}
-	return r.reporter.next(out, time.Now())
+	return s.reporter.next(out, time.Now())
 }
 
 // unusableRecords returns unusable records as problems. The status of their objects may not show them, since an
@@ -82,34 +82,22 @@ func reportProblem(cluster string, p member.Problem) shard.Problem {
 		Field: p.Field, Message: p.Message}
 }
 
-// heartbeats returns the last heartbeats by replica id: on the leader those of all replicas, elsewhere only this one's.
-func (r *replica) heartbeats() map[string]shard.Heartbeat {
-	out := map[string]shard.Heartbeat{}
-	if !r.joined() {
-		return out
-	}
-	if r.group.IsLeader() {
-		for s, b := range r.leader.Last() {
-			out[shard.ReplicaOf(s)] = b
-		}
-	}
-	own := r.withTrouble(r.heartbeat())
-	own.Heard = time.Now()
-	out[r.group.ID()] = own
-	return out
-}
-
-// live reports whether a heartbeat is recent enough for its sender to count as live.
-func live(b shard.Heartbeat, now time.Time) bool { return b.IsLive(now) }
-
-// reports returns the reports of live replicas, by replica id. A replica that this leader knows only from the shard
+// Reports returns the reports of live replicas, by replica id. A replica that this leader knows only from the shard
 // table has none yet.
-func reports(beats map[string]shard.Heartbeat, now time.Time) map[string]shard.Report {
+func Reports(beats map[string]shard.Heartbeat, now time.Time) map[string]shard.Report {
 	out := map[string]shard.Report{}
 	for id, b := range beats {
-		if b.Report != nil && live(b, now) {
+		if b.Report != nil && b.IsLive(now) {
 			out[id] = *b.Report
 		}
 	}
 	return out
+}
+
+// damageProblems returns the damage that only an operator can repair.
+func (s *Session) damageProblems() []shard.Problem {
+	if err := s.Group.Irreparable(); err != nil {
+		return []shard.Problem{{Object: "Replica " + s.Pod, Message: err.Error()}}
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package replica
+package session
 
 import (
 	"log/slog"

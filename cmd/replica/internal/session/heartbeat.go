@@ -1,0 +1,76 @@
+package session
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/format"
+)
+
+// heartbeatCall delivers a heartbeat to the leader.
+const heartbeatCall call.Call[shard.Heartbeat, call.Empty] = "beat"
+
+// heartbeatTimeout limits the time to collect the state that a heartbeat reports. It must be well below shard.Silence:
+// the leader reassigns the shards of a session that has been silent for that long.
+const heartbeatTimeout = 100 * time.Millisecond
+
+// SendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
+// state for seconds. In that case, sendHeartbeats repeats the previous heartbeat.
+func (s *Session) SendHeartbeats(ctx context.Context) {
+	registered := false
+	state := lastKnown[shard.Heartbeat]{read: s.heartbeat, log: s.Log}
+	for {
+		if !registered || !s.listed() {
+			registered = s.register(ctx)
+		}
+		if id := s.LeaderID(); id != "" && id != s.Group.ID() {
+			s.former.set(id, s.Group.Quiet())
+		}
+		s.sendHeartbeat(ctx, s.withTrouble(state.get(heartbeatTimeout)))
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(group.Tick(500 * time.Millisecond)):
+		}
+	}
+}
+
+// heartbeat returns this session's heartbeat for the leader.
+func (s *Session) heartbeat() shard.Heartbeat {
+	b := s.Manager.Heartbeat()
+	b.Proxies, b.Report, b.Level = s.Pipeline.Server().Stats().Streams, s.report(), format.Newest
+	return b
+}
+
+// withTrouble returns a heartbeat that says why this replica gets no changes. The rest of it may be old, because a
+// hanging disk blocks its collection.
+func (s *Session) withTrouble(b shard.Heartbeat) shard.Heartbeat {
+	trouble := s.Group.Unfit()
+	if s := s.Standing.Standing(); trouble == nil && s.Behind { // if nobody has a leader, that is the finding
+		trouble = s.Trouble
+	}
+	if trouble != nil && b.Report != nil {
+		report := *b.Report
+		report.Trouble = strings.ReplaceAll(trouble.Error(), "\n", "; ")
+		b.Report = &report
+	}
+	return b
+}
+
+func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if _, err := heartbeatCall.AskLeader(ctx, s.Group, b); err != nil {
+		s.Log.Debug("the heartbeat was not delivered", "err", err)
+	}
+}
+
+func (s *Session) takeHeartbeat(_ context.Context, b shard.Heartbeat) (call.Empty, error) {
+	s.Leader.Beat(b)
+	s.Heard()
+	return call.Empty{}, nil
+}

@@ -1,0 +1,26 @@
+package session
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+)
+
+func TestNothingIsPromisedBeforeJoining(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for want, m := range map[string]*Membership{"not a member": NewMembership(), "edge replica": NoMembership()} {
+			if g, err := m.Require(); g != nil || err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("operators get the group %v and the error %v, want %q", g, err, want)
+			}
+			if m.Unready() == nil || m.Following() != nil || m.LeaderID() != "" || len(m.Heartbeats()) > 0 {
+				t.Errorf("%s: it is ready, follows a leader, or has heartbeats", want)
+			}
+			if _, err := m.CommitIndex(t.Context()); !errors.Is(err, group.ErrNoLeader) {
+				t.Errorf("%s: asking for the commit index gives %v", want, err)
+			}
+		}
+	})
+}

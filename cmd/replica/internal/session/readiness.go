@@ -1,0 +1,95 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"syscall"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
+)
+
+// Watch returns a monitor of this replica's standing for the store that is open now, and a function that stops it.
+func (m *Membership) Watch(db *store.Store, c group.Config) (_ *standing.Monitor, stop func(), err error) {
+	lookout, err := group.NewLookout(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	source := &standing.Member{Store: db, Lookout: lookout, Obstacle: m.lastObstacle, Group: m.Group}
+	return &standing.Monitor{Log: c.Logger, Source: source}, lookout.Close, nil
+}
+
+// Open opens the group. While the volume is full, it retries, and the monitor reports that as the replica's trouble.
+func (m *Membership) Open(ctx context.Context, c group.Config) (*group.Group, error) {
+	g, err := group.Open(ctx, c)
+	for errors.Is(err, syscall.ENOSPC) && ctx.Err() == nil { // Proxies are served meanwhile.
+		m.obstacle.Store(new(fmt.Errorf("the volume of its data directory is full: %w", err)))
+		c.Logger.Error("this replica does not take part in the group until the volume of --data-dir has free space",
+			"err", err)
+		loop.Pause(ctx, 5*time.Second)
+		g, err = group.Open(ctx, c)
+	}
+	return g, err
+}
+
+// lastObstacle returns why the last attempt to open the group has failed, or nil.
+func (m *Membership) lastObstacle() error {
+	if err := m.obstacle.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Unready returns why this replica is not ready, or nil. A replica that is behind the others does not count in their
+// majority, so none of them may be taken down.
+func (m *Membership) Unready() error {
+	g := m.Group()
+	if g == nil {
+		return errNotJoined
+	}
+	if err := g.Ready(); err != nil {
+		return err
+	}
+	if s := m.Standing.Standing(); s.Behind {
+		return fmt.Errorf("this replica is behind the others: %w", s.Trouble)
+	}
+	return nil
+}
+
+// Readyz answers 200 once this replica has a vote and has applied what was committed when it started. A rolling update
+// waits for that, so it never takes a second disk down while the first is being replaced. The replica stays ready when
+// the group loses its leader: proxies are then served from this replica's disk, and a Service that drops unready
+// replicas must not drop all of them at once.
+func (m *Membership) Readyz(w http.ResponseWriter, _ *http.Request) {
+	if err := m.Unready(); err != nil {
+		http.Error(w, err.Error()+"; "+m.whereProxiesGo(), http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = fmt.Fprintln(w, "ok")
+	if err := m.Group().Trouble(); err != nil {
+		_, _ = fmt.Fprintln(w, err)
+	}
+}
+
+// NoLeader explains why no change can be accepted.
+func (m *Membership) NoLeader() string {
+	why := errNotJoined
+	if g := m.Group(); g != nil {
+		why = cmp.Or(g.Trouble(), group.ErrNoLeader)
+	}
+	return "no change can be accepted: " + why.Error() + "; " + m.whereProxiesGo()
+}
+
+// whereProxiesGo describes what happens to the proxies of this replica while it has trouble.
+func (m *Membership) whereProxiesGo() string {
+	if m.Standing.Standing().Referral.Reason != "" {
+		return "proxies are sent to the other replicas, and served from this one's disk only if they reach none"
+	}
+	return "proxies are served from this replica's disk"
+}

@@ -1,0 +1,121 @@
+// Package session represents a replica in its group. A Membership exists from the start, and tells whether the replica
+// has joined. A Session exists from then on: it registers the replica, sends its heartbeats, and announces its
+// shutdown.
+package session
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/edge"
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
+	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Parts lists what a Session needs of its replica.
+type Parts struct {
+	Pod        string
+	Addresses  store.Replica // Addresses is this replica's entry in the list of replicas, without ID and Version.
+	FleetImage string
+	Translate  translate.Config // Translate configures the compilers, except for Committed.
+
+	Store    *store.Store
+	Pipeline *serving.Pipeline
+	Registry *registry.Registry
+	Acks     *converge.Acks
+	Standing *standing.Monitor
+	Proxies  *pki.Source // Proxies holds the certificate of the xDS port.
+	Feed     *edge.Feed  // Feed is nil if this replica issues no certificates.
+	Heard    func()      // Heard is called after each heartbeat that the leader receives.
+	Log      *slog.Logger
+}
+
+// Session holds everything that exists only once a replica has opened its group.
+type Session struct {
+	Parts
+	ID          string // ID differs for each start of a replica.
+	Group       *group.Group
+	Manager     *shard.Manager
+	Leader      *shard.Leader
+	Versions    *converge.Versions
+	Broadcaster *serving.Broadcaster
+
+	former   formerLeader
+	reporter reporter
+}
+
+// New returns the session of a replica that has just opened g. Nothing of it runs yet.
+func New(g *group.Group, p Parts) *Session {
+	s := &Session{Parts: p, ID: fmt.Sprintf("%s@%d", g.ID(), time.Now().UnixNano()), Group: g,
+		Broadcaster: serving.NewBroadcaster(p.Pipeline, g)}
+	s.Translate.Committed = s.committedPayload
+	s.Manager = shard.NewManager(shard.Config{SendEndpoints: s.Broadcaster.Send, Corrupt: g.ReplaceState,
+		Session: s.ID, Store: p.Store, Proposer: g, Logger: p.Log, Guard: shard.Guard{Share: 0.5, Min: 10},
+		Request: p.Registry.Request, SlicesFollow: p.Registry.SlicesFollow, Hears: p.Registry.IsFollowing,
+		Addresses: p.Registry.ConfiguredAddresses, CatchUp: p.Registry.CatchUp, Paused: p.Registry.IsPaused,
+		Translate: s.Translate})
+	s.Versions = &converge.Versions{Store: p.Store, Pipeline: p.Pipeline, Acks: p.Acks, Group: g, Shards: s.Manager,
+		Log: p.Log}
+	s.Leader = &shard.Leader{Store: p.Store, Proposer: g, Weights: s.Manager.Weights, Logger: p.Log, Now: time.Now,
+		Guarded: s.Manager.Guarded, Expect: func() int { return len(g.Members()) }, Session: s.ID, Timeout: g.Timeout,
+		HandOver: g.TransferLeadershipTo, ChangeRates: s.Manager.ChangeRates, Voters: g.Voters,
+		Former: s.former.id, FormerHeard: s.former.heard}
+	return s
+}
+
+// Handle registers the handlers for heartbeats, and for the calls that concern the shards and proxies of this replica.
+func (s *Session) Handle(m call.Mux) {
+	heartbeatCall.Handle(m, s.takeHeartbeat)
+	m.Handle(converge.ReportsCall, s.Acks.HandleReports)
+	m.Handle(serving.EndpointsCall, s.Pipeline.HandleEndpoints)
+	m.Handle(serving.AlignCall, s.Pipeline.HandleAlign)
+	m.Handle(serving.OwnerCall, func(context.Context, string, []byte) ([]byte, error) {
+		return s.Pipeline.AnswerAsOwner(s.Manager.Current())
+	})
+}
+
+// LeaderID returns the ID of the leader, or "" if none is known.
+func (s *Session) LeaderID() string { id, _ := s.Group.Leader(); return id }
+
+// BeginTerm determines the live sessions, once this replica has been elected.
+func (s *Session) BeginTerm() {
+	s.Leader.Begin()
+	s.former.set("", 0) // If this replica is elected again, it is its own predecessor.
+}
+
+// committedPayload returns the committed payload of a record. It stays in use if the record's object makes the compiler
+// panic.
+func (s *Session) committedPayload(k record.Key) []byte {
+	rec, err := s.Store.Get(k)
+	if err != nil || rec == nil {
+		return nil
+	}
+	return rec.Cur.Payload
+}
+
+// AnnounceShutdown hands over leadership, and lets the leader move this replica's shards at once.
+func (s *Session) AnnounceShutdown() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	if s.Group.IsLeader() {
+		err := s.Group.TransferLeadership(ctx)
+		if err == nil {
+			err = s.Group.WaitLeader(ctx) // the new leader is elected by now, but may not have announced itself yet
+		}
+		if err != nil {
+			s.Log.Debug("leadership was not handed over", "err", err)
+		}
+	}
+	s.sendHeartbeat(ctx, shard.Heartbeat{Session: s.ID, Leaving: true})
+}
