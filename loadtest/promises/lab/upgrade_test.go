@@ -77,7 +77,7 @@ func TestMeasureUpgradeOfTheFirstRelease(t *testing.T) {
 	u.until("the stuck replica says how to go on", func() bool {
 		return strings.Contains(u.log("fleetgate-2"), "delete statefulset fleetgate --cascade=foreground")
 	})
-	u.must(u.follows("## From ff09fa4"))
+	u.must(u.follows("## From v0.1.0"))
 	u.everythingRuns("fleetgate")
 	u.yards[0].serves("after")
 	u.says(upgradeFinished, "upgrade", "status")

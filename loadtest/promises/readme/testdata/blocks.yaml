@@ -96,6 +96,9 @@ deploy/docs/backup.md:
 deploy/docs/keys.md:
   "## Rotate a key": TestMeasureKeyRotations
 
+deploy/docs/own-envoys.md:
+  "## Start one": "not run: it needs another machine; the tests of cmd/proxy start an Envoy with such a bootstrap"
+
 deploy/docs/plan.md:
   "*": "not run: they read the user's repository and logs; TestPlanInCI runs the same forms"
 
@@ -110,7 +113,7 @@ deploy/docs/upgrade.md:
   "## Finish": TestMeasureUpgrade
   "## Go back": TestMeasureUpgrade # only in make measure
   "## After the upgrade is finished": TestMeasureUpgrade # only in make measure
-  "## From ff09fa4": TestMeasureUpgradeOfTheFirstRelease
+  "## From v0.1.0": TestMeasureUpgradeOfTheFirstRelease
 
 deploy/docs/upgrade-clusters.md:
   "## Member clusters and edge replicas": TestMeasureEnvoyRollout
