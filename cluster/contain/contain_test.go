@@ -47,7 +47,7 @@ var uncontained = map[string]string{
 	"serving.Run":                    "it only sends a call or a proposal, or waits",
 	"serving.unheard":                "it only sends a call or a proposal, or waits",
 	"serving.askOwners":              "it only sends a call or a proposal, or waits",
-	"replica.surveyKeys":             "it only sends a call or a proposal, or waits",
+	"keys.survey":                    "it only sends a call or a proposal, or waits",
 	"shard.reconsider":               "it only sends a call or a proposal, or waits",
 	"shard.send":                     "it only sends a call or a proposal, or waits",
 	"shard.endOutdated":              "it only sends a call or a proposal, or waits",

@@ -9,6 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 )
 
 // adminTable returns all endpoints of the admin port. After a change, run `make docs`.
@@ -139,11 +140,11 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			Parameters: admin.Parameters{{Name: "index", Type: admin.Integer,
 				About: "has no effect, because the leader answers"}},
 			Handler: admin.Get(func(ctx context.Context) ([]api.Key, error) {
-				return admin.OnLeader[admin.None, []api.Key](r.membership.Require, listKeysCall)(ctx, admin.None{})
+				return admin.OnLeader[admin.None, []api.Key](r.membership.Require, string(keys.ListCall))(ctx, admin.None{})
 			})},
 		{Route: "POST /v1/keys/rotate", Needs: admin.Operate, Requires: []string{"name", "fingerprint"},
 			About: "Begins the rotation of a key.",
-			Handler: admin.Change(admin.OnLeader[api.RotateKeyRequest, struct{}](r.membership.Require, rotateKeyCall),
+			Handler: admin.Change(admin.OnLeader[api.RotateKeyRequest, struct{}](r.membership.Require, string(keys.RotateCall)),
 				admin.KeyRotated)},
 		// A backup is a POST because a permission to read pages must not give the group's keys.
 		{Route: "POST /v1/backup", Needs: admin.Operate, Serial: true,

@@ -37,7 +37,7 @@ func (r *replica) takeBackup(ctx context.Context, q api.BackupRequest) (*backup.
 	if r.db.ClusterID() == "" {
 		return nil, errors.New("this replica has no state yet")
 	}
-	keys, err := r.cfg.sharedKeys(ctx)
+	keys, err := r.cfg.keys(r.log).Shared(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (r *replica) takeBackup(ctx context.Context, q api.BackupRequest) (*backup.
 		return nil, err
 	}
 	b.Header = backup.Header{Created: time.Now().UTC().Truncate(time.Second), Version: api.BuildVersion(), Keys: keys}
-	now, err := r.cfg.sharedKeys(ctx)
+	now, err := r.cfg.keys(r.log).Shared(ctx)
 	if err == nil && !maps.EqualFunc(keys, now, bytes.Equal) {
 		err = errors.New("the keys of the group have changed during the backup: try again")
 	}
@@ -71,17 +71,4 @@ func (r *replica) awaitCurrent(ctx context.Context) error {
 		return err
 	}
 	return r.db.WaitApplied(ctx, index)
-}
-
-// sharedKeys returns all entries of the Secret with the group's keys. Outside of Kubernetes it returns none: there the
-// admin port authenticates nobody, so the command line reads the key files with the rights of its user.
-func (c *Config) sharedKeys(ctx context.Context) (map[string][]byte, error) {
-	if c.HomeNamespace == "" {
-		return nil, nil
-	}
-	home, err := c.home()
-	if err != nil {
-		return nil, err
-	}
-	return home.SecretData(ctx, c.secretName())
 }

@@ -9,7 +9,6 @@ import (
 	"log"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/handshake"
-	"github.com/fleetgate/fleetgate/cluster/pki"
 )
 
 // limitConnections bounds the number of open connections, so that unauthenticated clients cannot exhaust the server.
@@ -48,14 +46,15 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 	if r.cfg.ProxyCAKey == "" {
 		return func() {}, nil
 	}
-	if _, err := r.proxyAuthority(nil); err != nil {
+	authority := r.cfg.keys(r.log).ProxyAuthority
+	if _, err := authority(nil); err != nil {
 		return nil, fmt.Errorf("--proxy-ca, --proxy-ca-key: %w", err)
 	}
 	lis, err := listen("certificate port", "--certificates-listen", r.cfg.CertificatesListen)
 	if err != nil {
 		return nil, err
 	}
-	issuer := &enroll.Server{Authority: r.proxyAuthority, Review: r.review, Gateway: r.gatewayOfAccount,
+	issuer := &enroll.Server{Authority: authority, Review: r.review, Gateway: r.gatewayOfAccount,
 		Gone: r.departed.Has, Now: time.Now, Log: r.log}
 	pages := http.NewServeMux()
 	pages.Handle("/", issuer)
@@ -69,12 +68,6 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 	server := certificateServer(pages)
 	go func() { _ = server.Serve(tls.NewListener(lis, enroll.TLS(r.proxies.ServerConfig("http/1.1")))) }()
 	return func() { _ = server.Close() }, nil
-}
-
-// proxyAuthority returns the authority for a pod that trusts those with the given fingerprints. It reads the files each
-// time, since they change in a rotation.
-func (r *replica) proxyAuthority(trusted []string) (*pki.Authority, error) {
-	return pki.OpenNewest(r.cfg.ProxyCA, r.cfg.ProxyCAKey, func(f string) bool { return slices.Contains(trusted, f) })
 }
 
 func certificateServer(h http.Handler) *http.Server {

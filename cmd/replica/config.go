@@ -23,6 +23,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/loopback"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate"
 )
@@ -143,7 +144,7 @@ func settings() []setting {
 			set:   text(func(c *Config) *string { return &c.ProxyCAKey })},
 		{name: "certificates-listen", usage: "host:port of the port at which pods request certificates",
 			fallback: ":18001", set: hostPort(func(c *Config) *string { return &c.CertificatesListen })},
-		{name: "home-namespace", usage: "in a pod: namespace that holds the group's keys (Secret " + keysSecret +
+		{name: "home-namespace", usage: "in a pod: namespace that holds the group's keys (Secret " + keys.SecretName +
 			") and its marker (ConfigMap " + groupMap + "), each created by the first replica that needs it",
 			set: text(func(c *Config) *string { return &c.HomeNamespace })},
 		{name: "keys-dir", usage: "with --home-namespace: directory for a copy of these keys; it must be in memory " +

@@ -32,6 +32,6 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 
 // surveySource returns what the survey reads of this replica.
 func (r *replica) surveySource() survey.Source {
-	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, Due: r.pipe.Due, Log: r.log, Open: r.key.Open,
+	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, Due: r.pipe.Due, Log: r.log, Open: r.keys.Key.Open,
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
 }

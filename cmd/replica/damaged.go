@@ -93,7 +93,7 @@ func (r *replica) serveReadable(ctx context.Context, dir string) (stop func(), e
 // predatesKeys reports whether records are sealed with a key that the group has dropped, as on a volume from before a
 // rotation.
 func (r *replica) predatesKeys(ctx context.Context, config group.Config, records []*store.Record) bool {
-	unopened := func(rec *store.Record) bool { return r.checkSealed(rec) != nil }
+	unopened := func(rec *store.Record) bool { return r.keys.Checker(r.db)(rec) != nil }
 	return slices.ContainsFunc(records, unopened) && group.HoldsKeysOfGroup(ctx, config)
 }
 
@@ -104,15 +104,4 @@ func (r *replica) awaitNewerState(ctx context.Context, config group.Config) erro
 		return err
 	}
 	return group.AwaitReplacement(ctx, config, errors.New("the volume is from before a rotation of the seal key"))
-}
-
-// sealFingerprints identifies the keys with which this replica opens secrets.
-func (r *replica) sealFingerprints() (fingerprints []string) {
-	if r.key == nil {
-		return nil
-	}
-	for _, key := range r.key.Split() {
-		fingerprints = append(fingerprints, key.Fingerprint())
-	}
-	return fingerprints
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -45,7 +46,7 @@ func servesWhatCanBeRead(t *testing.T, others ...string) {
 		err = certs.IssueProxy(dir,
 			xds.Identity{Cluster: replicatest.Cluster, Namespace: "default", Gateway: "gw", Proxy: "u1"}.URI())
 	}
-	if err = errors.Join(err, seal.Create(in(sealKeyFile))); err != nil {
+	if err = errors.Join(err, seal.Create(in(keyset.SealEntry))); err != nil {
 		t.Fatal(err)
 	}
 	c := replicatest.NewCommitted(t)
@@ -59,7 +60,7 @@ func servesWhatCanBeRead(t *testing.T, others ...string) {
 		cfg: Config{
 			DataDir: in("data"), Pod: "r-0", Advertise: peer, RaftListen: peer,
 			Peers:     append(others, peer),
-			XDSListen: freeport.Address(t), SealKeyFile: in(sealKeyFile),
+			XDSListen: freeport.Address(t), SealKeyFile: in(keyset.SealEntry),
 			PeerCert: in("peer.crt"), PeerKey: in("peer.key"), PeerCA: in("peers-ca.crt"), ProxyCert: in("xds.crt"),
 			ProxyKey: in("xds.key"), ProxyCA: in("proxies-ca.crt"),
 			ListenAddress: "0.0.0.0", ControllerNames: []string{replicatest.Controller},
@@ -89,7 +90,7 @@ func copyDamaged(t *testing.T, db *store.Store, file string, marker []byte) {
 	if _, err := db.WriteSnapshot(&b); err != nil {
 		t.Fatal(err)
 	}
-	write(t, file, string(bytes.ReplaceAll(b.Bytes()[:b.Len()-32], marker,
+	replicatest.WriteFile(t, file, string(bytes.ReplaceAll(b.Bytes()[:b.Len()-32], marker,
 		append([]byte{marker[0] ^ 1}, marker[1:]...))))
 }
 

@@ -16,9 +16,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 // An edge replica (--edge-of) is a replica that belongs to no group. It serves the proxies of one member cluster, with
@@ -66,12 +68,15 @@ func (r *replica) openCopy() (records []*store.Record, err error) {
 		return nil, err
 	}
 	cluster := r.cfg.Clusters[0].Name
+	r.edgeKeys = &keys.Edge{GroupCA: r.cfg.GroupCA, Home: r.cfg.home,
+		Connected:   func() bool { return r.follower.Connected() },
+		Credentials: func() []xds.Credentials { return r.xds.Credentials() }}
 	r.follower = &edge.Follower{Store: r.db, Cluster: cluster, Address: r.cfg.EdgeOf, Token: r.cfg.GroupToken,
 		TLS:     func() (*tls.Config, error) { return enroll.Trust(r.cfg.GroupCA, pki.ServerName) },
-		Seal:    func(c store.Change) (store.Change, error) { return recode(c, r.key.Seal) },
+		Seal:    func(c store.Change) (store.Change, error) { return recode(c, r.keys.Key.Seal) },
 		Reports: r.acks.TakeOwn, Reported: r.acks.OwnChanged(),
 		Traffic: func(authority []byte) error { return r.pipe.TakeAuthority(authority) },
-		Keys:    r.takeKeyNotice, KeyReport: r.keyReport, Offer: r.edgeOffer, Log: r.log,
+		Keys:    r.edgeKeys.TakeNotice, KeyReport: r.edgeKeys.Report, Offer: r.edgeOffer, Log: r.log,
 		Stamp: filepath.Join(r.cfg.DataDir, "copied")}
 	return r.withoutUnsealable(cluster, records)
 }
@@ -80,7 +85,7 @@ func (r *replica) openCopy() (records []*store.Record, err error) {
 func (r *replica) withoutUnsealable(cluster string, records []*store.Record) ([]*store.Record, error) {
 	var gone []store.Change
 	records = slices.DeleteFunc(records, func(rec *store.Record) bool {
-		err := r.checkSealed(rec)
+		err := r.keys.Checker(r.db)(rec)
 		if err != nil {
 			gone = append(gone, store.Change{Key: rec.Key})
 		}
@@ -115,7 +120,7 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 	})
 	run("comparing endpoints with those of the group", endpoints.Run)
 	if r.cfg.HomeNamespace != "" {
-		run("following the authorities of the group", r.followGroupCA)
+		run("following the authorities of the group", r.edgeKeys.Follow)
 		run("publishing the authority of the admin port", r.publishEdgeAuthority)
 	}
 	run("checking for deleted pods", r.checkPods)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
 
@@ -49,7 +50,7 @@ func (r *replica) publishEdgeAuthority(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(keysInterval):
+		case <-time.After(keys.Interval):
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -65,35 +66,35 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 // TestSecretsAreSealedForTheEdge: the secrets on an edge replica's disk can be decrypted only with its own key, and the
 // group still recognizes the records by their hashes.
 func TestSecretsAreSealedForTheEdge(t *testing.T) {
-	keys := [2]*seal.Key{}
-	for i := range keys {
+	own := [2]*seal.Key{}
+	for i := range own {
 		var err error
-		if keys[i], err = seal.New(bytes.Repeat([]byte{byte(i)}, seal.KeySize)); err != nil {
+		if own[i], err = seal.New(bytes.Repeat([]byte{byte(i)}, seal.KeySize)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	k := record.Key{Cluster: "east", Namespace: "shop", Kind: record.KindSecret, Name: "cert"}
-	sealed, err := keys[0].Seal([]byte("private"), translate.SecretContext(k))
+	sealed, err := own[0].Seal([]byte("private"), translate.SecretContext(k))
 	if err != nil {
 		t.Fatal(err)
 	}
 	content := record.NewContent(replicatest.Encoded(t, record.Secret{Name: "east/shop/cert", Sealed: sealed}).Payload,
 		nil)
 	before := store.Change{Key: k, Record: &store.Record{Key: k, Cur: content, Prev: &content}}
-	sent, err := recode(before, keys[0].Open)
+	sent, err := recode(before, own[0].Open)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored, err := recode(sent, keys[1].Seal)
+	stored, err := recode(sent, own[1].Seal)
 	if err != nil || stored.Record.Cur.Hash != content.Hash || before.Record.Cur.Hash != content.Hash {
 		t.Fatalf("%+v, %v", stored.Record, err)
 	}
 	for _, c := range []store.Content{stored.Record.Cur, *stored.Record.Prev} {
 		rec := &store.Record{Key: k, Cur: c}
-		if err := (&replica{key: keys[1]}).checkSealed(rec); err != nil {
+		if err := (&keys.Keyring{Key: own[1]}).Checker(nil)(rec); err != nil {
 			t.Errorf("with the edge replica's key: %v", err)
 		}
-		if (&replica{key: keys[0]}).checkSealed(rec) == nil || bytes.Contains(c.Payload, []byte("private")) {
+		if (&keys.Keyring{Key: own[0]}).Checker(nil)(rec) == nil || bytes.Contains(c.Payload, []byte("private")) {
 			t.Error("the stored secret opens without the edge replica's key")
 		}
 	}

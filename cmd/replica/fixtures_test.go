@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/loadtest/fixtures"
@@ -64,7 +65,7 @@ type releasedVolume struct {
 
 func openVolume(t *testing.T, dir string) releasedVolume {
 	t.Helper()
-	key, err := seal.Load(filepath.Join(dir, "keys", sealKeyFile))
+	key, err := seal.Load(filepath.Join(dir, "keys", keyset.SealEntry))
 	if err != nil {
 		t.Fatal(err)
 	}

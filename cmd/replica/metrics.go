@@ -8,6 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 )
 
@@ -52,7 +53,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 	for _, c := range r.registry.List() {
 		entry, _ := r.db.Cluster(c.Name)
 		g.Clusters = append(g.Clusters, metrics.Cluster{Name: c.Name, Paused: entry.Paused,
-			Issued: unixTime(entry.Issued), Expires: unixTime(entry.Expires), Lag: lag[c.Name],
+			Issued: admin.UnixTime(entry.Issued), Expires: admin.UnixTime(entry.Expires), Lag: lag[c.Name],
 			Rollout: rollouts[c.Name]})
 	}
 	return g, true
@@ -60,7 +61,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 
 // followCertificates keeps the expiry of listeners' certificates in the metrics, until ctx is done.
 func (r *replica) followCertificates(ctx context.Context) {
-	if err := r.metrics.Certificates.Follow(ctx, metrics.Secrets{Store: r.db, Open: r.key.Open}); err != nil {
+	if err := r.metrics.Certificates.Follow(ctx, metrics.Secrets{Store: r.db, Open: r.keys.Key.Open}); err != nil {
 		r.log.Error("the metrics lack the expiry of certificates until the next change of leader", "err", err)
 	}
 }

@@ -30,7 +30,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/pki"
-	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -38,6 +37,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
@@ -60,10 +60,9 @@ type replica struct {
 	cfg        Config
 	log        *slog.Logger
 	db         *store.Store
-	key        *seal.Key
-	keys       keyring
-	edgeKeys   edgeKeys
-	rotation   rotation // used only while this replica leads
+	keys       *keys.Keyring
+	edgeKeys   *keys.Edge
+	rotator    *keys.Rotator
 	pipe       *serving.Pipeline
 	issuer     *serving.Issuer // of certificates for traffic between clusters
 	xds        *xds.Server
@@ -119,7 +118,8 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	if r.cfg.HomeNamespace != "" {
-		if err := r.cfg.obtainKeys(ctx, r.cfg.fetchKeys); err != nil {
+		files := r.cfg.keys(r.log)
+		if err := files.Obtain(ctx, files.Fetch); err != nil {
 			return err
 		}
 	}
@@ -151,6 +151,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	r.keys.Parts = keys.Parts{Store: r.db, Pipeline: r.pipe, Peers: r.peers, Proxies: r.proxies}
 	servesProxies.Store(true)
 	setGCPercent()
 	stopCertificates, err := r.serveCertificates()
@@ -183,14 +184,14 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 	run("looking for problems", r.survey.Run)
 	run("renewing certificates for traffic between clusters", r.pipe.RenewTraffic)
 	if r.cfg.HomeNamespace != "" {
-		run("renewing own certificates", r.renewOwn)
+		run("renewing own certificates", r.keys.RenewOwn)
 	}
 	if r.cfg.HomeNamespace != "" && r.cfg.EdgeOf == "" {
 		run("following the address of this replica", r.followAddress)
 	}
 	if r.cfg.EdgeOf == "" {
-		run("following changes of the keys", r.followKeys)
-		run("reconnecting proxies with old certificates", r.reconnectProxies)
+		run("following changes of the keys", r.keys.Follow)
+		run("reconnecting proxies with old certificates", r.keys.ReconnectProxies)
 	}
 	var err error
 	if r.cfg.EdgeOf != "" {
@@ -268,7 +269,12 @@ func listen(what, flag, address string) (net.Listener, error) {
 
 // openStore opens the route store and returns all records. A damaged store is replaced by a copy of the group's.
 func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
-	if err := r.openKeys(); err != nil {
+	open := keys.Open
+	if r.cfg.EdgeOf != "" {
+		open = keys.OpenOwn
+	}
+	var err error
+	if r.keys, err = open(r.cfg.keys(r.log)); err != nil {
 		return nil, err
 	}
 	r.makeStatus()
@@ -284,7 +290,6 @@ func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
 		}
 		var records []*store.Record
 		visit := func(rec *store.Record) { records = append(records, rec) }
-		var err error
 		r.db, err = store.Open(config.StoreDir, store.Options{Logger: r.log, Visit: visit})
 		if err == nil && r.predatesKeys(ctx, config, records) {
 			if err := r.awaitNewerState(ctx, config); err != nil {
@@ -301,28 +306,12 @@ func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
 	}
 }
 
-// checkSealed returns an error if this replica's key does not open a sealed record.
-func (r *replica) checkSealed(rec *store.Record) error {
-	if rec.Key.Kind != record.KindSecret {
-		return nil
-	}
-	var s record.Secret
-	if err := record.Unmarshal(rec.Cur.Payload, &s); err != nil || len(s.Sealed) == 0 {
-		return nil // an unreadable record is set aside, and affects no other
-	}
-	if _, err := r.key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !r.awaitsResealing() {
-		return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file). "+
-			"If it has that key, its volume is older, and is replaced once the others have a leader", rec.Key, err)
-	}
-	return nil
-}
-
 // serveXDS serves proxies from disk, before this replica is in contact with the others.
 func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop func(), err error) {
 	if r.cfg.EdgeOf != "" {
-		r.issuer, err = serving.OpenEdgeIssuer(r.cfg.DataDir, r.key)
+		r.issuer, err = serving.OpenEdgeIssuer(r.cfg.DataDir, r.keys.Key)
 	} else {
-		r.issuer, err = serving.NewIssuer(r.key)
+		r.issuer, err = serving.NewIssuer(r.keys.Key)
 	}
 	if err != nil {
 		return nil, err
@@ -343,8 +332,8 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
-		Open: r.key.Open, AskOwner: askOwner, Heard: r.registry.Heard,
-		Issuer: r.issuer, Check: r.checkSealed, Touch: r.touch, Selects: r.touchSelections,
+		Open: r.keys.Key.Open, AskOwner: askOwner, Heard: r.registry.Heard,
+		Issuer: r.issuer, Check: r.keys.Checker(r.db), Touch: r.touch, Selects: r.touchSelections,
 		Changed: r.survey.Observe, Stepped: r.tracker.Assembled}, records)
 	if err != nil {
 		return nil, err
@@ -431,6 +420,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	}
 	s := session.New(g, r.sessionParts())
 	r.session, r.group, r.manager, r.leader, r.versions = s, g, s.Manager, s.Leader, s.Versions
+	r.rotator = keys.NewRotator(r.keys, g, r.feed)
 	r.registry.Join(g, r.manager, r.pipe)
 	r.handle()
 	run("recording the actions of operators", r.journal.Run)
@@ -459,7 +449,8 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 func (r *replica) sessionParts() session.Parts {
 	return session.Parts{Pod: r.cfg.Pod, FleetImage: r.cfg.FleetImage,
 		Addresses: store.Replica{Raft: r.cfg.Advertise, XDS: r.cfg.XDSAdvertise, Admin: r.cfg.AdminAdvertise},
-		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.key.Seal, Version: r.key.Version,
+		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.keys.Key.Seal,
+			Version:   r.keys.Key.Version,
 			KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits, Limits: r.cfg.Limits.ofNamespaces()},
 		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.acks, Standing: r.standing, Proxies: r.proxies,
 		Feed: r.feed, Heard: r.news.Fire, Log: r.log}
@@ -507,9 +498,9 @@ func (r *replica) lead(ctx context.Context) {
 		r.reviewStatus(r.pipe.Objects())
 		r.writeStatus(ctx)
 	}))
-	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) { r.withFleetBundle(ctx, r.provision) }))
+	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) { r.keys.WithFleetBundle(ctx, r.provision) }))
 	run("recording crashes of Envoy", r.recordCrashes)
-	run("rotating keys", r.rotateKeys)
+	run("rotating keys", r.rotator.Lead)
 	run("following certificates", r.followCertificates)
 	run("selecting the pods of XBackends", r.onceAssembled(r.selectPods))
 	run("holding the installation", r.uninstall.Lead)
@@ -539,7 +530,7 @@ func (r *replica) handle() {
 	r.group.Handle(livenessCall, r.handleLiveness)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
-	r.handleKeys()
+	r.rotator.Handle(r.group)
 	r.group.HandleAction(finishCall, r.handleFinish)
 	r.group.HandleAction("release", func(ctx context.Context, _ string, body []byte) ([]byte, error) {
 		var q api.ReleaseRequest
@@ -643,7 +634,10 @@ func (r *replica) groupConfig() group.Config {
 		Advertise: r.cfg.Advertise, Listen: r.cfg.RaftListen, Peers: r.cfg.Peers,
 		Certs: r.peers, Logger: r.log, Heartbeat: r.cfg.HeartbeatTimeout, Fatal: r.stopFor,
 		ScaledAway: r.uninstall.ScaledAway,
-		Recovery:   r.cfg.howToRecover, Keys: r.sealFingerprints,
+		Recovery:   r.cfg.howToRecover,
+	}
+	if r.keys != nil {
+		cfg.Keys = r.keys.Fingerprints
 	}
 	if r.progress != nil {
 		cfg.Accepted = r.progress.Accepted

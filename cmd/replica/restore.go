@@ -17,13 +17,14 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
 // Identity returns the objects that the namespace of a new installation must have before its replicas start, so that
 // they can continue a group.
-func Identity(group string, keys map[string][]byte) installation.Identity {
-	return installation.Identity{Secret: keysSecret, Keys: keys, Marker: groupMap, Group: group}
+func Identity(group string, entries map[string][]byte) installation.Identity {
+	return installation.Identity{Secret: keys.SecretName, Keys: entries, Marker: groupMap, Group: group}
 }
 
 // DataDir is the data directory of a replica that does not run.
@@ -112,7 +113,7 @@ func (r *replica) acceptBackup(ctx context.Context, archive io.Reader) (status i
 	}
 	defer func() { _ = b.Close() }()
 	for _, c := range b.Summary.Clusters {
-		if _, err := registry.UnsealAccess(r.key, c); err != nil && c.Registered() {
+		if _, err := registry.UnsealAccess(r.keys.Key, c); err != nil && c.Registered() {
 			return http.StatusConflict, fmt.Errorf("this replica was started with other keys than the backup's: "+
 				"delete its pod (%w)", err)
 		}

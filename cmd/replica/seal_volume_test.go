@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
@@ -31,10 +32,10 @@ func TestVolumeFromBeforeARotationIsReplaced(t *testing.T) {
 	prepare := func(pod, own string, key []byte) *replica {
 		dir := t.TempDir()
 		in := func(name string) string { return filepath.Join(dir, name) }
-		write(t, in(sealKeyFile), string(key))
+		replicatest.WriteFile(t, in(keyset.SealEntry), string(key))
 		r := &replica{log: slog.New(slog.DiscardHandler), metrics: metrics.New(), ended: make(chan error, 1),
 			cfg: Config{DataDir: in("data"), Pod: pod, Advertise: own, Peers: []string{own, address},
-				SealKeyFile: in(sealKeyFile), PeerCert: in("peer.crt"), PeerKey: in("peer.key"),
+				SealKeyFile: in(keyset.SealEntry), PeerCert: in("peer.crt"), PeerKey: in("peer.key"),
 				PeerCA: filepath.Join(shared, "peers-ca.crt"), ProxyCert: in("xds.crt"),
 				ProxyKey: in("xds.key"), ProxyCA: filepath.Join(shared, "proxies-ca.crt")}}
 		if err := errors.Join(authorities.IssueReplica(dir, pod), r.loadCertificates()); err != nil {

@@ -2,8 +2,6 @@ package replica
 
 import (
 	"log/slog"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -55,30 +53,10 @@ func TestNothingIsSaidOrChangedOfAHalfReadCluster(t *testing.T) {
 	}
 }
 
-// A Secret that cannot be read is set aside like any other record. It used to prevent every start.
-func TestSecretThatCannotBeReadEndsNoStart(t *testing.T) {
-	c := replicatest.NewCommitted(t)
-	secret := store.Key{Cluster: replicatest.Cluster, Namespace: "n", Kind: record.KindSecret, Name: "s"}
-	c.Propose(store.Op{Key: secret, Content: &store.Content{Payload: []byte{0xff}}})
-	if err := c.DB.Scan((&replica{}).checkSealed); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestEastWestNamespace: east-west Gateways belong in the namespace that registration creates.
 func TestEastWestNamespace(t *testing.T) {
 	if translate.SystemNamespace != registration.Namespace {
 		t.Errorf("namespace %s, want %s", translate.SystemNamespace, registration.Namespace)
-	}
-}
-
-func write(t *testing.T, file, content string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -243,17 +243,10 @@ func (r *replica) addRegistrations(clusters []api.MemberCluster) {
 		c.Configured, c.MissingOn = true, nil // a replica that lacks it is about to open it
 		c.Registration = &api.Registration{Server: entry.Server, UID: entry.UID, Origin: entry.Origin, XDS: at.XDS,
 			Certificates: at.Certificates, Scope: entry.Scope, Created: time.Unix(entry.Created, 0).UTC(),
-			Issued: unixTime(entry.Issued), Expires: unixTime(entry.Expires), Paused: entry.Paused, Removing: entry.Removing,
-			Edge: entry.Edge != nil && len(entry.Edge.Authority) > 0}
+			Issued: admin.UnixTime(entry.Issued), Expires: admin.UnixTime(entry.Expires), Paused: entry.Paused,
+			Removing: entry.Removing,
+			Edge:     entry.Edge != nil && len(entry.Edge.Authority) > 0}
 	}
-}
-
-// unixTime returns a time in UTC, and the zero time for 0.
-func unixTime(seconds int64) time.Time {
-	if seconds == 0 {
-		return time.Time{}
-	}
-	return time.Unix(seconds, 0).UTC()
 }
 
 // viewNamespaces fills in the namespaces of the clusters that this replica has read.

@@ -24,6 +24,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
@@ -197,14 +198,14 @@ func (r *replica) serveKeys(pods *enroll.Server) http.HandlerFunc {
 		if !ok {
 			return
 		}
-		keys, err := readKeys(r.cfg.KeysDir)
+		set, err := keys.Read(r.cfg.KeysDir)
 		if err != nil {
 			http.Error(w, "this replica cannot read the keys of the group", http.StatusServiceUnavailable)
 			return
 		}
 		r.log.Info("a voter gets the keys of the group", "cluster", cluster, "pod", pod.Name)
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(keys.Entries)
+		_ = json.NewEncoder(w).Encode(set.Entries)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
 
@@ -23,11 +24,11 @@ func TestReplicaMovesToItsNewAddress(t *testing.T) {
 	c, _ := newHome(t)
 	c.Peers, c.XDSAdvertise = []string{c.Advertise, "fleetgate-1.fleetgate:17000"}, "fleetgate-0.fleetgate:18000"
 	file := filepath.Join(c.KeysDir, addressFile)
-	write(t, file, "")
+	replicatest.WriteFile(t, file, "")
 	if err := c.readAddress(); err != nil || c.Advertise != "fleetgate-0.fleetgate:17000" {
 		t.Errorf("a replica without another address is reached at %s: %v", c.Advertise, err)
 	}
-	write(t, file, "203.0.113.1:17000")
+	replicatest.WriteFile(t, file, "203.0.113.1:17000")
 	if err := c.readAddress(); err != nil || c.Advertise != "203.0.113.1:17000" ||
 		c.XDSAdvertise != "203.0.113.1:18000" || !slices.Contains(c.Peers, c.Advertise) {
 		t.Errorf("reached at %s and %s, peers %v: %v", c.Advertise, c.XDSAdvertise, c.Peers, err)
@@ -38,7 +39,7 @@ func TestReplicaMovesToItsNewAddress(t *testing.T) {
 func TestWhoGetsTheKeysOfTheGroup(t *testing.T) {
 	home, secret := newHome(t)
 	fetch := func(context.Context) (map[string][]byte, error) { return secret, nil }
-	if err := home.obtainKeys(t.Context(), fetch); err != nil {
+	if err := home.keys(slog.New(slog.DiscardHandler)).Obtain(t.Context(), fetch); err != nil {
 		t.Fatal(err)
 	}
 	r := &replica{cfg: *home, log: slog.New(slog.DiscardHandler), db: storeWith(t, store.Cluster{Name: "east", UID: "1",
@@ -67,7 +68,7 @@ func TestWhoGetsTheKeysOfTheGroup(t *testing.T) {
 		{"the account of another namespace", "east", "shop/fleetgate-voter", "is not that of voters"},
 	} {
 		token := filepath.Join(t.TempDir(), "token")
-		write(t, token, c.token)
+		replicatest.WriteFile(t, token, c.token)
 		voter := Config{VoterIn: c.cluster, Peers: []string{"127.0.0.1:17000"}, CertificatesListen: at,
 			GroupCA: home.ProxyCA, GroupToken: token}
 		keys, err := voter.requestKeys(t.Context())

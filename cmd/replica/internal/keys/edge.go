@@ -1,4 +1,4 @@
-package replica
+package keys
 
 import (
 	"bytes"
@@ -9,9 +9,11 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
 )
 
 // Edge replicas have none of the group's keys, but depend on two: the authority for traffic between clusters is derived
@@ -28,76 +30,82 @@ type keyNotice struct {
 	Authority []byte `json:",omitempty"`
 }
 
-// edgeKeys is what an edge replica knows about the keys of the group.
-type edgeKeys struct {
-	notice  atomic.Pointer[keyNotice]
-	refused atomic.Pointer[error] // why the ConfigMap could not be written
-}
-
-// keyNotice returns the notice for edge replicas.
-func (r *replica) keyNotice() []byte {
-	set := r.keys.set.Load()
+// Notice returns the notice for edge replicas.
+func (k *Keyring) Notice() []byte {
+	set := k.set.Load()
 	n := keyNotice{Version: set.Version, State: set.State}
 	if set.Serial > 0 {
 		n.Authority = set.ProxyBundle()
 	}
-	b, _ := json.Marshal(n) // it consists of strings and numbers
+	b, _ := json.Marshal(n) // It consists of strings and numbers.
 	return b
 }
 
-// takeKeyNotice keeps a notice of the group.
-func (r *replica) takeKeyNotice(b []byte) error {
+// Edge is what an edge replica knows about the keys of the group.
+type Edge struct {
+	GroupCA   string                                  // GroupCA is the file with the authorities of the group.
+	Home      func() (*installation.Namespace, error) // Home connects to the namespace of the edge replicas.
+	Connected func() bool                             // Connected reports whether the group feeds this replica.
+	// Credentials returns those of the connected proxies.
+	Credentials func() []xds.Credentials
+
+	notice  atomic.Pointer[keyNotice]
+	refused atomic.Pointer[error] // refused tells why the ConfigMap could not be written.
+}
+
+// TakeNotice keeps a notice of the group.
+func (e *Edge) TakeNotice(b []byte) error {
 	var n keyNotice
 	if err := json.Unmarshal(b, &n); err != nil {
 		return fmt.Errorf("decoding the group's notice about its keys: %w", err)
 	}
-	r.edgeKeys.notice.Store(&n)
+	e.notice.Store(&n)
 	return nil
 }
 
 // hasGroupCA reports whether --group-ca holds what a notice asks for.
-func (r *replica) hasGroupCA(n *keyNotice) bool {
+func (e *Edge) hasGroupCA(n *keyNotice) bool {
 	if n == nil || n.Authority == nil {
 		return true
 	}
-	have, err := os.ReadFile(r.cfg.GroupCA)
+	have, err := os.ReadFile(e.GroupCA)
 	return err == nil && bytes.Equal(bytes.TrimSpace(have), bytes.TrimSpace(n.Authority))
 }
 
-// followGroupCA writes the group's authorities to the ConfigMap of the edge replicas, where new pods find them too.
-func (r *replica) followGroupCA(ctx context.Context) error {
-	home, err := r.cfg.home()
+// Follow writes the group's authorities to the ConfigMap of the edge replicas, where new pods find them too.
+func (e *Edge) Follow(ctx context.Context) error {
+	home, err := e.Home()
 	if err != nil {
 		return err
 	}
-	loop.Every(ctx, keysInterval, func() {
-		n := r.edgeKeys.notice.Load()
-		if !r.follower.Connected() || r.hasGroupCA(n) {
+	loop.Every(ctx, Interval, func() {
+		n := e.notice.Load()
+		if !e.Connected() || e.hasGroupCA(n) {
 			return
 		}
 		if err := home.SetEntry(ctx, edgeMap, edgeMapEntry, string(n.Authority)); err != nil {
-			r.edgeKeys.refused.Store(&err)
+			e.refused.Store(&err)
 			return
 		}
-		r.edgeKeys.refused.Store(nil)
+		e.refused.Store(nil)
 	})
 	return nil
 }
 
-// keyReport returns the report of this edge replica, or nil if no key is being rotated.
-func (r *replica) keyReport() []byte {
-	n := r.edgeKeys.notice.Load()
+// Report returns the report of this edge replica, or nil if no key is being rotated.
+func (e *Edge) Report() []byte {
+	n := e.notice.Load()
 	if n == nil || n.State.Key == "" {
 		return nil
 	}
-	report := keyset.Report{Version: n.Version, Proxies: r.proxiesWithKeys(&keyset.Set{State: n.State})}
-	if !r.hasGroupCA(n) {
+	report := keyset.Report{Version: n.Version, Proxies: proxiesWithKeys(&keyset.Set{State: n.State}, e.Credentials, true)}
+	if !e.hasGroupCA(n) {
 		report.Problem = "its file --group-ca does not hold the group's authorities yet"
-		if err := r.edgeKeys.refused.Load(); err != nil {
+		if err := e.refused.Load(); err != nil {
 			report.Problem = fmt.Sprintf("%v; apply what fleetgate cluster edge prints", *err)
 		}
 	}
-	b, _ := json.Marshal(report) // it consists of strings and numbers
+	b, _ := json.Marshal(report) // It consists of strings and numbers.
 	return b
 }
 

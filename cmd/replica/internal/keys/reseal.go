@@ -1,4 +1,4 @@
-package replica
+package keys
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -16,24 +15,18 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// rotation is what the leader knows about a rotation beyond the Secret. A new leader begins without it.
-type rotation struct {
-	resealed atomic.Pointer[resealed]
-	stuck    atomic.Pointer[error] // why the last attempt at a step failed
-}
-
 // resealed says that everything is sealed with the key in use of a set, from an index of the log on.
 type resealed struct {
 	version keyset.Version
 	index   uint64
 }
 
-func (r *rotation) reset() {
+func (r *Rotator) reset() {
 	r.resealed.Store(nil)
 	r.stuck.Store(nil)
 }
 
-func (r *rotation) note(err error) {
+func (r *Rotator) note(err error) {
 	if err == nil {
 		r.stuck.Store(nil)
 		return
@@ -42,7 +35,7 @@ func (r *rotation) note(err error) {
 }
 
 // resealedAt returns keyset.Survey.Resealed for a set.
-func (r *rotation) resealedAt(v keyset.Version) uint64 {
+func (r *Rotator) resealedAt(v keyset.Version) uint64 {
 	if done := r.resealed.Load(); done != nil && done.version == v {
 		return done.index
 	}
@@ -55,14 +48,14 @@ func (r *rotation) resealedAt(v keyset.Version) uint64 {
 // Compilers keep what they have sealed, and may propose it at any time. So they are restarted, which also rejects their
 // proposals in flight. Since the secrets are resealed before that, the new compilers find nothing to change, and the
 // history gets no entries.
-func (r *replica) resealAll(ctx context.Context, set *keyset.Set) error {
+func (r *Rotator) resealAll(ctx context.Context, set *keyset.Set) error {
 	for restarted := false; ; restarted = true {
-		stale, err := r.sealedOtherwise(set.Ring)
+		stale, err := r.ring.sealedOtherwise(set.Ring)
 		if err != nil {
 			return err
 		}
 		if restarted && stale.none() {
-			r.rotation.resealed.Store(&resealed{set.Version, r.db.Applied()})
+			r.resealed.Store(&resealed{set.Version, r.ring.Store.Applied()})
 			return nil
 		}
 		for _, c := range stale.commands() {
@@ -85,26 +78,6 @@ type resealing struct {
 }
 
 func (s resealing) none() bool { return len(s.secrets)+len(s.clusters) == 0 }
-
-// sealedOtherwise finds the stored values that a ring opens with a key other than its first. The history keeps no
-// sealed values, and only routes are rolled back.
-func (r *replica) sealedOtherwise(ring *seal.Key) (out resealing, err error) {
-	for _, c := range r.db.Clusters() {
-		if sealed, _, ok := reseal(ring, c.Access, registry.AccessContext(c.Name)); ok {
-			c.Access = sealed
-			out.clusters = append(out.clusters, c)
-		}
-	}
-	secrets, err := r.db.List(record.KindSecret, "")
-	for _, rec := range secrets {
-		cur, curChanged := resealSecret(ring, rec.Key, rec.Cur.Payload)
-		prev, prevChanged := resealSecret(ring, rec.Key, cmp.Or(rec.Prev, &store.Content{}).Payload)
-		if curChanged || prevChanged {
-			out.secrets = append(out.secrets, store.Rewrite{Key: rec.Key, Expect: rec.Modified, Cur: cur, Prev: prev})
-		}
-	}
-	return out, err
-}
 
 // reseal seals a value with the first key of a ring, if another key of the ring has sealed it.
 func reseal(ring *seal.Key, old, additional []byte) (sealed, plain []byte, ok bool) {
@@ -153,9 +126,9 @@ func (s resealing) commands() (out []store.Command) {
 }
 
 // restartCompilers gives all shards new epochs.
-func (r *replica) restartCompilers(ctx context.Context) error {
-	version, shards := r.db.Table()
-	epoch := r.db.Epoch()
+func (r *Rotator) restartCompilers(ctx context.Context) error {
+	version, shards := r.ring.Store.Table()
+	epoch := r.ring.Store.Epoch()
 	for i := range shards {
 		epoch++
 		shards[i].Epoch = epoch
@@ -168,27 +141,47 @@ func (r *replica) restartCompilers(ctx context.Context) error {
 }
 
 // commit proposes a command, and waits until this replica has applied it.
-func (r *replica) commit(ctx context.Context, c store.Command) (store.Result, error) {
+func (r *Rotator) commit(ctx context.Context, c store.Command) (store.Result, error) {
 	res, err := r.group.Propose(ctx, c)
 	if err == nil {
-		err = r.db.WaitApplied(ctx, res.Index)
+		err = r.ring.Store.WaitApplied(ctx, res.Index)
 	}
 	return res, err
 }
 
+// sealedOtherwise finds the stored values that a ring opens with a key other than its first. The history keeps no
+// sealed values, and only routes are rolled back.
+func (k *Keyring) sealedOtherwise(ring *seal.Key) (out resealing, err error) {
+	for _, c := range k.Store.Clusters() {
+		if sealed, _, ok := reseal(ring, c.Access, registry.AccessContext(c.Name)); ok {
+			c.Access = sealed
+			out.clusters = append(out.clusters, c)
+		}
+	}
+	secrets, err := k.Store.List(record.KindSecret, "")
+	for _, rec := range secrets {
+		cur, curChanged := resealSecret(ring, rec.Key, rec.Cur.Payload)
+		prev, prevChanged := resealSecret(ring, rec.Key, cmp.Or(rec.Prev, &store.Content{}).Payload)
+		if curChanged || prevChanged {
+			out.secrets = append(out.secrets, store.Rewrite{Key: rec.Key, Expect: rec.Modified, Cur: cur, Prev: prev})
+		}
+	}
+	return out, err
+}
+
 // checkRing returns an error if a ring from a file does not open all that this replica's key opens.
-func (r *replica) checkRing(ring *seal.Key) error {
-	for _, k := range r.key.Split() {
-		if slices.ContainsFunc(ring.Split(), func(o *seal.Key) bool { return o.Fingerprint() == k.Fingerprint() }) {
+func (k *Keyring) checkRing(ring *seal.Key) error {
+	for _, key := range k.Key.Split() {
+		if slices.ContainsFunc(ring.Split(), func(o *seal.Key) bool { return o.Fingerprint() == key.Fingerprint() }) {
 			continue
 		}
-		stale, err := r.sealedOtherwise(ring.Split()[0].With(k))
+		stale, err := k.sealedOtherwise(ring.Split()[0].With(key))
 		if err != nil {
 			return err
 		}
 		if !stale.none() {
 			return fmt.Errorf("%s lacks seal key %s, with which values are still sealed: add it again, below the new key",
-				r.cfg.SealKeyFile, k.Fingerprint())
+				k.cfg.SealKeyFile, key.Fingerprint())
 		}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package replica
+package keys
 
 import (
 	"bytes"
@@ -36,7 +36,7 @@ func TestWrongSealKeyIsNoticedAtTheStart(t *testing.T) {
 		Sealed: sealed})})
 	start := func(k *seal.Key) error {
 		_, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler), Open: k.Open,
-			Check: (&replica{key: k}).checkSealed}, c.Records())
+			Check: (&Keyring{Key: k}).Checker(c.DB)}, c.Records())
 		return err
 	}
 	if err := start(ours); err != nil {
@@ -48,5 +48,15 @@ func TestWrongSealKeyIsNoticedAtTheStart(t *testing.T) {
 	if _, err := seal.Load(filepath.Join(t.TempDir(), "none")); err == nil ||
 		!strings.Contains(err.Error(), "create one with") {
 		t.Errorf("without a key: %v", err)
+	}
+}
+
+// A Secret that cannot be read is set aside like any other record. It used to prevent every start.
+func TestSecretThatCannotBeReadEndsNoStart(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	secret := store.Key{Cluster: replicatest.Cluster, Namespace: "n", Kind: record.KindSecret, Name: "s"}
+	c.Propose(store.Op{Key: secret, Content: &store.Content{Payload: []byte{0xff}}})
+	if err := c.DB.Scan((&Keyring{}).Checker(c.DB)); err != nil {
+		t.Error(err)
 	}
 }

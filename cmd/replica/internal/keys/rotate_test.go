@@ -1,4 +1,4 @@
-package replica
+package keys
 
 import (
 	"crypto/x509"
@@ -34,10 +34,11 @@ func orPanic[T any](v T, err error) T {
 func ringOf(lines ...[]byte) *seal.Key { return orPanic(seal.Parse(slices.Concat(lines...))) }
 
 func TestRotationWaitsForTheUpgrade(t *testing.T) {
-	r := &replica{db: replicatest.NewCommitted(t).DB}
-	if err := r.beginRotation(t.Context(), api.RotateKeyRequest{Name: "seal"}); err == nil ||
+	db := replicatest.NewCommitted(t).DB
+	r := NewRotator(&Keyring{Parts: Parts{Store: db}}, nil, nil)
+	if err := r.begin(t.Context(), api.RotateKeyRequest{Name: "seal"}); err == nil ||
 		!strings.Contains(err.Error(), "fleetgate upgrade finish") {
-		t.Errorf("at level %d: %v", r.db.Level(), err)
+		t.Errorf("at level %d: %v", db.Level(), err)
 	}
 }
 
@@ -57,22 +58,22 @@ func TestResealing(t *testing.T) {
 	c.Propose(store.Op{Key: k, Content: compiled(ringOf(b), "newest")})
 	c.Apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "far", UID: "u",
 		Access: orPanic(ringOf(a).Seal([]byte("{}"), registry.AccessContext("far")))}}})
-	r := &replica{db: c.DB, key: ringOf(b, a)}
+	r := &Keyring{Parts: Parts{Store: c.DB}, cfg: &Config{}, Key: ringOf(b, a)}
 	if err := r.checkRing(ringOf(b)); err == nil || !strings.Contains(err.Error(), ringOf(a).Fingerprint()) {
 		t.Errorf("the old key is dropped too early: %v", err)
 	}
-	for _, command := range orPanic(r.sealedOtherwise(r.key)).commands() {
+	for _, command := range orPanic(r.sealedOtherwise(r.Key)).commands() {
 		c.Apply(command)
 	}
 	if err := r.checkRing(ringOf(b)); err != nil {
 		t.Error(err)
 	}
-	r.key = ringOf(b)
-	if _, err := registry.UnsealAccess(r.key, c.DB.Clusters()[0]); err != nil {
+	r.Key = ringOf(b)
+	if _, err := registry.UnsealAccess(r.Key, c.DB.Clusters()[0]); err != nil {
 		t.Error(err)
 	}
-	if got := orPanic(c.DB.Get(k)); !slices.Equal(got.Cur.Payload, compiled(r.key, "newest").Payload) ||
-		!slices.Equal(got.Prev.Payload, compiled(r.key, "earlier").Payload) {
+	if got := orPanic(c.DB.Get(k)); !slices.Equal(got.Cur.Payload, compiled(r.Key, "newest").Payload) ||
+		!slices.Equal(got.Prev.Payload, compiled(r.Key, "earlier").Payload) {
 		t.Error("the secret differs from what a compiler makes of it")
 	}
 }
@@ -106,20 +107,20 @@ func TestTrafficAuthorityFollowsTheRing(t *testing.T) {
 func TestNewAuthoritySignsOnlyForThoseWhoTrustIt(t *testing.T) {
 	c, secret := newHome(t)
 	set := orPanic(orPanic(keyset.Parse(secret)).Begin(keyset.Proxies, time.Now()))
-	if err := os.MkdirAll(c.KeysDir, 0o700); err != nil {
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.storeKeys(set.Entries); err != nil {
+	if err := c.store(set.Entries); err != nil {
 		t.Fatal(err)
 	}
-	if got := orPanic(readKeys(c.KeysDir)); got.Version != set.Version {
+	if got := orPanic(Read(c.Dir)); got.Version != set.Version {
 		t.Errorf("a restarted container has %+v, want %+v", got.State, set.State)
 	}
 	bundle := orPanic(pki.ParseCertificates(set.ProxyBundle()))
 	old, next := pki.Fingerprint(bundle[0]), pki.Fingerprint(bundle[1])
 	for _, trusted := range [][]string{nil, {old}, {old, next}} {
 		dir := t.TempDir()
-		if _, _, err := orPanic((&replica{cfg: *c}).proxyAuthority(trusted)).Issue(dir, "p", nil, nil, true,
+		if _, _, err := orPanic(c.ProxyAuthority(trusted)).Issue(dir, "p", nil, nil, true,
 			false); err != nil {
 			t.Fatal(err)
 		}

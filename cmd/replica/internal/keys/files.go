@@ -1,0 +1,243 @@
+// Package keys obtains, follows and rotates the keys of a group. Every replica has a Keyring. A member of the group
+// also has a Rotator, which drives rotations while it leads. An edge replica has an Edge instead.
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/retry"
+	"github.com/fleetgate/fleetgate/cluster/seal"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+)
+
+// Names of the Secrets that hold the keys, in the namespace in which the replicas run.
+const (
+	SecretName     = "fleetgate-keys"
+	EdgeSecretName = "fleetgate-edge-keys" // Edge replicas have keys of their own.
+)
+
+// keyFiles are the files that hold a group's keys: two separate authorities, and the key that seals secrets.
+var keyFiles = []string{"peers-ca.crt", "peers-ca.key", "proxies-ca.crt", "proxies-ca.key", keyset.SealEntry}
+
+// Config tells where the keys of a replica are.
+type Config struct {
+	// These are the files that the replica reads.
+	SealKeyFile, PeerCA, ProxyCA, ProxyCAKey string
+
+	// Namespace holds the Secret. It is empty outside of Kubernetes, where the other fields of this group are unused.
+	Namespace, Secret string
+	Home              func() (*installation.Namespace, error) // Home connects to Namespace.
+	Dir               string                                  // Dir holds a copy of the Secret.
+	DataDir           string                                  // DataDir is where earlier releases kept that copy.
+	Managed           bool                                    // Managed means that all files are those in Dir.
+	// Request returns the keys for a missing Secret. If it is nil, new ones are generated.
+	Request func(context.Context) (map[string][]byte, error)
+
+	// These are the names in the certificates that the replica issues to itself.
+	Pod, Advertise, AdminAdvertise string
+
+	Log *slog.Logger
+}
+
+// Obtain makes sure that this replica has the group's keys and its own certificates. The replica that creates the
+// Secret generates the keys, and all others copy them. --keys-dir outlives the container but not the pod, so a
+// restarted container needs no API server.
+func (c *Config) Obtain(ctx context.Context, fetch func(context.Context) (map[string][]byte, error)) error {
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
+		return fmt.Errorf("--keys-dir: %w: mount an emptyDir with medium Memory there", err)
+	}
+	if err := c.moveKeysOffVolume(); err != nil {
+		return err
+	}
+	if check(c.Dir) != nil { // They are missing or invalid.
+		keys, err := fetch(ctx)
+		if err == nil {
+			err = c.store(keys)
+		}
+		if err != nil {
+			return err
+		}
+		if err := check(c.Dir); err != nil {
+			return fmt.Errorf(
+				"Secret %s/%s: %w: restore it from a backup; if this group is new, delete it, and a new one is created",
+				c.Namespace, c.Secret, err)
+		}
+	}
+	return c.issueOwn()
+}
+
+// moveKeysOffVolume moves the keys that earlier versions kept in the data directory to --keys-dir, so that an upgrade
+// needs no API server.
+func (c *Config) moveKeysOffVolume() error {
+	old := filepath.Join(c.DataDir, "keys")
+	if _, err := os.Stat(old); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	c.Log.Warn(
+		"the group's keys are moved off the data volume; copies of this volume from before today still hold them",
+		"from", old, "to", c.Dir)
+	if check(c.Dir) != nil && check(old) == nil {
+		for _, name := range keyFiles {
+			raw, err := os.ReadFile(filepath.Join(old, name))
+			if err == nil {
+				err = atomicfile.Write(filepath.Join(c.Dir, name), raw, 0o600)
+			}
+			if err != nil {
+				return fmt.Errorf("moving the keys off the data volume: %w", err)
+			}
+		}
+	}
+	if err := os.RemoveAll(old); err != nil {
+		return fmt.Errorf("moving the keys off the data volume: %w", err)
+	}
+	return nil
+}
+
+// check returns an error if the group's keys in a directory are missing or invalid.
+func check(dir string) error {
+	_, err := Read(dir)
+	return err
+}
+
+// Read reads the copy of the Secret in a directory.
+func Read(dir string) (*keyset.Set, error) {
+	entries := map[string][]byte{}
+	for _, name := range append(slices.Clip(keyFiles), keyset.StateEntry) {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		if err == nil {
+			entries[name] = text
+		} else if name != keyset.StateEntry || !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return keyset.Parse(entries)
+}
+
+// Fetch returns the group's keys from the Secret, which it creates if necessary. It retries until the API server
+// answers.
+func (c *Config) Fetch(ctx context.Context) (map[string][]byte, error) {
+	home, err := c.Home()
+	if err != nil {
+		return nil, err
+	}
+	obtain := Generate
+	if c.Request != nil {
+		obtain = func() (map[string][]byte, error) { return c.Request(ctx) }
+	}
+	backoff := retry.Backoff{First: time.Second / 4, Longest: 10 * time.Second}
+	for {
+		keys, err := home.Secret(ctx, c.Secret, obtain)
+		if err == nil {
+			return keys, nil
+		}
+		pause := backoff.Next()
+		c.Log.Warn("cannot read the keys, retrying", "in", pause.String(), "err", err)
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(pause):
+		}
+	}
+}
+
+// Generate generates the keys of a new group.
+func Generate() (out map[string][]byte, err error) {
+	dir, err := os.MkdirTemp("", "fleetgate-keys-")
+	if err != nil {
+		return nil, fmt.Errorf("generating keys: %w", err)
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if _, err := pki.NewAuthorities(dir); err != nil {
+		return nil, err
+	}
+	if err := seal.Create(filepath.Join(dir, keyset.SealEntry)); err != nil {
+		return nil, err
+	}
+	out = map[string][]byte{}
+	for _, name := range keyFiles {
+		if out[name], err = os.ReadFile(filepath.Join(dir, name)); err != nil {
+			return nil, fmt.Errorf("generating keys: %w", err)
+		}
+	}
+	return out, nil
+}
+
+func (c *Config) store(keys map[string][]byte) error {
+	for _, name := range keyFiles {
+		if len(keys[name]) == 0 {
+			return fmt.Errorf("Secret %s/%s has no key %s: restore it from a backup; if this group is new, delete "+
+				"it, and a new one is created", c.Namespace, c.Secret, name)
+		}
+		if err := atomicfile.Write(filepath.Join(c.Dir, name), keys[name], 0o600); err != nil {
+			return fmt.Errorf("storing the keys: %w", err)
+		}
+	}
+	file := filepath.Join(c.Dir, keyset.StateEntry)
+	if state, ok := keys[keyset.StateEntry]; ok {
+		return atomicfile.Write(file, state, 0o600)
+	}
+	return os.RemoveAll(file)
+}
+
+// issueOwn issues this replica's own certificates.
+func (c *Config) issueOwn() error {
+	certs, err := pki.OpenAuthorities(c.Dir)
+	if err != nil {
+		return err
+	}
+	host, _, err := net.SplitHostPort(c.Advertise)
+	if err != nil {
+		return fmt.Errorf("--advertise: %w", err)
+	}
+	admin, _, _ := net.SplitHostPort(c.AdminAdvertise) // This name is inside the cluster, even if peers use another.
+	hosts := slices.DeleteFunc([]string{admin, host}, func(h string) bool { return h == "" })
+	return certs.IssueReplica(c.Dir, c.Pod, slices.Compact(hosts)...)
+}
+
+// ofFlags reads the keys from the files that the flags name.
+func (c *Config) ofFlags() (*keyset.Set, error) {
+	ring, err := seal.Load(c.SealKeyFile)
+	if err != nil {
+		return nil, err
+	}
+	peers, err := os.ReadFile(c.PeerCA)
+	if err != nil {
+		return nil, fmt.Errorf("--peer-ca: %w", err)
+	}
+	proxies, err := os.ReadFile(c.ProxyCA)
+	if err != nil {
+		return nil, fmt.Errorf("--proxy-ca: %w", err)
+	}
+	return keyset.OfFiles(ring, peers, proxies)
+}
+
+// Shared returns all entries of the Secret with the group's keys. Outside of Kubernetes it returns none: there the
+// admin port authenticates nobody, so the command line reads the key files with the rights of its user.
+func (c *Config) Shared(ctx context.Context) (map[string][]byte, error) {
+	if c.Namespace == "" {
+		return nil, nil
+	}
+	home, err := c.Home()
+	if err != nil {
+		return nil, err
+	}
+	return home.SecretData(ctx, c.Secret)
+}
+
+// ProxyAuthority returns the authority for a pod that trusts those with the given fingerprints. It reads the files each
+// time, since they change in a rotation.
+func (c *Config) ProxyAuthority(trusted []string) (*pki.Authority, error) {
+	return pki.OpenNewest(c.ProxyCA, c.ProxyCAKey, func(f string) bool { return slices.Contains(trusted, f) })
+}

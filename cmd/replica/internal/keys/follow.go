@@ -1,0 +1,172 @@
+package keys
+
+import (
+	"bytes"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+)
+
+// Interval is how often a replica looks for changed keys. In a rotation the leader also sends them.
+const Interval = 5 * time.Second
+
+// Follow keeps the keys of this replica up to date until ctx is done.
+func (k *Keyring) Follow(ctx context.Context) error {
+	follow := func() { _ = k.refresh(ctx, nil) } // It logs and reports its errors.
+	follow()
+	loop.Every(ctx, Interval, follow)
+	return nil
+}
+
+// refresh makes this replica use the keys of its Secret or files. If offered is not nil and follows the keys in the
+// Secret, it first replaces them.
+func (k *Keyring) refresh(ctx context.Context, offered *keyset.Set) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	set, err := k.current(ctx, offered)
+	if err == nil && set.Version != k.set.Load().Version {
+		err = k.use(set)
+	}
+	if err == nil {
+		err = errors.Join(k.Peers.Problem(), k.Proxies.Problem())
+	}
+	err = errors.Join(err, k.publishAuthority(ctx))
+	state := keyset.Report{Version: k.set.Load().Version}
+	if err != nil {
+		state.Problem = err.Error()
+	}
+	if before := k.state.Swap(&state); err != nil && before.Problem != state.Problem && ctx.Err() == nil {
+		k.cfg.Log.Warn("cannot follow changes of the keys, retrying", "err", err)
+	}
+	return err
+}
+
+// current returns the keys that this replica should use. See refresh.
+func (k *Keyring) current(ctx context.Context, offered *keyset.Set) (set *keyset.Set, err error) {
+	if !k.cfg.Managed {
+		if set, err = k.cfg.ofFlags(); err == nil && set.Version != k.set.Load().Version {
+			err = k.checkRing(set.Ring)
+		}
+		return set, err
+	}
+	err = k.home.ChangeSecret(ctx, SecretName, func(entries map[string][]byte) (map[string][]byte, error) {
+		if set, err = keyset.Parse(entries); err != nil {
+			return nil, fmt.Errorf("Secret %s/%s: %w: restore it from a backup", k.cfg.Namespace, SecretName, err)
+		}
+		if offered == nil || !offered.Follows(set) {
+			return nil, nil
+		}
+		set = offered
+		return set.Entries, nil
+	})
+	return set, err
+}
+
+// use switches to other keys. Open connections stay, except those of proxies whose authority was dropped.
+func (k *Keyring) use(set *keyset.Set) error {
+	if set.Entries != nil {
+		if err := k.cfg.store(set.Entries); err != nil {
+			return err
+		}
+		if err := k.cfg.issueOwn(); err != nil {
+			return err
+		}
+	}
+	traffic, err := serving.TrafficAuthority(set.Ring)
+	if err != nil {
+		return err
+	}
+	k.Key.Replace(set.Ring)
+	k.Pipeline.UseAuthority(traffic)
+	k.Pipeline.Server().Disconnect(func(ca *x509.Certificate) bool {
+		return !set.Has(keyset.Proxies,
+			pki.Fingerprint(ca))
+	})
+	k.set.Store(set)
+	k.changed.Fire()
+	k.cfg.Log.Info("the keys have changed", "rotating", set.Key, "phase", set.Phase, "serial", set.Serial)
+	return nil
+}
+
+// publishAuthority writes the CA certificate of the replicas to a ConfigMap, where users and scrapers find it. The
+// caller holds k.mu.
+func (k *Keyring) publishAuthority(ctx context.Context) error {
+	if k.home == nil {
+		return nil
+	}
+	authority, err := os.ReadFile(k.cfg.PeerCA)
+	if err != nil || bytes.Equal(authority, k.published) {
+		return err
+	}
+	if err := k.home.Publish(ctx, installation.AuthorityMap,
+		map[string]string{installation.AuthorityKey: string(authority)}); err != nil {
+		return err
+	}
+	k.published = authority
+	return nil
+}
+
+// reconnectInterval is how often proxies must reconnect while they have a certificate of the old authority. A
+// reconnection interrupts no traffic, and sends no resource again.
+const reconnectInterval = 15 * time.Second
+
+// ReconnectProxies lets proxies show their new certificates while their authority is rotated.
+func (k *Keyring) ReconnectProxies(ctx context.Context) error {
+	loop.Every(ctx, reconnectInterval, func() {
+		if set := k.set.Load(); set.Is(keyset.Proxies, keyset.Reissue) {
+			k.Pipeline.Server().Disconnect(func(ca *x509.Certificate) bool { return !isSuccessor(set, ca) })
+		}
+	})
+	return nil
+}
+
+// isSuccessor reports whether an authority is the new one of the proxies, which is not in use yet.
+func isSuccessor(set *keyset.Set, ca *x509.Certificate) bool {
+	return ca != nil && pki.Fingerprint(ca) == set.Keys[keyset.Proxies][1].Fingerprint
+}
+
+// WithFleetBundle runs f until ctx is done, and runs it again whenever the authorities that fleets trust change.
+func (k *Keyring) WithFleetBundle(ctx context.Context, f func(context.Context, []byte)) {
+	for ctx.Err() == nil {
+		changed := k.changed.Wait()
+		bundle := k.set.Load().FleetBundle()
+		turn, end := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() {
+			contain.Keep(turn, k.cfg.Log, "using the authorities of fleets", func(ctx context.Context) { f(ctx, bundle) })
+		})
+		for ctx.Err() == nil && bytes.Equal(bundle, k.set.Load().FleetBundle()) {
+			select {
+			case <-ctx.Done():
+			case <-changed:
+				changed = k.changed.Wait()
+			}
+		}
+		end()
+		running.Wait()
+	}
+}
+
+// RenewOwn reissues this replica's certificates every day, long before they expire. Connections stay open, and the next
+// handshake uses the new certificates.
+func (k *Keyring) RenewOwn(ctx context.Context) error {
+	loop.Every(ctx, 24*time.Hour, func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if err := k.cfg.issueOwn(); err != nil {
+			k.cfg.Log.Error("renewing this replica's certificates failed", "err", err)
+		}
+	})
+	return nil
+}

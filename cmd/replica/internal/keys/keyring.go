@@ -1,0 +1,105 @@
+package keys
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/seal"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Parts lists what a Keyring needs of its replica to follow changes of the keys.
+type Parts struct {
+	Store          *store.Store
+	Pipeline       *serving.Pipeline
+	Peers, Proxies *pki.Source
+}
+
+// A Keyring holds the keys that a replica uses: those in the Secret of its own cluster, or in the files that its flags
+// name.
+type Keyring struct {
+	Key *seal.Key // Key seals and opens secrets. Its content is replaced in a rotation.
+	// Parts must be set before any task runs. The store cannot be opened without Key, so Open cannot take them.
+	Parts
+
+	cfg     *Config
+	set     atomic.Pointer[keyset.Set]    // set is nil in edge replicas.
+	state   atomic.Pointer[keyset.Report] // state has only Version and Problem.
+	changed group.Signal                  // changed fires when set is replaced.
+
+	mu        sync.Mutex              // mu is held while the keys are replaced, and guards the fields below.
+	home      *installation.Namespace // home is nil outside of Kubernetes.
+	published []byte                  // published is the content of the ConfigMap installation.AuthorityMap.
+}
+
+// Open reads the keys that a replica of the group starts with.
+func Open(cfg *Config) (k *Keyring, err error) {
+	k = &Keyring{cfg: cfg}
+	if cfg.Namespace != "" {
+		if k.home, err = cfg.Home(); err != nil {
+			return nil, err
+		}
+	}
+	var set *keyset.Set
+	if cfg.Managed {
+		set, err = Read(cfg.Dir)
+	} else {
+		set, err = cfg.ofFlags()
+	}
+	if err != nil {
+		return nil, err
+	}
+	k.Key = set.Ring.Split()[0] // This is a ring of its own, because sets are immutable.
+	k.Key.Replace(set.Ring)
+	k.set.Store(set)
+	k.state.Store(&keyset.Report{Problem: "it is starting"})
+	return k, nil
+}
+
+// OpenOwn reads the seal key of an edge replica, which never changes while it runs. The only task of such a Keyring is
+// RenewOwn.
+func OpenOwn(cfg *Config) (*Keyring, error) {
+	key, err := seal.Load(cfg.SealKeyFile)
+	return &Keyring{Key: key, cfg: cfg}, err
+}
+
+// Fingerprints identifies the keys with which this replica opens secrets.
+func (k *Keyring) Fingerprints() (fingerprints []string) {
+	for _, key := range k.Key.Split() {
+		fingerprints = append(fingerprints, key.Fingerprint())
+	}
+	return fingerprints
+}
+
+// Checker returns a function that fails for a sealed record of db that this replica's key does not open.
+func (k *Keyring) Checker(db *store.Store) func(*store.Record) error {
+	return func(rec *store.Record) error {
+		if rec.Key.Kind != record.KindSecret {
+			return nil
+		}
+		var s record.Secret
+		if err := record.Unmarshal(rec.Cur.Payload, &s); err != nil || len(s.Sealed) == 0 {
+			return nil // An unreadable record is set aside, and affects no other.
+		}
+		if _, err := k.Key.Open(s.Sealed, translate.SecretContext(rec.Key)); err != nil && !k.awaitsResealing(db) {
+			return fmt.Errorf("sealed record %s: %w; give this replica the seal key of its group (--seal-key-file). "+
+				"If it has that key, its volume is older, and is replaced once the others have a leader", rec.Key, err)
+		}
+		return nil
+	}
+}
+
+// awaitsResealing reports whether db has yet to apply the entries of the log that resealed the store. A replica that
+// joined after a rotation may have stopped before them, at values whose key no longer exists.
+func (k *Keyring) awaitsResealing(db *store.Store) bool {
+	set := k.set.Load()
+	return set != nil && db.Applied() < set.Resealed
+}

@@ -1,0 +1,152 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/edge"
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
+	"github.com/fleetgate/fleetgate/translate/format"
+)
+
+// The calls that only the leader answers.
+const (
+	ListCall   call.Call[call.Empty, []api.Key]          = "list-keys"
+	RotateCall call.Call[api.RotateKeyRequest, struct{}] = "rotate-key"
+)
+
+// keysCall asks a replica for its report.
+const keysCall call.Call[keysRequest, keysAnswer] = "keys"
+
+// Group is what a Rotator needs of a *group.Group.
+type Group interface {
+	call.Caller
+	Members() []group.Member
+	Propose(context.Context, store.Command) (store.Result, error)
+}
+
+// A Rotator drives a rotation while its replica leads. It writes each step to the Secret of its own cluster, and sends
+// it to the other replicas, which write it to theirs. The Secret holds the whole state, so any leader can continue.
+type Rotator struct {
+	ring  *Keyring
+	group Group
+	feed  *edge.Feed
+
+	// A new leader begins without the fields below.
+	resealed atomic.Pointer[resealed]
+	stuck    atomic.Pointer[error] // stuck tells why the last attempt at a step failed.
+}
+
+// NewRotator returns the Rotator of a member of g. feed is nil if the replica feeds no edge replicas.
+func NewRotator(ring *Keyring, g Group, feed *edge.Feed) *Rotator {
+	return &Rotator{ring: ring, group: g, feed: feed}
+}
+
+// Handle registers the handlers for calls about keys.
+func (r *Rotator) Handle(m call.Mux) {
+	keysCall.Handle(m, r.report)
+	ListCall.Handle(m, func(ctx context.Context, _ call.Empty) ([]api.Key, error) { return r.list(ctx), nil })
+	RotateCall.HandleAction(m, func(ctx context.Context, q api.RotateKeyRequest) (struct{}, error) {
+		return struct{}{}, r.begin(ctx, q)
+	})
+}
+
+// list describes the keys, on the leader.
+func (r *Rotator) list(ctx context.Context) (out []api.Key) {
+	set := r.ring.set.Load()
+	for _, name := range keyset.Names {
+		used := set.Keys[name][0]
+		k := api.Key{Name: string(name), Fingerprint: used.Fingerprint, Created: admin.UnixTime(used.Created),
+			Expires: admin.UnixTime(used.Expires)}
+		for _, other := range set.Keys[name][1:] {
+			k.Others = append(k.Others, other.Fingerprint)
+		}
+		if set.Key == name {
+			k.Phase, k.Since = string(set.Phase), admin.UnixTime(set.Since)
+			k.WaitsFor = set.WaitsFor(r.survey(ctx, set))
+			if stuck := r.stuck.Load(); stuck != nil {
+				k.WaitsFor = append(k.WaitsFor, "the leader: "+(*stuck).Error())
+			}
+		}
+		out = append(out, k)
+	}
+	return out
+}
+
+var errRotationLevel = errors.New("replicas, edge replicas or proxies of an earlier release may still run, and " +
+	"cannot follow a rotation: run fleetgate upgrade finish first")
+
+// begin takes the first step of a rotation, on the leader.
+func (r *Rotator) begin(ctx context.Context, q api.RotateKeyRequest) error {
+	set, name := r.ring.set.Load(), keyset.Name(q.Name)
+	switch {
+	case r.ring.Store.Level() < format.Rotating:
+		return errRotationLevel
+	case set.Entries == nil:
+		return errors.New("these replicas read their keys from files, which they do not change: replace the files as " +
+			"deploy/docs/keys.md describes")
+	case set.Key == name, len(set.Keys[name]) > 0 && set.Keys[name][0].Fingerprint != q.Fingerprint:
+		return nil
+	}
+	next, err := set.Begin(name, time.Now())
+	if err != nil || group.IsDryRun(ctx) {
+		return err
+	}
+	if err := r.ring.refresh(ctx, next); err != nil {
+		return fmt.Errorf("%w; if that is forbidden, apply the manifests of this release", err)
+	}
+	if r.ring.set.Load().Key != name {
+		return errors.New("the keys have changed in the meantime: try again")
+	}
+	return nil
+}
+
+// Lead advances rotations while this replica leads.
+func (r *Rotator) Lead(ctx context.Context) {
+	r.reset()
+	for {
+		changed := r.ring.changed.Wait()
+		set := r.ring.set.Load()
+		if r.ring.Store.Level() >= format.Rotating && (set.Entries != nil || set.Key != "") {
+			r.note(r.advance(ctx, set))
+		}
+		pause := time.Second
+		if set.Key == "" { // The check only finds a step that a former leader has not sent to all.
+			pause = time.Minute
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-time.After(pause):
+		}
+	}
+}
+
+// advance sends a set to the replicas that lack it, and takes the next step if all have confirmed it.
+func (r *Rotator) advance(ctx context.Context, set *keyset.Set) error {
+	survey := r.survey(ctx, set)
+	if !set.Agreed(survey) { // A replica that has just joined may still seal with another key.
+		r.reset()
+		return nil
+	}
+	if set.Reseals() && survey.Resealed == 0 {
+		return r.resealAll(ctx, set)
+	}
+	if set.Key == "" || set.Phase == keyset.Manual || len(set.WaitsFor(survey)) > 0 {
+		return nil
+	}
+	next, err := set.Advance(survey.Resealed, time.Now())
+	if err != nil || ctx.Err() != nil {
+		return err
+	}
+	return r.ring.refresh(ctx, next)
+}
