@@ -15,6 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -62,9 +63,9 @@ func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
 // openAdmin registers the endpoints of the admin port, once the replica's state is loaded.
 func (r *replica) openAdmin(port *admin.Server) {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
-	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: r.liveness}
+	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership)}
 	r.views = admin.Views{Compose: r.view, Following: r.membership.Following, Proxies: r.xds.Proxies,
-		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.news.Wait() }}
+		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
 	waiting := DataDir(r.cfg.DataDir).actions()
 	if r.cfg.EdgeOf != "" { // it cannot write to the group's history
 		waiting = ""
@@ -117,7 +118,7 @@ func (r *replica) setFleet(ctx context.Context, f api.FleetRequest) (none admin.
 		}
 		_, err := r.group.Propose(ctx, store.Command{Fleet: &store.Fleet{Name: f.Name, Proxies: f.Proxies}})
 		if err == nil {
-			r.touchFleet(cluster, namespace, name)
+			r.statuses.TouchFleet(cluster, namespace, name)
 		}
 		return err
 	})

@@ -74,7 +74,7 @@ func (r *replica) openCopy() (records []*store.Record, err error) {
 	r.follower = &edge.Follower{Store: r.db, Cluster: cluster, Address: r.cfg.EdgeOf, Token: r.cfg.GroupToken,
 		TLS:     func() (*tls.Config, error) { return enroll.Trust(r.cfg.GroupCA, pki.ServerName) },
 		Seal:    func(c store.Change) (store.Change, error) { return recode(c, r.keys.Key.Seal) },
-		Reports: r.acks.TakeOwn, Reported: r.acks.OwnChanged(),
+		Reports: r.statuses.Acks.TakeOwn, Reported: r.statuses.Acks.OwnChanged(),
 		Traffic: func(authority []byte) error { return r.pipe.TakeAuthority(authority) },
 		Keys:    r.edgeKeys.TakeNotice, KeyReport: r.edgeKeys.Report, Offer: r.edgeOffer, Log: r.log,
 		Stamp: filepath.Join(r.cfg.DataDir, "copied")}

@@ -27,7 +27,7 @@ const edgeAccount = "fleetgate-edge"
 // edgeFeed returns the handler that sends edge replicas their copy of the store. Their proxies report through this
 // replica, so the leader treats them like all others: they count for statuses, and records that they reject are pinned.
 func (r *replica) edgeFeed(pods *enroll.Server) *edge.Feed {
-	return &edge.Feed{Store: r.db, Log: r.log, Report: r.acks.Local, Offer: r.offerEdge, Keys: r.keys.Notice,
+	return &edge.Feed{Store: r.db, Log: r.log, Report: r.statuses.Acks.Local, Offer: r.offerEdge, Keys: r.keys.Notice,
 		Admit: r.admitEdge, Refuse: r.referEdges,
 		Open: func(c store.Change) (store.Change, error) { return recode(c, r.keys.Key.Open) },
 		Authenticate: func(w http.ResponseWriter, req *http.Request, cluster string) (string, bool) {

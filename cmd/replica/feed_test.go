@@ -14,9 +14,10 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -37,7 +38,7 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 			}
 			return enroll.Pod{Namespace: token, ServiceAccount: "fleetgate-edge", UID: "u"}, nil
 		}}
-	r := &replica{log: pods.Log, acks: converge.NewAcks(pods.Log, converge.Hooks{})}
+	r := &replica{log: pods.Log, statuses: statuses.New(nil, metrics.New(), pods.Log)}
 	const accepted = http.StatusHTTPVersionNotSupported // the recorder below has no connection to feed
 	for _, c := range []struct {
 		name, cluster, token string

@@ -68,7 +68,7 @@ func (r *replica) provisionerOf(c *registry.Cluster, authority []byte) *fleet.Pr
 		All:            func() [][2]string { return r.fleetsOf(c.Name) },
 		PublishedState: func(namespace, gateway string) *fleet.State { return r.fleetState(c.Name, namespace, gateway) },
 		LastCrash: func(namespace, gateway, uid string) string {
-			return r.lastCrash(record.FleetName(c.Name, namespace, gateway), uid)
+			return r.statuses.LastCrash(record.FleetName(c.Name, namespace, gateway), uid)
 		},
 		PublishState: func(ctx context.Context, namespace, gateway string, state *fleet.State) error {
 			return r.storeFleetState(ctx, c.Name, namespace, gateway, state)
@@ -78,7 +78,7 @@ func (r *replica) provisionerOf(c *registry.Cluster, authority []byte) *fleet.Pr
 
 // touchFleets queues the fleets of changed Gateways for reconciliation, if this replica provisions.
 func (r *replica) touchFleets(keys []record.Key) {
-	if !r.leading.Load() {
+	if !r.statuses.Leading() {
 		return
 	}
 	for _, k := range keys {
@@ -214,10 +214,10 @@ func (r *replica) storeFleetState(ctx context.Context, cluster, namespace, name 
 	}
 	if before != nil && state != nil && slices.Equal(before.Proxies, state.Proxies) {
 		// only the proxies matter to the statuses of routes, not the addresses
-		r.touchStatus([]record.Key{gatewayKey(cluster, namespace, name)})
+		r.statuses.Touch([]record.Key{gatewayKey(cluster, namespace, name)})
 		return nil
 	}
-	r.touchFleet(cluster, namespace, name)
+	r.statuses.TouchFleet(cluster, namespace, name)
 	return nil
 }
 

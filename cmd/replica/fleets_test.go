@@ -74,3 +74,19 @@ func TestFleetsOfGatewaysThatWentUnseenAreLookedAt(t *testing.T) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
+
+// Before the cluster was read completely, a fleet would lose the ports of ListenerSets.
+func TestFleetsOfAHalfReadClusterAreLeftAlone(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	r := &replica{pipe: servingtest.Pipeline(t, c, nil)}
+	c.Put(replicatest.GatewayWith("8080"))
+	for _, want := range []fleet.Decision{fleet.Unknown, fleet.Run} {
+		if err := r.pipe.Await(t.Context(), c.DB.Applied()); err != nil {
+			t.Fatal(err)
+		}
+		if _, got := r.decide(replicatest.Cluster, "default", "gw"); got != want {
+			t.Errorf("decision %d, want %d", got, want)
+		}
+		c.Swept()
+	}
+}

@@ -35,7 +35,7 @@ func (r *replica) selectPods(ctx context.Context) {
 
 // touchSelections queues changed XBackends for reconciliation, if this replica leads.
 func (r *replica) touchSelections(keys []record.Key) {
-	if !r.leading.Load() {
+	if !r.statuses.Leading() {
 		return
 	}
 	for _, k := range keys {
@@ -69,7 +69,7 @@ func (r *replica) selection(cluster, namespace, name string) (*xbackend.Selectio
 // notifySelection emits an event on an XBackend when its pods cannot be found, and when they can be found again. The
 // status does not show that, since it covers only the XBackend's own content.
 func (r *replica) notifySelection(cluster string, s xbackend.Selection, problem string) {
-	to, ok := r.Source(cluster).(member.Notifier)
+	to, ok := r.registry.Source(cluster).(member.Notifier)
 	if !ok {
 		return
 	}

@@ -44,12 +44,12 @@ func (r *replica) measureReplica() metrics.Replica {
 
 // measureGroup returns what only the leader knows, for a scrape, and false if this replica does not lead.
 func (r *replica) measureGroup() (metrics.Group, bool) {
-	if !r.leading.Load() {
+	if !r.statuses.Leading() {
 		return metrics.Group{}, false
 	}
 	v := r.viewGroup(r.membership.Heartbeats(), time.Now())
 	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks()}
-	lag, rollouts := r.tracker.Lag(), r.rollouts()
+	lag, rollouts := r.statuses.Tracker.Lag(), r.rollouts()
 	for _, c := range r.registry.List() {
 		entry, _ := r.db.Cluster(c.Name)
 		g.Clusters = append(g.Clusters, metrics.Cluster{Name: c.Name, Paused: entry.Paused,

@@ -5,9 +5,9 @@ import "github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 // openRegistry opens the member clusters.
 func (r *replica) openRegistry() (err error) {
 	r.registry, err = registry.Open(r.cfg.registry(), registry.Parts{Store: r.db, Key: r.keys.Key, Proxies: r.proxies,
-		Acks: r.acks, Log: r.log, Installed: r.installed, Home: r.cfg.home, Hold: r.uninstall.MayHold,
+		Acks: r.statuses.Acks, Log: r.log, Installed: r.installed, Home: r.cfg.home, Hold: r.uninstall.MayHold,
 		Reports:  r.membership.Reports,
-		Observed: r.noteObserved, TouchStatus: r.touchStatus})
+		Observed: r.statuses.NoteObserved, TouchStatus: r.statuses.Touch})
 	return err
 }
 

@@ -16,34 +16,27 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
-
-	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
-	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/pki"
-	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/uninstall"
 	"github.com/fleetgate/fleetgate/shard"
@@ -72,10 +65,7 @@ type replica struct {
 	session    *session.Session // nil until this replica has opened its group
 	manager    *shard.Manager
 	leader     *shard.Leader
-	status     *status.Writer
-	acks       *converge.Acks
-	crashes    *crashes.Recorder
-	progress   *converge.Progress
+	statuses   *statuses.Keeper
 	versions   *converge.Versions      // nil until this replica has joined
 	peers      *pki.Source             // certificates for connections between replicas
 	proxies    *pki.Source             // certificates for serving proxies
@@ -83,7 +73,6 @@ type replica struct {
 	installed  *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
 	uninstall  uninstall.Watcher
 	metrics    *metrics.Metrics
-	tracker    *propagation.Tracker
 	departed   converge.Departed // proxies whose pods were deleted
 	follower   *edge.Follower    // keeps an edge replica's store up to date; nil in all other replicas
 	feed       *edge.Feed        // sends edge replicas their copy; nil = this replica issues no certificates
@@ -94,20 +83,15 @@ type replica struct {
 	views     admin.Views
 	survey    survey.Survey
 
-	ended   chan error  // receives the reason why the group stops this replica; see stopFor
-	leading atomic.Bool // whether this replica leads: only the leader queues changed objects and writes statuses
-	// counts status writes and deliveries of events from member clusters: each may change a view
-	observed   atomic.Uint64
-	news       group.Signal // fires when a view may have changed
-	routeViews admin.RouteViews
-	fileSpecs  fileSpecs
+	ended     chan error // receives the reason why the group stops this replica; see stopFor
+	fileSpecs fileSpecs
 }
 
 // Run runs a replica until ctx is done, then hands over leadership, drains the streams and stops.
 func Run(ctx context.Context, cfg Config) error {
 	level := admin.NewLogLevel(cfg.LogLevel)
 	r := &replica{cfg: cfg, log: cfg.loggerAt(os.Stderr, level), logLevel: level, membership: session.NewMembership(),
-		ended: make(chan error, 1), metrics: metrics.New(), crashes: crashes.New()}
+		ended: make(chan error, 1), metrics: metrics.New()}
 	if cfg.EdgeOf != "" {
 		r.membership = session.NoMembership()
 	}
@@ -277,7 +261,7 @@ func (r *replica) openStore(ctx context.Context) ([]*store.Record, error) {
 	if r.keys, err = open(r.cfg.keys(r.log)); err != nil {
 		return nil, err
 	}
-	r.makeStatus()
+	r.statuses = statuses.New(r.cfg.ControllerNames, r.metrics, r.log)
 	if r.cfg.EdgeOf != "" {
 		return r.openCopy()
 	}
@@ -326,7 +310,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		askOwner = nil
 	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,
-		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.acks.Local, Gate: !r.cfg.TestGateOff,
+		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.statuses.Acks.Local, Gate: !r.cfg.TestGateOff,
 			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, Stays: r.isOnlyReplicaOf,
 			MaxProxies:    r.cfg.Limits.Proxies,
 			SystemVersion: func(index uint64) string { return fmt.Sprintf("1.%d", index) }},
@@ -334,13 +318,13 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
 		Open: r.keys.Key.Open, AskOwner: askOwner, Heard: r.registry.Heard,
 		Issuer: r.issuer, Check: r.keys.Checker(r.db), Touch: r.touch, Selects: r.touchSelections,
-		Changed: r.survey.Observe, Stepped: r.tracker.Assembled}, records)
+		Changed: r.survey.Observe, Stepped: r.statuses.Tracker.Assembled}, records)
 	if err != nil {
 		return nil, err
 	}
 	r.pipe, r.xds = pipe, pipe.Server()
 	r.survey.Source = r.surveySource()
-	r.progress = &converge.Progress{Store: r.db, Pipeline: pipe, Acks: r.acks}
+	r.statuses.Attach(r.db, pipe, r.registry)
 	lis, err := listen("xDS port", "--xds-listen", r.cfg.XDSListen)
 	if err != nil {
 		return nil, err
@@ -365,39 +349,8 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 
 // touch queues the statuses and fleets of changed objects, if this replica leads.
 func (r *replica) touch(keys []record.Key) {
-	r.touchStatus(keys)
+	r.statuses.Touch(keys)
 	r.touchFleets(keys)
-}
-
-// touchStatus queues the statuses of objects, if this replica leads. A new leader checks all of them.
-func (r *replica) touchStatus(keys []record.Key) {
-	if r.leading.Load() {
-		r.status.Touch(keys)
-		r.routeViews.Touch(keys)
-	}
-}
-
-// reviewStatus is touchStatus for many objects that have not changed themselves. All but Gateways are checked in the
-// background.
-func (r *replica) reviewStatus(keys []record.Key) {
-	if !r.leading.Load() {
-		return
-	}
-	r.routeViews.Touch(keys)
-	var gateways []record.Key
-	for _, k := range keys {
-		if k.Kind == record.KindGateway {
-			gateways = append(gateways, k)
-		}
-	}
-	r.status.Touch(gateways)
-	r.status.Review(slices.DeleteFunc(keys, func(k record.Key) bool { return k.Kind == record.KindGateway }))
-}
-
-// noteObserved records that a status was written, or that a member cluster has sent events.
-func (r *replica) noteObserved() {
-	r.observed.Add(1)
-	r.news.Fire()
 }
 
 // join joins the group and starts everything that depends on it.
@@ -430,7 +383,7 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	run("checking for deleted pods", r.checkPods)
 	run("sending heartbeats", func(ctx context.Context) error { s.SendHeartbeats(ctx); return nil })
 	run("reporting proxies", func(ctx context.Context) error {
-		r.acks.Send(ctx, s.ID, g)
+		r.statuses.Acks.Send(ctx, s.ID, g)
 		return nil
 	})
 	run("following the registrations of member clusters", r.registry.FollowRegistrations)
@@ -452,54 +405,27 @@ func (r *replica) sessionParts() session.Parts {
 		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.keys.Key.Seal,
 			Version:   r.keys.Key.Version,
 			KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits, Limits: r.cfg.Limits.ofNamespaces()},
-		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.acks, Standing: r.standing, Proxies: r.proxies,
-		Feed: r.feed, Heard: r.news.Fire, Log: r.log}
+		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.statuses.Acks, Standing: r.standing, Proxies: r.proxies,
+		Feed: r.feed, Heard: r.statuses.News.Fire, Log: r.log}
 }
 
 // joined reports whether this replica takes part in the group.
 func (r *replica) joined() bool { return r.membership.Session() != nil }
 
-// makeStatus creates the status writer, and acks, from which it reads. Both must exist before anything that reports to
-// them runs.
-func (r *replica) makeStatus() {
-	r.status = status.NewWriter(r, r.cfg.ControllerNames, r.log)
-	r.status.Features = func(c assemble.ClassStatus) []gatewayv1.SupportedFeature {
-		return translate.WithoutKinds(translate.SupportedFeatures(c.Experimental, c.TrustBundles), c.Missing)
-	}
-	r.status.Written = func(k record.Key) {
-		r.metrics.StatusWrites.Inc()
-		r.routeViews.Touch([]record.Key{k})
-		r.noteObserved()
-	}
-	r.status.Composed, r.tracker = r.metrics.Objects.Set, r.newTracker()
-	reported := func(fleet string, rejections bool) {
-		r.status.Reported(fleet, rejections)
-		r.tracker.Reported(fleet)
-	}
-	r.acks = converge.NewAcks(r.log, converge.Hooks{Changed: r.status.Acked, Reported: reported,
-		RecheckAll: func() { r.reviewStatus(r.pipe.Objects()) }, Received: r.news.Fire, Crashed: r.crashes.Observe})
-}
-
 // lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
 func (r *replica) lead(ctx context.Context) {
 	r.log.Info("leading the group")
 	r.session.BeginTerm() // The status writer asks which sessions are live, so this comes first.
-	r.acks.Lead(r.group.Term())
-	r.routeViews.Forget()
-	r.tracker.Begin(r.pipe.LastChanges)
-	r.leading.Store(true)
+	r.statuses.BeginTerm(r.group.Term())
 	ctx = r.session.Fence(ctx)
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
 	run("assigning shards", r.leader.Run)
-	run("watching the progress of replicas", func(ctx context.Context) { r.progress.Watch(ctx, r.leader) })
+	run("watching the progress of replicas", func(ctx context.Context) { r.statuses.State.Progress.Watch(ctx, r.leader) })
 	run("maintaining pins and rollbacks", r.versions.Maintain)
-	run("writing statuses", r.onceAssembled(func(ctx context.Context) {
-		r.reviewStatus(r.pipe.Objects())
-		r.writeStatus(ctx)
-	}))
+	run("writing statuses", r.onceAssembled(func(ctx context.Context) { r.statuses.Write(ctx, r.leader) }))
 	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) { r.keys.WithFleetBundle(ctx, r.provision) }))
-	run("recording crashes of Envoy", r.recordCrashes)
+	run("recording crashes of Envoy", func(ctx context.Context) { r.statuses.RecordCrashes(ctx, r.group) })
 	run("rotating keys", r.rotator.Lead)
 	run("following certificates", r.followCertificates)
 	run("selecting the pods of XBackends", r.onceAssembled(r.selectPods))
@@ -507,27 +433,14 @@ func (r *replica) lead(ctx context.Context) {
 	run("leading member clusters", r.registry.Lead)
 	run("removing former members", r.session.RemoveNonMembers)
 	wg.Wait()
-	r.leading.Store(false)
-	r.status.Forget()
-	r.tracker.End()
-	r.metrics.Objects.Forget()
+	r.statuses.EndTerm()
 	r.log.Info("no longer leading")
-}
-
-// writeStatus waits until every live replica has reported its proxies, and then writes statuses and tracks changes.
-func (r *replica) writeStatus(ctx context.Context) {
-	if r.progress.AwaitReports(ctx, r.leader) {
-		var wg sync.WaitGroup
-		wg.Go(func() { contain.Keep(ctx, r.log, "timing changes", r.tracker.Run) })
-		r.status.Run(ctx)
-		wg.Wait()
-	}
 }
 
 // handle registers the handlers for calls of other replicas.
 func (r *replica) handle() {
 	r.session.Handle(r.group)
-	r.group.Handle(livenessCall, r.handleLiveness)
+	r.statuses.Handle(r.group)
 	r.group.Handle(edgeCall, r.handleEdge)
 	r.handleClusters()
 	r.rotator.Handle(r.group)
@@ -560,74 +473,6 @@ func (r *replica) catchUp(ctx context.Context, _ string) error {
 	return r.pipe.Await(ctx, index)
 }
 
-// The methods below implement status.StateReader.
-
-// Converged returns how many proxies of a fleet have ACKed everything up to an index.
-func (r *replica) Converged(fleet string, index uint64, part record.Key) status.Convergence {
-	return r.progress.Converged(fleet, index, part)
-}
-
-// AckedIndex returns the index that all proxies of a fleet have ACKed, and whether one rejects something.
-func (r *replica) AckedIndex(fleet string) (uint64, bool) { return r.progress.AckedIndex(fleet) }
-
-// Gateway returns the assembled state of a Gateway.
-func (r *replica) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
-	return ifComplete(r, k, r.pipe.Gateway)
-}
-
-// Route returns the assembled state of a route.
-func (r *replica) Route(k record.Key) (assemble.RouteStatus, bool) {
-	s, ok := ifComplete(r, k, r.pipe.Route)
-	return s, ok && !r.isDeleted(k, s)
-}
-
-// ifComplete returns a status from read, unless the configuration of the object's cluster is still incomplete; see
-// completeness.
-func ifComplete[T any](r *replica, k record.Key, read func(record.Key) (T, bool)) (status T, ok bool) {
-	if !r.pipe.IsComplete(k.Cluster) {
-		return status, false
-	}
-	return read(k)
-}
-
-// Addresses returns the addresses of a Gateway: from the fleet's state if the fleet is provisioned, else from the
-// cluster's configuration.
-func (r *replica) Addresses(gateway record.Key) status.FleetAddresses {
-	if state, ok := r.db.Fleet(record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)); ok &&
-		state.Provisioned {
-		return status.FleetAddresses{Addresses: state.Addresses, ClusterIPs: state.ClusterIPs, Refused: state.Refused,
-			Provisioned: true, Problem: state.Problem}
-	}
-	c := r.registry.Get(gateway.Cluster)
-	if c == nil {
-		return status.FleetAddresses{}
-	}
-	return status.FleetAddresses{Addresses: c.Addresses, Unknown: c.RunsFleets(gateway.Namespace)}
-}
-
-// Class returns the assembled state of a GatewayClass.
-func (r *replica) Class(k record.Key) (assemble.ClassStatus, bool) {
-	return ifComplete(r, k, r.pipe.Class)
-}
-
-// Policy returns the assembled state of a policy.
-func (r *replica) Policy(k record.Key) (assemble.PolicyStatus, bool) {
-	return ifComplete(r, k, r.pipe.Policy)
-}
-
-// Export returns the assembled state of a ServiceExport.
-func (r *replica) Export(k record.Key) (assemble.ExportStatus, bool) {
-	return ifComplete(r, k, r.pipe.Export)
-}
-
-// ListenerSet returns the assembled state of a ListenerSet.
-func (r *replica) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
-	return ifComplete(r, k, r.pipe.ListenerSet)
-}
-
-// Source returns a cluster's source, or nil if this replica has no such member cluster.
-func (r *replica) Source(cluster string) member.Source { return r.registry.Source(cluster) }
-
 func (r *replica) groupConfig() group.Config {
 	cfg := group.Config{
 		Dir: filepath.Join(r.cfg.DataDir, "raft"), StoreDir: filepath.Join(r.cfg.DataDir, "store"), Pod: r.cfg.Pod,
@@ -639,8 +484,8 @@ func (r *replica) groupConfig() group.Config {
 	if r.keys != nil {
 		cfg.Keys = r.keys.Fingerprints
 	}
-	if r.progress != nil {
-		cfg.Accepted = r.progress.Accepted
+	if r.pipe != nil {
+		cfg.Accepted = r.statuses.State.Progress.Accepted
 	}
 	if r.db != nil {
 		cfg.Store = r.db

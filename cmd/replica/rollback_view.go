@@ -50,18 +50,9 @@ func (r *replica) proxiesOfRoute(route api.Route) *api.Count {
 	out, counted := &api.Count{}, map[string]bool{"": true}
 	for _, p := range s.Parents {
 		if !counted[p.Fleet] {
-			c := r.Converged(p.Fleet, s.Index, k)
+			c := r.statuses.State.Converged(p.Fleet, s.Index, k)
 			counted[p.Fleet], out.Good, out.Total = true, out.Good+c.Acked, out.Total+c.Counted
 		}
 	}
 	return out
-}
-
-// isDeleted reports whether a status is that of a deleted route, which only its rollback keeps.
-func (r *replica) isDeleted(k record.Key, s assemble.RouteStatus) bool {
-	if s.Object.UID != "" {
-		return false
-	}
-	rec, err := r.db.Get(k)
-	return err != nil || rec == nil || rec.Absent
 }

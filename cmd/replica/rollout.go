@@ -59,7 +59,7 @@ func (e *envoyRollout) plan() (unfinished bool) {
 	defer e.planning.Unlock()
 	r, now := e.r, time.Now()
 	differ := replicasDiffer(r.db.Replicas(), session.Reports(r.membership.Heartbeats(), now), r.cfg.FleetImage)
-	if differ == "" && !r.progress.HasReports(r.leader) { // they may tell of crashes
+	if differ == "" && !r.statuses.State.Progress.HasReports(r.leader) { // they may tell of crashes
 		differ = "the leader waits for the replicas to report their proxies"
 	}
 	steps := fleet.PlanRollout(r.surveys(now), r.cfg.RolloutOrder, differ != "")
@@ -163,7 +163,7 @@ func howToSkip(cluster string) string {
 func (r *replica) rollouts() map[string]*api.Rollout {
 	out := map[string]*api.Rollout{}
 	for _, c := range r.registry.List() {
-		if state := c.Rollout.Load(); state != nil && r.leading.Load() {
+		if state := c.Rollout.Load(); state != nil && r.statuses.Leading() {
 			out[c.Name] = state
 		}
 	}

@@ -1,57 +1,14 @@
 package replica
 
 import (
-	"log/slog"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 	"github.com/fleetgate/fleetgate/translate"
-	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
-
-// Before the cluster was read completely, a status would claim that there are no routes, and a fleet would lose the
-// ports of ListenerSets.
-func TestNothingIsSaidOrChangedOfAHalfReadCluster(t *testing.T) {
-	c := replicatest.NewCommitted(t)
-	var touched []record.Key
-	r := &replica{db: c.DB, log: slog.New(slog.DiscardHandler),
-		pipe: servingtest.Pipeline(t, c, func(keys []record.Key) { touched = append(touched, keys...) })}
-	served := func() {
-		if err := r.pipe.Await(t.Context(), c.DB.Applied()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	c.Put(replicatest.GatewayWith("8080"))
-	served()
-	gateway, class := gatewayKey(replicatest.Cluster, "default", "gw"),
-		record.Key{Cluster: replicatest.Cluster, Kind: record.KindClass,
-			Name: "envoy"}
-	known := func() []bool {
-		_, a := r.Gateway(gateway)
-		_, b := r.Class(class)
-		_, decision := r.decide(replicatest.Cluster, "default", "gw")
-		return []bool{a, b, decision == fleet.Run}
-	}
-	if got := known(); slices.Contains(got, true) {
-		t.Errorf("before the sweep ended: Gateway, class, fleet = %v", got)
-	}
-	touched = nil
-	c.Swept()
-	served()
-	if got := known(); slices.Contains(got, false) {
-		t.Errorf("afterwards: Gateway, class, fleet = %v", got)
-	}
-	if !slices.Contains(touched, gateway) || !slices.Contains(touched, class) {
-		t.Errorf("the objects that had to wait are not reconciled; only these are: %v", touched)
-	}
-}
 
 // TestEastWestNamespace: east-west Gateways belong in the namespace that registration creates.
 func TestEastWestNamespace(t *testing.T) {

@@ -50,7 +50,7 @@ func (r *replica) unread(ctx context.Context, cluster string, ref member.Ref, se
 	if known == nil || known.Generation != seen.Newest {
 		return changed
 	}
-	switch source := r.Source(cluster).(type) {
+	switch source := r.registry.Source(cluster).(type) {
 	case *kube.Source:
 		switch now, err := source.ReadMetadata(ctx, ref); {
 		case errors.Is(err, member.ErrNotFound), err == nil && (now.UID != known.UID || now.Generation != seen.Newest):

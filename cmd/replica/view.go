@@ -49,7 +49,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	r.statusesOf(&v).addObjects(&v, q)
 	v.Select(q.Selector, r.labels)
 	if q.Name != "" { // after the objects: a fleet that lacks the deletion of one is then among these
-		v.Unconverged, v.Unheard = r.progress.Unconverged(q.Cluster)
+		v.Unconverged, v.Unheard = r.statuses.State.Progress.Unconverged(q.Cluster)
 	}
 	if q.Fresh {
 		r.findUnread(&v)
@@ -65,7 +65,7 @@ func (r *replica) revision(v api.View, reported map[string]shard.Report) string 
 	for i := range v.Replicas {
 		v.Replicas[i].LastHeard = time.Time{}
 	}
-	b, err := json.Marshal([]any{v, reported, r.pipe.ServedIndex(), r.observed.Load(), r.rollouts()})
+	b, err := json.Marshal([]any{v, reported, r.pipe.ServedIndex(), r.statuses.Observed(), r.rollouts()})
 	if err != nil {
 		r.log.Warn("cannot tell whether a view has changed", "err", err)
 		return ""
@@ -94,8 +94,8 @@ func (r statusView) addObjects(v *api.View, q api.Query) {
 
 // addRoutes adds the routes that a query selects.
 func (r statusView) addRoutes(v *api.View, q api.Query, page *admin.Page) {
-	if q == (api.Query{OmitLive: true}) && r.leading.Load() {
-		v.LiveRoutes, v.Routes = r.routeViews.Read(fmt.Sprint(r.pipe.LastRebuild(), r.detached), r.pipe.Routes,
+	if q == (api.Query{OmitLive: true}) && r.statuses.Leading() {
+		v.LiveRoutes, v.Routes = r.statuses.RouteViews.Read(fmt.Sprint(r.pipe.LastRebuild(), r.detached), r.pipe.Routes,
 			r.viewRoute)
 	} else if q.Only == api.AllObjects || q.Only == api.Routes {
 		for k := range page.Keys(func() []record.Key { return r.routeKeys(q) }) {
@@ -179,7 +179,7 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	v := api.View{APIVersion: api.Version, Kind: "View", ClusterID: r.db.ClusterID(), Index: index, StateHash: hash,
 		Replicas: []api.Replica{}, Gateways: []api.Gateway{}, ListenerSets: []api.ListenerSet{}, Routes: []api.Route{},
 		Policies: []api.Policy{}, Shards: []api.Shard{}}
-	v.Proxies = slices.DeleteFunc(withoutReplaced(r.acks.All(), r.db.Fleet), func(p xds.Report) bool {
+	v.Proxies = slices.DeleteFunc(withoutReplaced(r.statuses.Acks.All(), r.db.Fleet), func(p xds.Report) bool {
 		return !p.Connected && r.pipe.Due(p.Fleet, math.MaxUint64) == 0 // its Gateway is gone too
 	})
 	if r.joined() {
@@ -318,7 +318,7 @@ func (r *replica) labels(cluster, kind, namespace, name string) (_ map[string]st
 
 // where returns the location of an object (file:line) in a directory, "" in other clusters.
 func (r *replica) where(cluster string, o record.Object) string {
-	if src, ok := r.Source(cluster).(interface {
+	if src, ok := r.registry.Source(cluster).(interface {
 		Where(kind, namespace, name string) string
 	}); ok {
 		return src.Where(o.Kind, o.Namespace, o.Name)
@@ -346,7 +346,7 @@ func (r statusView) viewGateway(k record.Key) (api.Gateway, bool) {
 	if !ok {
 		return api.Gateway{}, false
 	}
-	c := r.Converged(record.FleetName(k.Cluster, k.Namespace, k.Name), s.Index, k)
+	c := r.statuses.State.Converged(record.FleetName(k.Cluster, k.Namespace, k.Name), s.Index, k)
 	st := r.gatewayStatus(k, s, c)
 	g := api.Gateway{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name, Class: s.Class, Addresses: []string{},
 		Programmed: "Unknown", Created: r.created(k.Cluster, "Gateway", k.Namespace, k.Name),
@@ -444,9 +444,4 @@ func refName(p gatewayv1.ParentReference, namespace string) string {
 		name += "/" + string(*p.SectionName)
 	}
 	return name
-}
-
-// touchFleet queues the statuses that depend on a Gateway, after the set of proxies that count for it has changed.
-func (r *replica) touchFleet(cluster, namespace, name string) {
-	r.reviewStatus(r.pipe.Dependents(gatewayKey(cluster, namespace, name)))
 }

@@ -20,7 +20,7 @@ func (r *replica) addLag(v *api.View) {
 			sick[m.Pod()] = m.Trouble
 		}
 	}
-	overdue := r.tracker.Overdue(overdueAfter)
+	overdue := r.statuses.Tracker.Overdue(overdueAfter)
 	for i, p := range v.Proxies {
 		switch index := overdue[p.Fleet]; {
 		case !p.Connected:

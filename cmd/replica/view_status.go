@@ -37,7 +37,7 @@ func (r *replica) statusesOf(v *api.View) statusView {
 // can do that, since only it has the ACKs of all proxies.
 func (r statusView) read(cluster string, o record.Object, into any) (compose bool) {
 	found := false
-	if src := r.Source(cluster); src != nil {
+	if src := r.registry.Source(cluster); src != nil {
 		b, _, err := src.ReadStatus(context.Background(), o.Kind, o.Namespace, o.Name)
 		if found = err == nil; found {
 			err = json.Unmarshal(b, into)
@@ -46,7 +46,7 @@ func (r statusView) read(cluster string, o record.Object, into any) (compose boo
 			r.log.Debug("cannot read a status", "object", o, "err", err)
 		}
 	}
-	return (!found || slices.Contains(r.detached, cluster)) && r.leading.Load() && r.pipe.IsComplete(cluster)
+	return (!found || slices.Contains(r.detached, cluster)) && r.statuses.Leading() && r.pipe.IsComplete(cluster)
 }
 
 func (r statusView) isOurs(c gatewayv1.GatewayController) bool {
@@ -56,14 +56,14 @@ func (r statusView) isOurs(c gatewayv1.GatewayController) bool {
 func (r statusView) gatewayStatus(k record.Key, s assemble.GatewayStatus,
 	c status.Convergence) (st gatewayv1.GatewayStatus) {
 	if r.read(k.Cluster, s.Object, &st) {
-		return status.Gateway(s, r.Addresses(k), c, metav1.Time{}, st)
+		return status.Gateway(s, r.statuses.State.Addresses(k), c, metav1.Time{}, st)
 	}
 	return st
 }
 
 func (r statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus) (st gatewayv1.ListenerSetStatus) {
 	if r.read(k.Cluster, s.Object, &st) {
-		return status.ListenerSet(s, r.Converged(s.Fleet, s.Index, s.Gateway), metav1.Time{}, st)
+		return status.ListenerSet(s, r.statuses.State.Converged(s.Fleet, s.Index, s.Gateway), metav1.Time{}, st)
 	}
 	return st
 }
@@ -72,8 +72,8 @@ func (r statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus
 // older than a change of its targets or its credentials.
 func (r statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
 	if r.read(k.Cluster, s.Object, &st) ||
-		record.HasTargets(s.Object.Kind) && r.leading.Load() && r.pipe.IsComplete(k.Cluster) {
-		return status.EnforcedPolicy(s, status.Enforcements(r.replica, s), metav1.Time{}, st, r.isOurs)
+		record.HasTargets(s.Object.Kind) && r.statuses.Leading() && r.pipe.IsComplete(k.Cluster) {
+		return status.EnforcedPolicy(s, status.Enforcements(&r.statuses.State, s), metav1.Time{}, st, r.isOurs)
 	}
 	return st
 }
@@ -84,9 +84,9 @@ func (r statusView) routeStatus(k record.Key, s assemble.RouteStatus) (st gatewa
 		return st
 	}
 	return status.Route(s, func(fleet string) status.Convergence {
-		c := r.Converged(fleet, s.Index, k)
+		c := r.statuses.State.Converged(fleet, s.Index, k)
 		if !c.Live() { // no write of the status may follow the missing ACKs
-			r.routeViews.Touch([]record.Key{k})
+			r.statuses.RouteViews.Touch([]record.Key{k})
 		}
 		return c
 	}, metav1.Time{}, st, r.isOurs)

@@ -1,0 +1,34 @@
+package statuses
+
+import (
+	"context"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// RecordCrashes writes the crashes of Envoys to the history and to events, until ctx is done.
+func (k *Keeper) RecordCrashes(ctx context.Context, g *group.Group) {
+	k.crashes.Run(ctx, crashes.Config{Store: k.State.Store, Propose: g.Propose, Dependents: k.State.Pipeline.Dependents,
+		Notify: k.warnGateway, Log: k.log})
+}
+
+// warnGateway emits a warning event on a Gateway.
+func (k *Keeper) warnGateway(key record.Key, reason, text string) {
+	to, can := k.State.Source(key.Cluster).(member.Notifier)
+	if g, ok := k.State.Pipeline.Gateway(key); ok && can {
+		to.Notify(member.Notice{Kind: "Gateway", Namespace: key.Namespace, Name: key.Name, UID: g.Object.UID,
+			Warning: true, Reason: reason, Text: text})
+	}
+}
+
+// LastCrash says how the Envoy of a pod has last ended, or returns "" if it has never crashed.
+func (k *Keeper) LastCrash(fleet, pod string) string {
+	if c := k.Acks.Crashes(fleet, pod); c != nil {
+		return api.DescribeCrash(c.Newest())
+	}
+	return ""
+}

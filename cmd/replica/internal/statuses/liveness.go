@@ -1,0 +1,57 @@
+package statuses
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
+)
+
+// livenessCall asks the leader when changes were live.
+const livenessCall call.Call[[]propagation.Change, []api.Liveness] = "liveness"
+
+// livenessTimeout limits that call, since the history must be readable without a leader.
+const livenessTimeout = 2 * time.Second
+
+// Handle registers the handler for the call that Liveness sends.
+func (k *Keeper) Handle(m call.Mux) { livenessCall.Handle(m, k.liveness) }
+
+// Liveness returns a function that asks the leader when each of some changes was live.
+func Liveness(m *session.Membership) func(context.Context, []propagation.Change) []api.Liveness {
+	return func(ctx context.Context, changes []propagation.Change) []api.Liveness {
+		out, err := askLiveness(ctx, m, changes)
+		if err != nil || len(out) != len(changes) {
+			return slices.Repeat([]api.Liveness{propagation.Unknown(fmt.Sprint("the leader did not tell: ", err))},
+				len(changes))
+		}
+		return out
+	}
+}
+
+func askLiveness(ctx context.Context, m *session.Membership, changes []propagation.Change) ([]api.Liveness, error) {
+	if m.LeaderID() == "" {
+		return nil, group.ErrNoLeader
+	}
+	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
+	defer cancel()
+	return livenessCall.AskLeader(ctx, m.Group(), changes)
+}
+
+func (k *Keeper) liveness(ctx context.Context, changes []propagation.Change) ([]api.Liveness, error) {
+	var newest uint64
+	for _, c := range changes {
+		newest = max(newest, c.Index)
+	}
+	ctx, cancel := context.WithTimeout(ctx, livenessTimeout)
+	defer cancel()
+	if err := k.State.Pipeline.Await(ctx, newest); err != nil { // The caller may be ahead of this replica.
+		return nil, err
+	}
+	return k.Tracker.Liveness(changes), nil
+}

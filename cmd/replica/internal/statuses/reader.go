@@ -1,0 +1,94 @@
+package statuses
+
+import (
+	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Reader implements status.StateReader for the state that a replica serves.
+type Reader struct {
+	Store    *store.Store
+	Pipeline *serving.Pipeline
+	Registry *registry.Registry
+	Progress *converge.Progress
+}
+
+// Converged returns how many proxies of a fleet have ACKed everything up to an index.
+func (r *Reader) Converged(fleet string, index uint64, part record.Key) status.Convergence {
+	return r.Progress.Converged(fleet, index, part)
+}
+
+// AckedIndex returns the index that all proxies of a fleet have ACKed, and whether one rejects something.
+func (r *Reader) AckedIndex(fleet string) (uint64, bool) { return r.Progress.AckedIndex(fleet) }
+
+// Gateway returns the assembled state of a Gateway.
+func (r *Reader) Gateway(k record.Key) (assemble.GatewayStatus, bool) {
+	return ifComplete(r, k, r.Pipeline.Gateway)
+}
+
+// Route returns the assembled state of a route.
+func (r *Reader) Route(k record.Key) (assemble.RouteStatus, bool) {
+	s, ok := ifComplete(r, k, r.Pipeline.Route)
+	return s, ok && !r.isDeleted(k, s)
+}
+
+// ifComplete returns a status from read, unless the configuration of the object's cluster is still incomplete.
+func ifComplete[T any](r *Reader, k record.Key, read func(record.Key) (T, bool)) (status T, ok bool) {
+	if !r.Pipeline.IsComplete(k.Cluster) {
+		return status, false
+	}
+	return read(k)
+}
+
+// Addresses returns the addresses of a Gateway: from the fleet's state if the fleet is provisioned, else from the
+// cluster's configuration.
+func (r *Reader) Addresses(gateway record.Key) status.FleetAddresses {
+	if state, ok := r.Store.Fleet(record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)); ok &&
+		state.Provisioned {
+		return status.FleetAddresses{Addresses: state.Addresses, ClusterIPs: state.ClusterIPs, Refused: state.Refused,
+			Provisioned: true, Problem: state.Problem}
+	}
+	c := r.Registry.Get(gateway.Cluster)
+	if c == nil {
+		return status.FleetAddresses{}
+	}
+	return status.FleetAddresses{Addresses: c.Addresses, Unknown: c.RunsFleets(gateway.Namespace)}
+}
+
+// Class returns the assembled state of a GatewayClass.
+func (r *Reader) Class(k record.Key) (assemble.ClassStatus, bool) {
+	return ifComplete(r, k, r.Pipeline.Class)
+}
+
+// Policy returns the assembled state of a policy.
+func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
+	return ifComplete(r, k, r.Pipeline.Policy)
+}
+
+// Export returns the assembled state of a ServiceExport.
+func (r *Reader) Export(k record.Key) (assemble.ExportStatus, bool) {
+	return ifComplete(r, k, r.Pipeline.Export)
+}
+
+// ListenerSet returns the assembled state of a ListenerSet.
+func (r *Reader) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
+	return ifComplete(r, k, r.Pipeline.ListenerSet)
+}
+
+// Source returns a cluster's source, or nil if this replica has no such member cluster.
+func (r *Reader) Source(cluster string) member.Source { return r.Registry.Source(cluster) }
+
+// isDeleted reports whether a status is that of a deleted route, which only its rollback keeps.
+func (r *Reader) isDeleted(k record.Key, s assemble.RouteStatus) bool {
+	if s.Object.UID != "" {
+		return false
+	}
+	rec, err := r.Store.Get(k)
+	return err != nil || rec == nil || rec.Absent
+}
