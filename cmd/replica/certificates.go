@@ -1,9 +1,7 @@
 package replica
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -14,7 +12,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
-	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/handshake"
 )
 
@@ -54,7 +51,7 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	issuer := &enroll.Server{Authority: authority, Review: r.review, Gateway: r.gatewayOfAccount,
+	issuer := &enroll.Server{Authority: authority, Review: r.pods.Review, Gateway: r.pods.GatewayOfAccount,
 		Gone: r.departed.Has, Now: time.Now, Log: r.log}
 	pages := http.NewServeMux()
 	pages.Handle("/", issuer)
@@ -77,37 +74,4 @@ func certificateServer(h http.Handler) *http.Server {
 	server.SetKeepAlivesEnabled(false) // a pod sends one request
 	limitConnections(server)
 	return server
-}
-
-// review asks the API server of a member cluster which pod a token belongs to, and finds the Gateway of that pod.
-func (r *replica) review(ctx context.Context, cluster, token string) (enroll.Pod, error) {
-	c := r.registry.Get(cluster)
-	if c == nil { // it may be registered again soon, if the group was bootstrapped again
-		return enroll.Pod{}, fmt.Errorf("this replica has no member cluster %q", cluster)
-	}
-	if c.Infrastructure == nil {
-		return enroll.Pod{}, fmt.Errorf("%w: Fleetgate runs no fleets in member cluster %q", enroll.ErrDenied, cluster)
-	}
-	pod, err := c.Infrastructure.Review(ctx, token)
-	if err == nil {
-		pod.Gateway, err = c.Infrastructure.GatewayOf(ctx, pod)
-	}
-	if err != nil && !errors.Is(err, enroll.ErrDenied) {
-		err = fmt.Errorf("member cluster %s: %w", cluster, err)
-	}
-	return pod, err
-}
-
-// gatewayOfAccount returns the Gateway whose fleet runs under a service account.
-func (r *replica) gatewayOfAccount(cluster, namespace, account string) (string, bool) {
-	for _, g := range r.gatewaysOf(cluster) {
-		if g[0] != namespace {
-			continue
-		}
-		if i, ok := r.pipe.Infrastructure(gatewayKey(cluster, namespace, g[1])); ok &&
-			fleet.Name(g[1], i.Class) == account {
-			return g[1], true
-		}
-	}
-	return "", false
 }

@@ -229,6 +229,11 @@ func setPeers(c *Config, v []string) error {
 	return errors.Join(errs...)
 }
 
+func setPullSecrets(c *Config, names []string) error {
+	c.ProxyPullSecrets = names
+	return fleet.CheckPullSecrets(names)
+}
+
 func setIP(c *Config, v []string) error {
 	c.ListenAddress = v[0]
 	if net.ParseIP(v[0]) == nil {

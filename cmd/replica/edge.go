@@ -123,7 +123,7 @@ func (r *replica) followGroup(run func(string, func(context.Context) error)) err
 		run("following the authorities of the group", r.edgeKeys.Follow)
 		run("publishing the authority of the admin port", r.publishEdgeAuthority)
 	}
-	run("checking for deleted pods", r.checkPods)
+	run("checking for deleted pods", r.pods.Run)
 	r.log.Info("edge replica is up", "cluster", c.Name, "xds", r.cfg.XDSListen, "group", r.cfg.EdgeOf)
 	return nil
 }

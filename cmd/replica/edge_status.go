@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 )
@@ -19,7 +20,7 @@ func (r *replica) asEdge(v *api.View) {
 	}
 	v.Edge = &api.EdgeReplica{Cluster: r.follower.Cluster, Group: r.follower.Address, Ready: r.hasCopy(),
 		Connected: r.follower.Connected(), Current: r.follower.Current().UTC().Truncate(time.Second),
-		Gateways: len(r.gatewaysOf(r.follower.Cluster)), Routes: len(r.pipe.Routes())}
+		Gateways: len(fleets.GatewaysOf(r.pipe, r.follower.Cluster)), Routes: len(r.pipe.Routes())}
 	if err := r.follower.Trouble(); err != nil && !v.Edge.Connected {
 		v.Edge.Trouble = err.Error()
 	}

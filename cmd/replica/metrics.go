@@ -49,7 +49,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 	}
 	v := r.viewGroup(r.membership.Heartbeats(), time.Now())
 	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks()}
-	lag, rollouts := r.statuses.Tracker.Lag(), r.rollouts()
+	lag, rollouts := r.statuses.Tracker.Lag(), r.queues.Rollouts()
 	for _, c := range r.registry.List() {
 		entry, _ := r.db.Cluster(c.Name)
 		g.Clusters = append(g.Clusters, metrics.Cluster{Name: c.Name, Paused: entry.Paused,

@@ -30,6 +30,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
@@ -73,6 +74,9 @@ type replica struct {
 	installed  *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
 	uninstall  uninstall.Watcher
 	metrics    *metrics.Metrics
+	queues     fleets.Queues
+	pods       *fleets.Pods
+	fleets     *fleets.Manager
 	departed   converge.Departed // proxies whose pods were deleted
 	follower   *edge.Follower    // keeps an edge replica's store up to date; nil in all other replicas
 	feed       *edge.Feed        // sends edge replicas their copy; nil = this replica issues no certificates
@@ -136,6 +140,11 @@ func Run(ctx context.Context, cfg Config) error {
 		return err
 	}
 	r.keys.Parts = keys.Parts{Store: r.db, Pipeline: r.pipe, Peers: r.peers, Proxies: r.proxies}
+	r.pods = &fleets.Pods{Pipeline: r.pipe, Registry: r.registry, Departed: &r.departed,
+		InPods: fleets.Provisioned(r.db), Log: r.log}
+	if r.cfg.EdgeOf != "" {
+		r.pods.InPods = func(string) bool { return true }
+	}
 	servesProxies.Store(true)
 	setGCPercent()
 	stopCertificates, err := r.serveCertificates()
@@ -309,6 +318,11 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	if r.cfg.EdgeOf != "" {
 		askOwner = nil
 	}
+	r.queues = fleets.Queues{Registry: r.registry, Leading: r.statuses.Leading}
+	touch := func(changed []record.Key) {
+		r.statuses.Touch(changed)
+		r.queues.TouchGateways(changed)
+	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,
 		XDS: xds.Config{Replica: r.cfg.Pod, Logger: r.log, Report: r.statuses.Acks.Local, Gate: !r.cfg.TestGateOff,
 			WaitCaughtUp: r.catchUp, Refuse: r.departed.Refuse, Stays: r.isOnlyReplicaOf,
@@ -317,7 +331,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		Assembly: assemble.Config{ControllerNames: r.cfg.ControllerNames, ListenAddress: r.cfg.ListenAddress,
 			AccessLog: r.cfg.AccessLog, MaxCertificates: r.cfg.Limits.Certificates},
 		Open: r.keys.Key.Open, AskOwner: askOwner, Heard: r.registry.Heard,
-		Issuer: r.issuer, Check: r.keys.Checker(r.db), Touch: r.touch, Selects: r.touchSelections,
+		Issuer: r.issuer, Check: r.keys.Checker(r.db), Touch: touch, Selects: r.queues.TouchSelections,
 		Changed: r.survey.Observe, Stepped: r.statuses.Tracker.Assembled}, records)
 	if err != nil {
 		return nil, err
@@ -347,12 +361,6 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	}, nil
 }
 
-// touch queues the statuses and fleets of changed objects, if this replica leads.
-func (r *replica) touch(keys []record.Key) {
-	r.statuses.Touch(keys)
-	r.touchFleets(keys)
-}
-
 // join joins the group and starts everything that depends on it.
 func (r *replica) join(ctx context.Context, run func(string, func(context.Context) error)) error {
 	config := r.groupConfig()
@@ -374,13 +382,17 @@ func (r *replica) join(ctx context.Context, run func(string, func(context.Contex
 	s := session.New(g, r.sessionParts())
 	r.session, r.group, r.manager, r.leader, r.versions = s, g, s.Manager, s.Leader, s.Versions
 	r.rotator = keys.NewRotator(r.keys, g, r.feed)
+	r.fleets = &fleets.Manager{Image: r.cfg.FleetImage, PullSecrets: r.cfg.ProxyPullSecrets,
+		RolloutOrder: r.cfg.RolloutOrder, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
+		Registry: r.registry, Objects: s.Manager, Statuses: r.statuses, Propose: g.Propose, Log: r.log,
+		Reports: r.membership.Reports, HasReports: func() bool { return r.statuses.State.Progress.HasReports(s.Leader) }}
 	r.registry.Join(g, r.manager, r.pipe)
 	r.handle()
 	run("recording the actions of operators", r.journal.Run)
 	run("following the shard table", func(ctx context.Context) error { r.manager.Run(ctx); return nil })
 	run("broadcasting endpoints", s.Broadcaster.Run)
 	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
-	run("checking for deleted pods", r.checkPods)
+	run("checking for deleted pods", r.pods.Run)
 	run("sending heartbeats", func(ctx context.Context) error { s.SendHeartbeats(ctx); return nil })
 	run("reporting proxies", func(ctx context.Context) error {
 		r.statuses.Acks.Send(ctx, s.ID, g)
@@ -424,11 +436,14 @@ func (r *replica) lead(ctx context.Context) {
 	run("watching the progress of replicas", func(ctx context.Context) { r.statuses.State.Progress.Watch(ctx, r.leader) })
 	run("maintaining pins and rollbacks", r.versions.Maintain)
 	run("writing statuses", r.onceAssembled(func(ctx context.Context) { r.statuses.Write(ctx, r.leader) }))
-	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) { r.keys.WithFleetBundle(ctx, r.provision) }))
+	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) {
+		r.keys.WithFleetBundle(ctx,
+			r.fleets.Provision)
+	}))
 	run("recording crashes of Envoy", func(ctx context.Context) { r.statuses.RecordCrashes(ctx, r.group) })
 	run("rotating keys", r.rotator.Lead)
 	run("following certificates", r.followCertificates)
-	run("selecting the pods of XBackends", r.onceAssembled(r.selectPods))
+	run("selecting the pods of XBackends", r.onceAssembled(r.fleets.SelectPods))
 	run("holding the installation", r.uninstall.Lead)
 	run("leading member clusters", r.registry.Lead)
 	run("removing former members", r.session.RemoveNonMembers)

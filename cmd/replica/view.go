@@ -40,7 +40,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	if !q.OmitLive {
 		r.viewNamespaces(v.Clusters)
 	}
-	rollouts := r.rollouts()
+	rollouts := r.queues.Rollouts()
 	for i := range v.Clusters {
 		v.Clusters[i].Rollout = rollouts[v.Clusters[i].Name]
 		v.Clusters[i].Incomplete = !r.pipe.IsComplete(v.Clusters[i].Name)
@@ -65,7 +65,7 @@ func (r *replica) revision(v api.View, reported map[string]shard.Report) string 
 	for i := range v.Replicas {
 		v.Replicas[i].LastHeard = time.Time{}
 	}
-	b, err := json.Marshal([]any{v, reported, r.pipe.ServedIndex(), r.statuses.Observed(), r.rollouts()})
+	b, err := json.Marshal([]any{v, reported, r.pipe.ServedIndex(), r.statuses.Observed(), r.queues.Rollouts()})
 	if err != nil {
 		r.log.Warn("cannot tell whether a view has changed", "err", err)
 		return ""

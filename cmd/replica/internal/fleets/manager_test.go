@@ -1,4 +1,4 @@
-package replica
+package fleets
 
 import (
 	"path/filepath"
@@ -38,11 +38,12 @@ func TestDecideWithoutARecord(t *testing.T) {
 		{"another controller's", []event.Event{class("theirs"), gateway}, true, fleet.Remove},
 		{"gone", []event.Event{class("ours")}, true, fleet.Forget},
 	} {
-		r := &replica{manager: shard.NewManager(shard.Config{}),
-			pipe: servingtest.Pipeline(t, replicatest.NewCommitted(t), nil),
-			cfg:  Config{ControllerNames: []string{"ours"}}}
-		r.manager.Observe("home", c.seen, c.synced)
-		if g, got := r.decide("home", "n", "g"); got != c.want || got == fleet.Remove && g.Class != "c" {
+		objects := shard.NewManager(shard.Config{})
+		m := &Manager{Objects: objects,
+			Pipeline:        servingtest.Pipeline(t, replicatest.NewCommitted(t), nil),
+			ControllerNames: []string{"ours"}}
+		objects.Observe("home", c.seen, c.synced)
+		if g, got := m.decide("home", "n", "g"); got != c.want || got == fleet.Remove && g.Class != "c" {
 			t.Errorf("%s: decision %d of class %q, want %d", c.name, got, g.Class, c.want)
 		}
 	}
@@ -69,8 +70,8 @@ func TestFleetsOfGatewaysThatWentUnseenAreLookedAt(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := &replica{db: db, pipe: servingtest.Pipeline(t, replicatest.NewCommitted(t), nil)}
-	if got, want := r.fleetsOf("home"), [][2]string{{"n", "gone"}}; !slices.Equal(got, want) {
+	m := &Manager{Store: db, Pipeline: servingtest.Pipeline(t, replicatest.NewCommitted(t), nil)}
+	if got, want := m.fleetsOf("home"), [][2]string{{"n", "gone"}}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }
@@ -78,13 +79,13 @@ func TestFleetsOfGatewaysThatWentUnseenAreLookedAt(t *testing.T) {
 // Before the cluster was read completely, a fleet would lose the ports of ListenerSets.
 func TestFleetsOfAHalfReadClusterAreLeftAlone(t *testing.T) {
 	c := replicatest.NewCommitted(t)
-	r := &replica{pipe: servingtest.Pipeline(t, c, nil)}
+	m := &Manager{Pipeline: servingtest.Pipeline(t, c, nil)}
 	c.Put(replicatest.GatewayWith("8080"))
 	for _, want := range []fleet.Decision{fleet.Unknown, fleet.Run} {
-		if err := r.pipe.Await(t.Context(), c.DB.Applied()); err != nil {
+		if err := m.Pipeline.Await(t.Context(), c.DB.Applied()); err != nil {
 			t.Fatal(err)
 		}
-		if _, got := r.decide(replicatest.Cluster, "default", "gw"); got != want {
+		if _, got := m.decide(replicatest.Cluster, "default", "gw"); got != want {
 			t.Errorf("decision %d, want %d", got, want)
 		}
 		c.Swept()

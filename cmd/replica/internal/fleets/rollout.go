@@ -1,4 +1,4 @@
-package replica
+package fleets
 
 import (
 	"context"
@@ -12,14 +12,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/shard"
 )
 
 // envoyRollout gives the fleets of all member clusters their turns, while this replica leads. It implements
 // fleet.Rollout.
 type envoyRollout struct {
-	r        *replica
+	manager  *Manager
 	wake     chan struct{}
 	planning sync.Mutex
 }
@@ -57,21 +56,21 @@ func (e *envoyRollout) run(ctx context.Context) {
 func (e *envoyRollout) plan() (unfinished bool) {
 	e.planning.Lock()
 	defer e.planning.Unlock()
-	r, now := e.r, time.Now()
-	differ := replicasDiffer(r.db.Replicas(), session.Reports(r.membership.Heartbeats(), now), r.cfg.FleetImage)
-	if differ == "" && !r.statuses.State.Progress.HasReports(r.leader) { // they may tell of crashes
+	m, now := e.manager, time.Now()
+	differ := replicasDiffer(m.Store.Replicas(), m.Reports(), m.Image)
+	if differ == "" && !m.HasReports() { // The reports may show crashes.
 		differ = "the leader waits for the replicas to report their proxies"
 	}
-	steps := fleet.PlanRollout(r.surveys(now), r.cfg.RolloutOrder, differ != "")
-	for _, c := range r.registry.List() {
+	steps := fleet.PlanRollout(m.surveys(now), m.RolloutOrder, differ != "")
+	for _, c := range m.Registry.List() {
 		step := steps[c.Name]
 		if p := c.Provisioner.Load(); p != nil {
 			p.Grant(step.Turn)
 		}
-		state := r.describeStep(c.Name, step, differ)
+		state := m.describeStep(c.Name, step, differ)
 		if old := c.Rollout.Swap(state); state != nil && state.State != api.RolloutQueued &&
 			(old == nil || *old != *state) {
-			r.log.Info("rollout of Envoys", "cluster", c.Name, "state", state.State, "detail", state.Message)
+			m.Log.Info("rollout of Envoys", "cluster", c.Name, "state", state.State, "detail", state.Message)
 		}
 		unfinished = unfinished || state != nil
 	}
@@ -79,9 +78,9 @@ func (e *envoyRollout) plan() (unfinished bool) {
 }
 
 // surveys returns the state of the rollout in each cluster where Fleetgate runs Envoys.
-func (r *replica) surveys(now time.Time) (out []fleet.Survey) {
+func (m *Manager) surveys(now time.Time) (out []fleet.Survey) {
 	open := map[string]bool{}
-	for _, c := range r.registry.List() {
+	for _, c := range m.Registry.List() {
 		if open[c.Name] = true; c.Infrastructure == nil {
 			continue
 		}
@@ -89,12 +88,12 @@ func (r *replica) surveys(now time.Time) (out []fleet.Survey) {
 		if p := c.Provisioner.Load(); p != nil {
 			s = p.Survey(now)
 		}
-		entry, _ := r.db.Cluster(c.Name)
+		entry, _ := m.Store.Cluster(c.Name)
 		s.Cluster, s.Paused = c.Name, entry.Paused
-		s.Unknown = s.Unknown || !r.registry.IsFollowing(c.Name) || !r.pipe.IsComplete(c.Name)
+		s.Unknown = s.Unknown || !m.Registry.IsFollowing(c.Name) || !m.Pipeline.IsComplete(c.Name)
 		out = append(out, s)
 	}
-	for _, entry := range r.db.Clusters() { // those that are being opened, or opened again
+	for _, entry := range m.Store.Clusters() { // Add the clusters that are being opened, or opened again.
 		if !open[entry.Name] && entry.Registered() && !entry.Removing && !entry.Scope.ReadOnly {
 			out = append(out, fleet.Survey{Cluster: entry.Name, Paused: entry.Paused, Unknown: true})
 		}
@@ -123,8 +122,8 @@ func replicasDiffer(all []store.Replica, reported map[string]shard.Report, image
 }
 
 // describeStep describes the rollout in a cluster for users. It returns nil if there is none.
-func (r *replica) describeStep(cluster string, s fleet.Step, replicasDiffer string) *api.Rollout {
-	out := &api.Rollout{State: string(s.Phase), Image: r.cfg.FleetImage, Fleets: s.Pending}
+func (m *Manager) describeStep(cluster string, s fleet.Step, replicasDiffer string) *api.Rollout {
+	out := &api.Rollout{State: string(s.Phase), Image: m.Image, Fleets: s.Pending}
 	if s.Phase == fleet.Rolling || s.Phase == fleet.Stopped {
 		out.Gateway = strings.Join(s.Fleet.Gateway[:], "/")
 	}
@@ -157,15 +156,4 @@ func (r *replica) describeStep(cluster string, s fleet.Step, replicasDiffer stri
 // howToSkip returns the end of a remedy for a cluster that holds up a rollout.
 func howToSkip(cluster string) string {
 	return ", or skip the cluster with fleetgate cluster pause " + cluster
-}
-
-// rollouts returns the unfinished rollouts that this replica leads, by cluster.
-func (r *replica) rollouts() map[string]*api.Rollout {
-	out := map[string]*api.Rollout{}
-	for _, c := range r.registry.List() {
-		if state := c.Rollout.Load(); state != nil && r.statuses.Leading() {
-			out[c.Name] = state
-		}
-	}
-	return out
 }

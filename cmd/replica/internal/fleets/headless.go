@@ -1,4 +1,4 @@
-package replica
+package fleets
 
 import (
 	"context"
@@ -10,20 +10,20 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// selectPods finds the pods that XBackends select, in all clusters that have an API server, while this replica leads.
+// SelectPods finds the pods that XBackends select, in all clusters that have an API server, while this replica leads.
 // For a directory there are no pods to find: its author writes the EndpointSlices.
-func (r *replica) selectPods(ctx context.Context) {
-	r.registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
+func (m *Manager) SelectPods(ctx context.Context) {
+	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
 			return
 		}
 		k := xbackend.NewController(xbackend.Config{
-			Cluster: c.Infrastructure, Log: r.log.With("cluster", c.Name),
+			Cluster: c.Infrastructure, Log: m.Log.With("cluster", c.Name),
 			Wanted: func(namespace, xbackend string) (*xbackend.Selection, bool) {
-				return r.selection(c.Name, namespace, xbackend)
+				return m.selection(c.Name, namespace, xbackend)
 			},
-			All:  func() [][2]string { return r.selectionsOf(c.Name) },
-			Tell: func(s xbackend.Selection, problem string) { r.notifySelection(c.Name, s, problem) },
+			All:  func() [][2]string { return m.selectionsOf(c.Name) },
+			Tell: func(s xbackend.Selection, problem string) { m.notifySelection(c.Name, s, problem) },
 		})
 		c.Backends.Store(k)
 		defer c.Backends.Store(nil)
@@ -33,22 +33,9 @@ func (r *replica) selectPods(ctx context.Context) {
 	})
 }
 
-// touchSelections queues changed XBackends for reconciliation, if this replica leads.
-func (r *replica) touchSelections(keys []record.Key) {
-	if !r.statuses.Leading() {
-		return
-	}
-	for _, k := range keys {
-		if c := r.registry.Get(k.Cluster); c != nil && c.Backends.Load() != nil {
-			_, namespace, name := translate.ObjectOf(k)
-			c.Backends.Load().Add(namespace, name)
-		}
-	}
-}
-
-func (r *replica) selectionsOf(cluster string) [][2]string {
+func (m *Manager) selectionsOf(cluster string) [][2]string {
 	var out [][2]string
-	for _, k := range r.pipe.Selections() {
+	for _, k := range m.Pipeline.Selections() {
 		if _, namespace, name := translate.ObjectOf(k); k.Cluster == cluster {
 			out = append(out, [2]string{namespace, name})
 		}
@@ -56,8 +43,8 @@ func (r *replica) selectionsOf(cluster string) [][2]string {
 	return out
 }
 
-func (r *replica) selection(cluster, namespace, name string) (*xbackend.Selection, bool) {
-	s, known := r.pipe.Selection(record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindPolicy,
+func (m *Manager) selection(cluster, namespace, name string) (*xbackend.Selection, bool) {
+	s, known := m.Pipeline.Selection(record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindPolicy,
 		Name: record.Join(xbackend.OwnerKind, name)})
 	if s == nil {
 		return nil, known
@@ -68,8 +55,8 @@ func (r *replica) selection(cluster, namespace, name string) (*xbackend.Selectio
 
 // notifySelection emits an event on an XBackend when its pods cannot be found, and when they can be found again. The
 // status does not show that, since it covers only the XBackend's own content.
-func (r *replica) notifySelection(cluster string, s xbackend.Selection, problem string) {
-	to, ok := r.registry.Source(cluster).(member.Notifier)
+func (m *Manager) notifySelection(cluster string, s xbackend.Selection, problem string) {
+	to, ok := m.Registry.Source(cluster).(member.Notifier)
 	if !ok {
 		return
 	}

@@ -1,0 +1,240 @@
+// Package fleets runs the Envoys of Gateways in member clusters. The leader's Manager provisions them, and rolls out
+// new images. On every replica, Pods authenticates their pods, and disconnects those that were deleted.
+package fleets
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cluster/fleet"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Objects is what a Manager needs of a *shard.Manager: the objects of member clusters that this replica has read.
+type Objects interface {
+	Synced(cluster string) bool
+	Object(cluster, kind, namespace, name string) *event.Compact
+}
+
+// Statuses is what a Manager needs of a *statuses.Keeper.
+type Statuses interface {
+	Touch([]record.Key)
+	TouchFleet(cluster, namespace, name string)
+	LastCrash(fleet, pod string) string
+}
+
+// A Manager holds the leader's tasks that write to member clusters for Envoys and their backends.
+type Manager struct {
+	Image           string // Image is the image of provisioned Envoys.
+	PullSecrets     []string
+	RolloutOrder    []string
+	ControllerNames []string
+
+	Store    *store.Store
+	Pipeline *serving.Pipeline
+	Registry *registry.Registry
+	Objects  Objects
+	Statuses Statuses
+	Propose  func(context.Context, store.Command) (store.Result, error)
+	// Reports returns the reports of the live replicas, by ID.
+	Reports func() map[string]shard.Report
+	// HasReports reports whether all live replicas have told the leader about their proxies.
+	HasReports func() bool
+	Log        *slog.Logger
+}
+
+// Provision reconciles the fleets of all member clusters that have an API server, while this replica leads.
+func (m *Manager) Provision(ctx context.Context, authority []byte) {
+	rollout := &envoyRollout{manager: m, wake: make(chan struct{}, 1)}
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { contain.Keep(ctx, m.Log, "rolling out Envoys", rollout.run) })
+	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
+		if c.Infrastructure == nil {
+			m.forgetFleets(ctx, c.Name)
+			return
+		}
+		p := m.provisionerOf(c, authority)
+		p.Rollout = rollout
+		c.Provisioner.Store(p)
+		defer c.Provisioner.Store(nil)
+		if err := p.Run(ctx); err != nil && ctx.Err() == nil {
+			p.Log.Error("fleets are not provisioned", "err", err)
+		}
+	})
+}
+
+// forgetFleets removes the states of fleets in a cluster where Fleetgate no longer runs Envoys.
+func (m *Manager) forgetFleets(ctx context.Context, cluster string) {
+	for _, f := range m.Store.Fleets() {
+		of, namespace, name := record.SplitName(f.Name)
+		if of != cluster || !f.Provisioned {
+			continue
+		}
+		if err := m.storeFleetState(ctx, cluster, namespace, name, nil); err != nil && ctx.Err() == nil {
+			m.Log.Warn("cannot remove the state of a fleet that Fleetgate no longer runs", "fleet", f.Name, "err", err)
+		}
+	}
+}
+
+func (m *Manager) provisionerOf(c *registry.Cluster, authority []byte) *fleet.Provisioner {
+	return fleet.NewProvisioner(fleet.Config{
+		Cluster: c.Infrastructure, Log: m.Log.With("cluster", c.Name),
+		Install: fleet.Install{Image: m.Image, XDS: c.XDS, Certificates: c.Certificates,
+			ServerName: pki.ServerName, Authority: c.Trusted(authority), PullSecrets: m.PullSecrets},
+		Decide: func(namespace, gateway string) (fleet.Gateway, fleet.Decision) {
+			if !c.RunsFleets(namespace) {
+				return fleet.Gateway{}, fleet.Forget
+			}
+			return m.decide(c.Name, namespace, gateway)
+		},
+		All:            func() [][2]string { return m.fleetsOf(c.Name) },
+		PublishedState: func(namespace, gateway string) *fleet.State { return m.fleetState(c.Name, namespace, gateway) },
+		LastCrash: func(namespace, gateway, uid string) string {
+			return m.Statuses.LastCrash(record.FleetName(c.Name, namespace, gateway), uid)
+		},
+		PublishState: func(ctx context.Context, namespace, gateway string, state *fleet.State) error {
+			return m.storeFleetState(ctx, c.Name, namespace, gateway, state)
+		},
+	})
+}
+
+// fleetsOf returns the Gateways of a cluster, including those that were deleted while the group had no leader. The
+// fleet states in the store may be the only trace of the latter.
+func (m *Manager) fleetsOf(cluster string) [][2]string {
+	out := GatewaysOf(m.Pipeline, cluster)
+	for _, f := range m.Store.Fleets() {
+		if of, namespace, name := record.SplitName(f.Name); of == cluster && f.Provisioned {
+			out = append(out, [2]string{namespace, name})
+		}
+	}
+	return out
+}
+
+func gatewayKey(cluster, namespace, name string) record.Key {
+	return record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
+}
+
+// decide derives a Gateway's desired fleet from its committed record. A missing record means unknown, not absent: only
+// a complete view of the cluster shows that a Gateway was deleted, or belongs to another controller.
+func (m *Manager) decide(cluster, namespace, name string) (fleet.Gateway, fleet.Decision) {
+	i, ok := m.Pipeline.Infrastructure(gatewayKey(cluster, namespace, name))
+	switch {
+	case !ok:
+		return m.orphaned(cluster, namespace, name)
+	case !m.Pipeline.IsComplete(cluster): // ListenerSets, and therefore ports, may still be missing.
+		return fleet.Gateway{}, fleet.Unknown
+	}
+	g := fleet.Gateway{Cluster: cluster, Namespace: namespace, Name: name, UID: i.Object.UID, Class: i.Class,
+		Labels: i.Asked.Labels, Annotations: i.Asked.Annotations, Ports: fleetPorts(i.Ports),
+		Closed: fleetPorts(i.Closed)}
+	for _, a := range i.Asked.Addresses {
+		g.Addresses = append(g.Addresses, fleet.Address(a))
+	}
+	if i.Asked.Invalid {
+		return g, fleet.Keep
+	}
+	if i.Asked.Parameters != "" {
+		if err := json.Unmarshal([]byte(i.Asked.Parameters), &g.Parameters); err != nil {
+			m.Log.Error("cannot read the parameters of a Gateway", "gateway", namespace+"/"+name, "err", err)
+			return g, fleet.Keep
+		}
+	}
+	return g, fleet.Run
+}
+
+func fleetPorts(ports []assemble.Port) (out []fleet.Port) {
+	for _, p := range ports {
+		protocol := "TCP"
+		if p.UDP {
+			protocol = "UDP"
+		}
+		out = append(out, fleet.Port{Number: p.Number, Protocol: protocol})
+	}
+	return out
+}
+
+func (m *Manager) orphaned(cluster, namespace, name string) (fleet.Gateway, fleet.Decision) {
+	if !m.Objects.Synced(cluster) {
+		return fleet.Gateway{}, fleet.Unknown
+	}
+	gateway := m.Objects.Object(cluster, "Gateway", namespace, name)
+	if gateway == nil {
+		return fleet.Gateway{}, fleet.Forget
+	}
+	g, ok := unpacked[*gatewayv1.Gateway](gateway)
+	if !ok {
+		return fleet.Gateway{}, fleet.Unknown
+	}
+	class, ok := unpacked[*gatewayv1.GatewayClass](m.Objects.Object(cluster, "GatewayClass", "",
+		string(g.Spec.GatewayClassName)))
+	if ok && !slices.Contains(m.ControllerNames, string(class.Spec.ControllerName)) {
+		return fleet.Gateway{Class: class.Name}, fleet.Remove
+	}
+	return fleet.Gateway{}, fleet.Unknown
+}
+
+// unpacked returns the object that a compact copy contains, and false if there is none of type T.
+func unpacked[T event.Object](kept *event.Compact) (out T, ok bool) {
+	if kept == nil {
+		return out, false
+	}
+	o, err := kept.Object()
+	out, ok = o.(T)
+	return out, ok && err == nil
+}
+
+// fleetState returns the stored state of a provisioned fleet, or nil if there is none.
+func (m *Manager) fleetState(cluster, namespace, name string) *fleet.State {
+	state, ok := m.Store.Fleet(record.FleetName(cluster, namespace, name))
+	if !ok || !state.Provisioned {
+		return nil
+	}
+	return &fleet.State{Proxies: state.Proxies, Addresses: state.Addresses, ClusterIPs: state.ClusterIPs,
+		Refused: state.Refused, Problem: state.Problem}
+}
+
+// storeFleetState commits the state of a fleet, and queues the statuses that depend on it.
+func (m *Manager) storeFleetState(ctx context.Context, cluster, namespace, name string, state *fleet.State) error {
+	f := store.Fleet{Name: record.FleetName(cluster, namespace, name)}
+	if state != nil {
+		f.Proxies, f.Provisioned, f.Addresses, f.ClusterIPs, f.Refused, f.Problem = state.Proxies, true, state.Addresses,
+			state.ClusterIPs, state.Refused, state.Problem
+	}
+	before := m.fleetState(cluster, namespace, name)
+	if _, err := m.Propose(ctx, store.Command{Fleet: &f}); err != nil {
+		return fmt.Errorf("fleet %s: %w", f.Name, err)
+	}
+	if before != nil && state != nil && slices.Equal(before.Proxies, state.Proxies) {
+		// Only the proxies matter to the statuses of routes, not the addresses.
+		m.Statuses.Touch([]record.Key{gatewayKey(cluster, namespace, name)})
+		return nil
+	}
+	m.Statuses.TouchFleet(cluster, namespace, name)
+	return nil
+}
+
+// GatewaysOf returns the namespace and the name of each Gateway of a cluster.
+func GatewaysOf(pipe *serving.Pipeline, cluster string) [][2]string {
+	var out [][2]string
+	for _, k := range pipe.Gateways() {
+		if k.Cluster == cluster {
+			out = append(out, [2]string{k.Namespace, k.Name})
+		}
+	}
+	return out
+}

@@ -1,0 +1,78 @@
+package fleets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/fleetgate/fleetgate/cluster/enroll"
+	"github.com/fleetgate/fleetgate/cluster/fleet"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+)
+
+// Pods connects the proxies of a replica to their pods in member clusters.
+type Pods struct {
+	Pipeline *serving.Pipeline
+	Registry *registry.Registry
+	Departed *converge.Departed // Departed holds the proxies whose pods were deleted.
+	// InPods reports whether the proxies of a fleet are named after the UIDs of their pods.
+	InPods func(fleet string) bool
+	Log    *slog.Logger
+}
+
+// Provisioned returns Pods.InPods for a replica of the group, whose store knows which fleets Fleetgate runs.
+func Provisioned(db *store.Store) func(fleet string) bool {
+	return func(fleet string) bool {
+		entry, _ := db.Fleet(fleet)
+		return entry.Provisioned
+	}
+}
+
+// Run periodically disconnects the proxies of deleted pods, until ctx is done.
+func (p *Pods) Run(ctx context.Context) error {
+	checker := converge.PodChecker{Departed: p.Departed, Server: p.Pipeline.Server(), Log: p.Log, InPods: p.InPods,
+		Lister: func(cluster string) func(context.Context) (map[string]bool, error) {
+			if c := p.Registry.Get(cluster); c != nil && c.Infrastructure != nil {
+				return c.Infrastructure.Pods
+			}
+			return nil
+		}}
+	return checker.Run(ctx)
+}
+
+// Review asks the API server of a member cluster which pod a token belongs to, and finds the Gateway of that pod.
+func (p *Pods) Review(ctx context.Context, cluster, token string) (enroll.Pod, error) {
+	c := p.Registry.Get(cluster)
+	if c == nil { // It may be registered again soon, if the group was bootstrapped again.
+		return enroll.Pod{}, fmt.Errorf("this replica has no member cluster %q", cluster)
+	}
+	if c.Infrastructure == nil {
+		return enroll.Pod{}, fmt.Errorf("%w: Fleetgate runs no fleets in member cluster %q", enroll.ErrDenied, cluster)
+	}
+	pod, err := c.Infrastructure.Review(ctx, token)
+	if err == nil {
+		pod.Gateway, err = c.Infrastructure.GatewayOf(ctx, pod)
+	}
+	if err != nil && !errors.Is(err, enroll.ErrDenied) {
+		err = fmt.Errorf("member cluster %s: %w", cluster, err)
+	}
+	return pod, err
+}
+
+// GatewayOfAccount returns the Gateway whose fleet runs under a service account.
+func (p *Pods) GatewayOfAccount(cluster, namespace, account string) (string, bool) {
+	for _, g := range GatewaysOf(p.Pipeline, cluster) {
+		if g[0] != namespace {
+			continue
+		}
+		if i, ok := p.Pipeline.Infrastructure(gatewayKey(cluster, namespace, g[1])); ok &&
+			fleet.Name(g[1], i.Class) == account {
+			return g[1], true
+		}
+	}
+	return "", false
+}

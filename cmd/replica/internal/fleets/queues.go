@@ -1,0 +1,54 @@
+package fleets
+
+import (
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Queues reaches the work of the Manager, which keeps it with each member cluster. Unlike a Manager, Queues exist from
+// the start of a replica. They do nothing unless it leads.
+type Queues struct {
+	Registry *registry.Registry
+	Leading  func() bool
+}
+
+// TouchGateways queues the fleets of changed Gateways for reconciliation, if this replica provisions.
+func (q Queues) TouchGateways(keys []record.Key) {
+	if !q.Leading() {
+		return
+	}
+	for _, k := range keys {
+		if k.Kind != record.KindGateway {
+			continue
+		}
+		if c := q.Registry.Get(k.Cluster); c != nil && c.Provisioner.Load() != nil {
+			c.Provisioner.Load().Recheck(k.Namespace, k.Name)
+		}
+	}
+}
+
+// TouchSelections queues changed XBackends for reconciliation, if this replica leads.
+func (q Queues) TouchSelections(keys []record.Key) {
+	if !q.Leading() {
+		return
+	}
+	for _, k := range keys {
+		if c := q.Registry.Get(k.Cluster); c != nil && c.Backends.Load() != nil {
+			_, namespace, name := translate.ObjectOf(k)
+			c.Backends.Load().Add(namespace, name)
+		}
+	}
+}
+
+// Rollouts returns the unfinished rollouts that this replica leads, by cluster.
+func (q Queues) Rollouts() map[string]*api.Rollout {
+	out := map[string]*api.Rollout{}
+	for _, c := range q.Registry.List() {
+		if state := c.Rollout.Load(); state != nil && q.Leading() {
+			out[c.Name] = state
+		}
+	}
+	return out
+}
