@@ -78,7 +78,7 @@ func crossesNamespaces(k store.Key, c *store.Content) bool {
 	return c != nil && slices.ContainsFunc(c.Refs, func(ref store.Key) bool { return ref.Namespace != k.Namespace })
 }
 
-// notifyEarlier tells controllers whose earlier contents an entry of the log may have changed.
+// notifyEarlier notifies the controllers of the records whose earlier contents a log entry may have changed.
 func (m *Manager) notifyEarlier(e store.Event) {
 	for _, change := range e.Changes {
 		if !hasEarlier(change.Was) && !hasEarlier(change.Record) {

@@ -24,9 +24,9 @@ import (
 // that it has lost the cluster, and the leader gives its shards to one that has not.
 
 const (
-	proofPatience = 5 * time.Second        // after which a proof is overdue
+	proofPatience = 5 * time.Second        // a proof that takes longer is overdue
 	longestProof  = time.Minute            // a proof that took longer has waited for an outage to end
-	resumePoll    = 100 * time.Millisecond // at which a controller checks whether a pause has ended
+	resumePoll    = 100 * time.Millisecond // how often a controller checks whether a pause has ended
 )
 
 // proofs runs the proofs of one member cluster, one at a time. They are numbered.
@@ -35,8 +35,8 @@ type proofs struct {
 	requested uint64
 	proven    uint64
 	since     time.Time     // when the oldest open request was made
-	took      time.Duration // by the last proof that succeeded
-	failure   error         // of the last attempt
+	took      time.Duration // duration of the last proof that succeeded
+	failure   error         // error of the last attempt
 	urgent    chan struct{} // closed once a change waits for an open request
 	stop      func()        // ends the goroutine that proves; nil = none runs
 }
@@ -45,7 +45,7 @@ type proofs struct {
 type ticket struct {
 	of     *proofs
 	number uint64
-	index  uint64 // that the store had applied when the proof was requested
+	index  uint64 // the store's applied index when the proof was requested
 }
 
 // requestProof returns the ticket of a proof that begins after this call. The caller holds mu.
@@ -185,7 +185,7 @@ func (c *Controller) raiseTrust(earned trust, changed bool) {
 	}
 }
 
-// hurryProof tells the proof if a change waits for it.
+// hurryProof marks the open proof as urgent if a change is waiting for it.
 func (c *Controller) hurryProof() {
 	for k := range c.pending.ops {
 		if !c.onDemand.held[k] {

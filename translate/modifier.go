@@ -21,7 +21,7 @@ const afterUpgrade = "only after the upgrade of Fleetgate: ask its operator to r
 type headerOps struct {
 	add    []*corev3.HeaderValueOption
 	remove []string
-	server []envoy.HeaderChange // those of them that envoy.HeadersFilter must repeat
+	server []envoy.HeaderChange // the changes that envoy.HeadersFilter must repeat
 }
 
 // then combines the changes of two consecutive modifiers into one. Within one modifier, Envoy removes headers before it

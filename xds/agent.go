@@ -35,8 +35,8 @@ type agentLink struct {
 
 	// As of the last plan:
 	lags  bool      // the agent lacks a change
-	floor uint64    // if so, it is up to date with this index at most
-	since time.Time // and has been lagging since then
+	floor uint64    // while the agent lags: the highest index that it can be up to date with
+	since time.Time // when the agent began to lag
 }
 
 func hasAgent(g grpc.ServerStream) bool {

@@ -5,7 +5,7 @@ import "math"
 // ownProtocol is the version of HTTP between an ownCluster and its ownListener.
 type ownProtocol struct {
 	name, options string
-	settings      object // of the listener
+	settings      object // the listener's settings
 }
 
 var (

@@ -29,7 +29,7 @@ type Crash struct {
 	ID     string    `json:"id"`   // random
 	Time   time.Time `json:"time"` // by the clock of the pod
 	Cause  string    `json:"cause"`
-	Hung   bool      `json:"hung,omitempty"` // it was killed because it did not answer
+	Hung   bool      `json:"hung,omitempty"` // Envoy was killed because it did not answer
 	Uptime int64     `json:"uptimeSeconds,omitempty"`
 }
 

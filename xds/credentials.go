@@ -13,8 +13,8 @@ import (
 // Credentials describes the certificates of one stream's proxy.
 type Credentials struct {
 	Identity
-	Authority    *x509.Certificate // that verified its client certificate, nil = it has shown none
-	SecretsAcked bool              // it has accepted the current version of all secrets that it uses
+	Authority    *x509.Certificate // the CA that verified the proxy's certificate, nil = it has shown none
+	SecretsAcked bool              // the proxy has accepted the current version of all secrets that it uses
 }
 
 // Credentials returns the credentials of all streams.

@@ -21,11 +21,11 @@ import (
 // Referral says that proxies are better served by another replica. The zero value says that they are not.
 type Referral struct {
 	Reason   string        // for the logs of the replica and of Envoy
-	Patience time.Duration // for how long a proxy that keeps coming back is turned away
+	Patience time.Duration // how long a proxy that keeps coming back is turned away
 }
 
 const (
-	firstStay, longestStay = 8 * time.Second, 5 * time.Minute // of a proxy that has found no better replica
+	firstStay, longestStay = 8 * time.Second, 5 * time.Minute // how long a proxy stays if it finds no better replica
 	// searchGap is the time after which a proxy that has not come back counts as served elsewhere. It covers the timeouts
 	// and pauses of an Envoy that tries six other replicas in vain.
 	searchGap = 30 * time.Second
@@ -33,12 +33,12 @@ const (
 	lastWords = 50 * time.Millisecond
 )
 
-// seeker is what a replica remembers of a proxy that it has turned away.
+// seeker is the state that a replica keeps for a proxy that it has turned away.
 type seeker struct {
 	began    time.Time     // zero = the proxy is not searching
 	last     time.Time     // when it was last turned away or admitted
 	patience time.Duration // the greatest of the referrals that it has outlasted
-	stay     time.Duration // for how long it is served before it must search again
+	stay     time.Duration // how long the proxy is served before it must search again
 	brief    bool          // this search only repeats an earlier one, so it ends when the proxy is back
 }
 

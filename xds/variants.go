@@ -10,8 +10,8 @@ import (
 
 // variant says how listeners are adapted on their way to a client.
 type variant struct {
-	widened  bool // they accept both address families (families.go)
-	extended bool // they name their Extensions; otherwise these are inlined (extensions.go)
+	widened  bool // the listeners accept both address families (families.go)
+	extended bool // the listeners name their Extensions; otherwise these are inlined (extensions.go)
 }
 
 // listener is what an item has in addition if it is a listener, in any form.

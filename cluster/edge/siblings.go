@@ -22,7 +22,7 @@ const CopyPath = "/v1/edge/copy"
 type Copy struct {
 	Group string `json:"group"`
 	Index uint64 `json:"index"`
-	Fed   bool   `json:"fed"` // it gets changes
+	Fed   bool   `json:"fed"` // the edge replica receives changes
 }
 
 // Stale returns why this replica gets no changes, or nil if it does. It covers a disk that hangs, too.

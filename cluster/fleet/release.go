@@ -32,8 +32,8 @@ const annotationRollout = "fleetgate.io/rollout"
 // mark is the state of a fleet in a rollout. It is stored only in the fleet's workload, where each leader finds it.
 type mark struct {
 	Release
-	Previous Release `json:"previous,omitzero"` // to which the fleet goes back without waiting for its turn
-	Awaited  bool    `json:"awaited,omitempty"` // it was healthy before it got Release, and has not been since
+	Previous Release `json:"previous,omitzero"` // the fleet may return to this release without waiting for its turn
+	Awaited  bool    `json:"awaited,omitempty"` // the fleet was healthy before it got Release, and has not been since
 }
 
 // target returns the release that the fleet of a Gateway has at the end of a rollout.

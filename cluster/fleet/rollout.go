@@ -22,7 +22,7 @@ type Rollout interface {
 // Turn is what a rollout allows in one cluster.
 type Turn struct {
 	Fleets map[[2]string]bool // the Gateways whose fleets may get the release of the installation
-	Start  Release            // of new fleets; zero = that of the installation
+	Start  Release            // release for new fleets; zero = the installation's
 }
 
 // Phase is the state of a rollout in one cluster.
@@ -31,8 +31,8 @@ type Phase string
 // Phases. A cluster without one has nothing left to do.
 const (
 	Rolling Phase = "Rolling" // a fleet is being updated
-	Stopped Phase = "Stopped" // that fleet does not become ready, or an Envoy with the new image has crashed
-	Waiting Phase = "Waiting" // it would be this cluster's turn, but for the replicas or an unknown cluster
+	Stopped Phase = "Stopped" // the updated fleet does not become ready, or an Envoy with the new image has crashed
+	Waiting Phase = "Waiting" // the cluster is next, but waits for the replicas or for an unknown cluster
 	Queued  Phase = "Queued"  // another cluster has its turn
 	Paused  Phase = "Paused"
 )
@@ -42,7 +42,7 @@ type Step struct {
 	Turn
 	Phase   Phase
 	Pending int     // the number of fleets that are not through the rollout
-	Fleet   Pending // the one that is Rolling or Stopped
+	Fleet   Pending // the fleet that is Rolling or Stopped
 	For     string  // the cluster for which this one is Waiting or Queued; "" = the replicas
 }
 

@@ -10,8 +10,8 @@ import (
 type Survey struct {
 	Cluster string
 	Paused  bool
-	Unknown bool      // its fleets cannot be read at present
-	Proven  bool      // one of its fleets is ready with the image of the installation
+	Unknown bool      // the cluster's fleets cannot be read at present
+	Proven  bool      // some fleet is ready with the installation's image
 	Pending []Pending // the fleets that are not through the rollout
 	// Crashed are the fleets that have a pod whose Envoy has crashed with the image of the installation.
 	Crashed []Pending
@@ -20,12 +20,12 @@ type Survey struct {
 // Pending is a fleet that is outdated, or awaited, or both.
 type Pending struct {
 	Gateway  [2]string // namespace and name
-	Outdated bool      // its release is not that of the installation
-	Back     bool      // the release of the installation is the one that it had before
-	Awaited  bool      // it was healthy before its turn, and is not yet again
+	Outdated bool      // the fleet's release differs from the installation's
+	Back     bool      // the installation's release is the fleet's previous release
+	Awaited  bool      // the fleet was healthy before its turn, and has not recovered yet
 	Healthy  bool
 	Crashed  bool    // Failure says how an Envoy has crashed
-	Proven   Release // the last one with which it was ready
+	Proven   Release // last release with which the fleet was ready
 	Failure  string  // why it does not become ready, or cannot be updated; "" = no reason is known
 }
 

@@ -18,7 +18,7 @@ import (
 const callComplain = peer.CallComplain
 
 const (
-	complaintLasts = 5 * time.Second // unless it is repeated
+	complaintLasts = 5 * time.Second // a complaint expires after this time unless it is repeated
 	maxComplaint   = 1 << 10         // bytes
 )
 

@@ -26,7 +26,7 @@ type guard struct {
 	notifier  *notifier
 	introduce func(id, address string) error // called before a vote is requested or granted; see boots
 	fit       func() bool                    // reports whether this replica may lead; see Group.Unfit
-	raft      atomic.Pointer[raft.Raft]      // uses this transport; nil until it has started
+	raft      atomic.Pointer[raft.Raft]      // the Raft that uses this transport; nil until it has started
 }
 
 func newGuard(of *Group) *guard {

@@ -38,12 +38,12 @@ func (l *Lookout) Close() {
 	l.member.Disconnect()
 }
 
-// Outlook is what one replica has found out about the others.
+// Outlook summarizes what one replica has learned about the other replicas.
 type Outlook struct {
-	Led      bool   // one of them has a leader, which is not this replica
-	Hidden   bool   // those that are silent are a majority, which may have a leader
-	Absent   bool   // they are a majority together with those that seem to be stopped
-	Electing bool   // with this replica, those that have answered are a majority
+	Led      bool   // another replica has a leader, which is not this replica
+	Hidden   bool   // the silent replicas are a majority, which may have a leader
+	Absent   bool   // the silent replicas and those that seem to be stopped are a majority
+	Electing bool   // this replica and those that have answered are a majority
 	Applied  uint64 // the highest index that one of them has applied
 }
 

@@ -19,7 +19,7 @@ type diskState struct {
 
 	mu       sync.Mutex // guards the fields below; acquired before Group.mu
 	stuck    int        // number of operations that hang
-	failedAt time.Time  // of the last write of the log that failed
+	failedAt time.Time  // when a write of the log last failed
 }
 
 // noteHang records that an operation hangs, or with nil that one has completed. The replica is unfit until all have.

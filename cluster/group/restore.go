@@ -65,7 +65,7 @@ func CheckRestore(ctx context.Context, c Config) error {
 		return fmt.Errorf("only the first replica, %s, accepts a backup", c.Peers[0])
 	}
 	if missing := unanswered(c.Peers, answers); len(missing) > 0 {
-		return fmt.Errorf("a backup is restored once all replicas answer; missing: %s (%s)",
+		return fmt.Errorf("cannot restore: these replicas do not answer: %s (%s)",
 			strings.Join(missing, ", "), reasons(silent))
 	}
 	return nil

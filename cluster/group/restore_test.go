@@ -77,7 +77,7 @@ func TestRestore(t *testing.T) {
 		n.cfg.Supports = format.Newest
 	}
 	startAll(t, []*node{first, others[0]})
-	for n, want := range map[*node]string{first: "missing", others[0]: "only the first replica"} {
+	for n, want := range map[*node]string{first: "do not answer", others[0]: "only the first replica"} {
 		if err := CheckRestore(t.Context(), n.cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}

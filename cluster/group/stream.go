@@ -135,11 +135,11 @@ func abort(c net.Conn) {
 // outbound is a connection on which this replica sends requests, one at a time.
 type outbound struct {
 	net.Conn
-	mu   *sync.Mutex // of the stream
+	mu   *sync.Mutex // the stream's mutex
 	peer *peerConns
 
 	begins   bool      // the next write is the first of a request
-	deadline time.Time // for the answer
+	deadline time.Time // when the answer is due
 }
 
 // SetDeadline implements net.Conn. The transport calls it before each request.

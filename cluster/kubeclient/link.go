@@ -23,7 +23,7 @@ const (
 	probeEvery   = 250 * time.Millisecond // between attempts of all reflectors together, while the server is down
 	firstPause   = 100 * time.Millisecond
 	longestPause = 5 * time.Second
-	startTime    = 20 * time.Second       // after the first answer that ends an outage
+	startTime    = 20 * time.Second       // how long a server counts as starting after an outage
 	startPause   = 400 * time.Millisecond // the longest pause during startTime
 	calmTime     = 2 * time.Minute        // without a pause, after which pauses begin at firstPause again
 	pauseJitter  = 0.25
@@ -93,7 +93,7 @@ type pacer struct {
 	mu     sync.Mutex
 	last   error         // outcome of the last request
 	failed bool          // the last pause followed a failed request
-	pause  time.Duration // the last one, without jitter
+	pause  time.Duration // previous pause, without jitter
 	paused time.Time
 }
 

@@ -27,7 +27,7 @@ type lane struct {
 // reportCount counts the reports of proxies.
 type reportCount struct {
 	all        uint64
-	rejections uint64 // those that may have changed rejections
+	rejections uint64 // reports that may have changed rejections
 }
 
 func (c *reportCount) add(rejections bool) {
@@ -42,11 +42,11 @@ type mark struct {
 	key      record.Key
 	due      bool
 	since    time.Time     // when due was set
-	reviewed bool          // a review has found it, and it has not changed since
-	busy     bool          // a worker is processing it
-	waits    []*waiter     // it is checked again when one of them ends
-	timer    *time.Timer   // queues it if it is due, and else deletes it; nil = none
-	pace     *rate.Limiter // its tokens are the writes that are allowed now
+	reviewed bool          // a review found the object, which has not changed since
+	busy     bool          // a worker is processing the object
+	waits    []*waiter     // the object is checked again when one of these waits ends
+	timer    *time.Timer   // queues the object if it is due, and else deletes the mark; nil = none
+	pace     *rate.Limiter // limits the rate of the object's writes
 }
 
 // wait is a fleet and the index that it has to ACK.

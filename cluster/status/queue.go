@@ -16,9 +16,9 @@ import (
 // Some turns go to the oldest change and to the backlog, which could otherwise wait forever while newer changes arrive.
 type queue struct {
 	groups  map[groupKey]*group
-	turns   list.List // of *group, the next one first
-	changes list.List // of *mark, the oldest first
-	backlog list.List // of *mark that only a review has found, the oldest first
+	turns   list.List // holds *group; the front is served next
+	changes list.List // holds *mark, oldest first
+	backlog list.List // holds each *mark that only a review has found, oldest first
 	taken   int
 }
 
@@ -31,9 +31,9 @@ type groupKey struct {
 }
 
 type group struct {
-	changes list.List // of *mark, the newest first
+	changes list.List // holds *mark, newest first
 	turn    *list.Element
-	served  bool // it has had a turn since it was empty
+	served  bool // the group has had a turn since it was last empty
 }
 
 // place is the position of a mark in a queue; the zero value means that it is not queued.

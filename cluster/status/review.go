@@ -24,7 +24,7 @@ const longestRest = time.Second
 
 // review holds the objects of a lane that are still to be reviewed.
 type review struct {
-	keys   []record.Key // the next one last
+	keys   []record.Key // reviewed from the end
 	listed map[record.Key]bool
 	wake   chan struct{}
 }

@@ -10,7 +10,7 @@ import (
 type ActionCommand struct {
 	Time    int64  // Unix seconds
 	By      string // the user
-	Cluster string // "" = it concerns no single member cluster
+	Cluster string // "" = the action concerns no single member cluster
 	Note    string // what was done, in words
 	Action  Action
 }
@@ -19,7 +19,7 @@ type ActionCommand struct {
 type Action struct {
 	ID         string // random: it identifies a command that is proposed again
 	Operation  string // such as replicas/drain
-	Kind, Name string // what it concerns, such as a Replica
+	Kind, Name string // the subject of the action, such as a Replica
 }
 
 // KindAction is in the key of an action's entry. No record has it, and a key with only a cluster marks a removal.

@@ -25,7 +25,7 @@ const initialMap = 1 << 30
 // (bbolt's own Close waits for readers, and blocks new ones meanwhile.)
 type handle struct {
 	db        *bolt.DB
-	file      *os.File // of db, which closes it
+	file      *os.File // the file of db; db closes it
 	pageSize  uint64
 	committed atomic.Uint64 // the newest transaction that this process knows of
 	readers   sync.WaitGroup

@@ -16,9 +16,9 @@ const FileName = "store.db"
 
 // Summary describes the content of a store.
 type Summary struct {
-	Group     string // "" = it belongs to no group yet
+	Group     string // "" = the store belongs to no group yet
 	Level     int    // see package format
-	Index     uint64 // of the last applied entry
+	Index     uint64 // index of the last applied entry
 	Records   int
 	History   int // number of entries
 	Rollbacks int

@@ -116,7 +116,7 @@ func (st *step) reject(p Pin) error {
 	return st.pin(p, true)
 }
 
-// promote makes a content the previous one of a record.
+// promote stores a content as the previous version of a record.
 func (st *step) promote(r *Record, c *Content, at uint64) error {
 	st.m.unindex(r)
 	return st.save(r.withPrev(c, at))

@@ -20,7 +20,7 @@ type External struct {
 	Authority    string   // directory with proxies-ca.crt and proxies-ca.key; "" = the certificate is issued elsewhere
 	AdminPort    int      // port of the admin interface on 127.0.0.1, 0 = none
 	Collector    string   // host:port of an OTLP/gRPC collector for access logs, "" = none
-	Families     []string // of its host: IPv4 and IPv6; none = unknown
+	Families     []string // IP families of the Envoy's host, IPv4 and IPv6; empty means unknown
 }
 
 // Bootstrap returns the bootstrap configuration. With an Authority, it also issues the certificate, and Envoy will load

@@ -20,14 +20,14 @@ const (
 	busyAtMost   = time.Minute
 )
 
-// readiness knows whether an Envoy was ready before it fell silent.
+// readiness records whether an Envoy was ready before it stopped answering.
 type readiness struct {
-	socket string        // of the admin interface; each Envoy creates it anew
+	socket string        // path of the admin socket, which each Envoy creates anew
 	within time.Duration // 0 = answerWithin
 
 	mu      sync.Mutex
-	readyAt time.Time // of the last answer, zero = it was not "ready"
-	created time.Time // of the socket at that time
+	readyAt time.Time // time of the last answer; zero if that was not "ready"
+	created time.Time // creation time of the socket that gave this answer
 }
 
 // serveReady answers whether Envoy is ready.

@@ -1,6 +1,6 @@
 // Package assemble computes the Envoy resources of all fleets, and the statuses of objects, from the committed records.
 //
-// Assembly is a pure function: it uses no clock, ACKs or Kubernetes objects, and parses no Envoy protos. Attachment,
+// Assembly is a pure function: it uses no clock, no ACKs and no Kubernetes objects. Route attachment,
 // hostname intersection, listener isolation, precedence and conflicts are decided only here. Every replica applies the
 // same committed changes and gets the same bytes and the same conditions, so replicas never disagree about which route
 // serves a request. Assembly is incremental (when a route changes, only that route and its virtual hosts are computed

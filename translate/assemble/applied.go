@@ -16,7 +16,7 @@ type Applied struct {
 
 // HostPolicies is what runs before the routes of a host.
 type HostPolicies struct {
-	Applied []Applied // of the Gateway, then of the ListenerSet; for each, the less specific ones first
+	Applied []Applied // the Gateway's policies, then the ListenerSet's; each from least to most specific
 	// Filters means that the listener has filters of its own. They follow the AccessPolicies, and all of these then
 	// come before CORS.
 	Filters bool

@@ -24,9 +24,9 @@ type directory struct {
 	name    string
 	domains []string // sorted
 	used    bool     // RouteConfigurations lead to it
-	served  bool     // its resources exist
+	served  bool     // the directory's resources exist
 	dirty   bool
-	routes  [][]byte // lead to it
+	routes  [][]byte // the routes that lead to the directory
 }
 
 // note records whether a listener has a hostname.

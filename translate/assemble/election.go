@@ -20,9 +20,9 @@ var customary = map[int32]string{80: protocolHTTP, 443: protocolTLS, 8443: proto
 
 // ballot counts the listeners of a port by their kind.
 type ballot struct {
-	own       int // of the Gateway, which decide alone
+	own       int // number of the Gateway's own listeners, which decide alone
 	listeners map[voter]int
-	votes     map[string]int // namespaces, by kind
+	votes     map[string]int // number of namespaces, by kind
 }
 
 type voter struct{ namespace, kind string }

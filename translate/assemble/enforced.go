@@ -20,7 +20,7 @@ type Enforcement struct {
 // lapse is why a policy is not enforced.
 type lapse struct {
 	reason, message string
-	idle            bool // it has nothing to do for one target, which does not count against the others
+	idle            bool // the policy has nothing to do for one target, which does not count against the others
 }
 
 const reasonPending = "Pending"

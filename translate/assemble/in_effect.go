@@ -10,7 +10,7 @@ import (
 // InEffect is the content of a record that proxies are served, which need not be its newest one.
 type InEffect struct {
 	Value      any    // *record.Route etc., by the kind of the key
-	Hash       string // of the content; Value lacks the parts of a route that assembly does not need
+	Hash       string // hash of the whole content; Value lacks the parts of a route that assembly does not need
 	Pending    string // why the newest content is not fully served, "" = it is
 	RolledBack bool
 	Degraded   bool // the matches of the route answer 500, and its streams are closed

@@ -13,8 +13,8 @@ import (
 // inheritance is what the TrafficPolicies of a listener change in each of its routes, because Envoy has no place for it
 // in a virtual host.
 type inheritance struct {
-	actions []*routev3.RouteAction // the most specific one first
-	grpcWeb bool                   // some policy mentions it
+	actions []*routev3.RouteAction // the most specific action comes first
+	grpcWeb bool                   // some policy sets gRPC-Web
 }
 
 // inheritanceOf returns what the routes of a listener with these policies inherit.

@@ -12,8 +12,8 @@ import (
 // Binding means that a listener serves a route for a hostname.
 type Binding struct {
 	Gateway  record.Key
-	Set      *record.Key // the ListenerSet of the listener, nil = the Gateway has it itself
-	Listener string      // its name; for a ListenerSet, namespace/set/name
+	Set      *record.Key // the listener's ListenerSet, nil = the listener is the Gateway's own
+	Listener string      // the listener's name; for a ListenerSet, namespace/set/name
 	Port     int32
 	UDP      bool
 	Hostname string // "" = any

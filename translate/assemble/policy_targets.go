@@ -23,7 +23,7 @@ const conditionProgrammed = string(gatewayv1.GatewayConditionProgrammed)
 // UnservedPolicy is the entry in the status of a policy without ancestors. Without it, the author of a policy with a
 // mistyped target would see no status at all.
 type UnservedPolicy struct {
-	Ref        gatewayv1.ParentReference // its first target, or else the policy itself
+	Ref        gatewayv1.ParentReference // the policy's first target, or else the policy itself
 	Controller string
 	Conditions []metav1.Condition
 }

@@ -12,29 +12,29 @@ import (
 // port holds the listeners of a Gateway and its ListenerSets that share a socket. It finds the neighbours of a listener
 // by hostname, so that the cost of a listener does not depend on the number of the others.
 type port struct {
-	name    string // of the Envoy listener
+	name    string // name of the Envoy listener
 	number  int32
 	udp     bool
 	clients *clients // validation of client certificates, nil = none
 
 	byHost map[string][]*listener         // all listeners
 	below  smallset.Index[string, string] // by wildcard or "": the other hostnames that it covers
-	first  *listener                      // the first one that contends, which decides the port's protocol
+	first  *listener                      // the first contending listener, which decides the port's protocol
 	// elected is the kind of listener that the port is for, "" = that of the first one: see election.go.
 	elected  string
 	ballot   ballot
-	unserved map[*listener]struct{} // those that may hold a hostname, but are not served
-	// Numbers of listeners.
+	unserved map[*listener]struct{} // listeners that may hold a hostname, but are not served
+	// The next five fields count listeners.
 	outvoted   int
-	kinds      map[string]int // that are eligible, by kind
-	serving    map[string]int // that are served, by protocol
+	kinds      map[string]int // eligible listeners, by kind
+	serving    map[string]int // served listeners, by protocol
 	forwarding int
-	guarded    int // that are plaintext and have filters or policies of their own
+	guarded    int // plaintext listeners with filters or policies of their own
 
 	shared    []*config // RouteConfigurations of the plaintext listeners
 	directory directory
 	chains    portChains
-	quic      portChains // of the listeners that have HTTP/3
+	quic      portChains // chains of the listeners that have HTTP/3
 	http3     http3Verdict
 }
 

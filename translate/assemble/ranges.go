@@ -28,7 +28,7 @@ type payer struct {
 
 // rangeBudgets holds the streams that count towards each budget.
 type rangeBudgets struct {
-	streams map[payer]map[*stream]int // with their ranges
+	streams map[payer]map[*stream]int // the number of ranges of each stream
 	dirty   map[payer]struct{}
 }
 

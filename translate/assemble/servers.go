@@ -16,7 +16,7 @@ import (
 
 // server describes how Envoy calls a backend by itself.
 type server struct {
-	forward bool // through the asker, whose connections have no IP address
+	forward bool // calls go through the asker, whose connections have no IP address
 	strict  bool // see record.Backend.Strict
 }
 

@@ -34,8 +34,8 @@ func (b block) equal(c block) bool {
 
 // portChains holds the filter chains of a port.
 type portChains struct {
-	own     map[resource.Type]block // of the Gateway's own listeners, and of plaintext ones; nil = to be built
-	buckets map[int]*bucket         // all others, by a hash of their names
+	own     map[resource.Type]block // chains of the Gateway's own listeners and of plaintext ones; nil = to be built
+	buckets map[int]*bucket         // all other chains, by a hash of their names
 	dirty   bool
 }
 

@@ -29,7 +29,7 @@ func (p patches) sorted() (out [][]byte) {
 type chosenSetting struct {
 	*record.Setting
 	policy    record.Object
-	inherited bool // from the Gateway
+	inherited bool // the setting comes from the Gateway
 }
 
 // chosenSettings returns the setting of each field for a backend. A stream does not get the Gateway's health check,

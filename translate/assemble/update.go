@@ -21,10 +21,10 @@ type update struct {
 	g *gateway
 	w *work
 
-	owners  map[*listenerSet][]shape // those that were taken out, with the shapes that their listeners had
-	ports   map[*port]portBefore     // those that listeners left or entered
+	owners  map[*listenerSet][]shape // owners that were taken out, with their listeners' former shapes
+	ports   map[*port]portBefore     // ports that listeners left or entered
 	hosts   map[hostKey]usage        // how the hostnames of these listeners were used before
-	retired []*listener              // those that are gone, or that routes must attach to again
+	retired []*listener              // listeners that are gone, or that routes must attach to again
 }
 
 // shape is what the routes of a listener, and the RouteConfigurations of its neighbours, depend on.
@@ -37,7 +37,7 @@ func (l *listener) shape() shape {
 type portBefore struct {
 	first          *listener
 	mixed, guarded bool
-	protocols      []string // that were served
+	protocols      []string // protocols that the port served
 }
 
 type hostKey struct {

@@ -12,10 +12,10 @@ const (
 type Settings struct {
 	// Policy is the key in the dynamic metadata of ext_authz that gets the name of the user or client.
 	Policy  string   `json:"policy"`
-	Header  string   `json:"header,omitempty"`  // gets that name too, "" = none does
+	Header  string   `json:"header,omitempty"`  // request header that also gets that name, "" = none
 	Forward bool     `json:"forward,omitempty"` // the credentials stay in the request
-	Realm   string   `json:"realm,omitempty"`   // of CheckBasic; it needs no escaping
-	From    []Source `json:"from,omitempty"`    // of CheckAPIKey
+	Realm   string   `json:"realm,omitempty"`   // realm for CheckBasic; it needs no escaping
+	From    []Source `json:"from,omitempty"`    // where CheckAPIKey looks for the key
 }
 
 // Source is a place in a request. Exactly one field is set.

@@ -22,7 +22,7 @@ const QuestionHeader = "fleetgate-question"
 type Question struct {
 	Check       string          `json:"check"`                 // the name of one of the agent's checkers
 	Credentials string          `json:"credentials,omitempty"` // the name of a secret in SDS
-	Settings    json.RawMessage `json:"settings,omitempty"`    // their type depends on Check
+	Settings    json.RawMessage `json:"settings,omitempty"`    // the type of the settings depends on Check
 }
 
 // AskAgent returns a filter that lets a request pass if the agent allows it. It pauses the request. Without an answer,

@@ -22,7 +22,7 @@ type ForwardAuth struct {
 	Host    string // "" = the client's
 	Path    string
 	Sent    []string // request headers that the server gets
-	Copied  []string // its response headers that the backend gets
+	Copied  []string // the server's response headers that the backend gets
 	SignIn  string   // what precedes the escaped URL of a request in a redirect, "" = 401 stays 401
 }
 

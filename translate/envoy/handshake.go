@@ -61,7 +61,7 @@ func (e Edge) ConfigureTLS(chain *listenerv3.FilterChain) error {
 
 // ForwardCertificate passes the validated certificates of clients on, in the header X-Forwarded-Client-Cert.
 type ForwardCertificate struct {
-	Details []string // besides the hash: Subject, URI, DNS, Cert, Chain
+	Details []string // what is sent besides the hash: Subject, URI, DNS, Cert, Chain
 }
 
 // certificateHeader matches that header. Envoy removes a client's own, but not its spellings with underscores.

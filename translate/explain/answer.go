@@ -17,7 +17,7 @@ type Probe struct {
 	URL    *url.URL // its scheme is http, https, tls, tcp or udp
 	Method string
 	Header []string   // Name: value
-	From   netip.Addr // of the client; the zero value is an address that the Gateway does not trust
+	From   netip.Addr // the client's address; the zero value is one that the Gateway does not trust
 }
 
 // Answer is what the Envoys of one Gateway do with a Probe.
@@ -32,7 +32,7 @@ type Answer struct {
 	Requires []Requirement
 	// Authorizers identifies the settings of the rule's ExternalAuth filters, "" = it has none.
 	Authorizers string
-	Policies    []Policy // from the Gateway to the rule, and then those of the backends
+	Policies    []Policy // ordered from the Gateway to the rule, followed by the backends' policies
 	Notes       []string
 	Index       uint64 // highest log index of the resources that the answer is based on
 }
@@ -42,10 +42,10 @@ type Action string
 
 // The values of Action.
 const (
-	Forward  Action = "Forward"  // to Backend
-	Redirect Action = "Redirect" // with Status, to Location
-	Respond  Action = "Respond"  // itself, with Status, for a Reason
-	Close    Action = "Close"    // it accepts no connection, or closes it without an answer, for a Reason
+	Forward  Action = "Forward"  // Envoy forwards to Backend
+	Redirect Action = "Redirect" // Envoy redirects to Location, with Status
+	Respond  Action = "Respond"  // Envoy answers with Status, for a Reason
+	Close    Action = "Close"    // Envoy accepts no connection, or closes it without an answer, for a Reason
 )
 
 // Outcome is what happens to a share of the requests or connections.
@@ -57,7 +57,7 @@ type Outcome struct {
 	Status   int      `json:"status,omitempty"`
 	Location string   `json:"location,omitempty"`
 	Reason   string   `json:"reason,omitempty"`
-	Body     string   `json:"body,omitempty"` // of a fixed response: its first 200 bytes
+	Body     string   `json:"body,omitempty"` // first 200 bytes of a fixed response
 	// Host and Path, with the query, are what the backend gets, if that is not what the client sent.
 	Host string `json:"host,omitempty"`
 	Path string `json:"path,omitempty"`
@@ -69,7 +69,7 @@ type Backend struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	Port      int    `json:"port,omitempty"`
-	Endpoints int    `json:"endpoints"` // that are ready; a DNS name counts as one
+	Endpoints int    `json:"endpoints"` // number of ready endpoints; a DNS name counts as one
 }
 
 // Requirement is something that the outcomes depend on, and that a Probe cannot tell.

@@ -29,10 +29,10 @@ type trace struct {
 	*Tracer
 	gateway record.Key
 	fleet   string
-	client  netip.Addr // as AccessPolicies see it; the zero value = unknown
+	client  netip.Addr // the address that AccessPolicies see; the zero value = unknown
 	streams bool       // the listener forwards bytes or datagrams, so only addresses are checked
 	answer  Answer
-	err     error // of the first resource that could not be decoded
+	err     error // error of the first resource that could not be decoded
 }
 
 // errChanged means that a resource is gone, to which the listener referred a moment ago.

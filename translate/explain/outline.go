@@ -17,9 +17,9 @@ import (
 // Destination is a backend with its endpoints.
 type Destination struct {
 	Backend
-	Addresses []string // of the endpoints that are ready, as host:port, sorted
-	Problem   string   // why requests to it fail, "" = they do not
-	Policies  []Policy // that target it
+	Addresses []string // host:port of each ready endpoint, sorted
+	Problem   string   // why requests to the backend fail, "" = they do not
+	Policies  []Policy // policies that target the backend
 }
 
 func traceOf(state *assemble.State, gateway record.Key, cluster string) *trace {

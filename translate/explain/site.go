@@ -20,7 +20,7 @@ type Site struct {
 	Scheme  string // as in Probe
 	Port    int
 	Domain  string  // may be a wildcard
-	Matches []Match // of an HTTP or HTTPS site
+	Matches []Match // set only for an HTTP or HTTPS site
 }
 
 // Match is an Envoy route that was compiled from a match of a route.

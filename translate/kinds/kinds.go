@@ -27,7 +27,7 @@ type Kind struct {
 	Name     string
 	Group    string   // "" is the core group
 	Resource string   // the plural, as in URLs
-	Versions []string // that can be read, the one of the Go type first
+	Versions []string // readable versions; the first is that of the Go type
 	// Record is the kind of the record that each object has, "" = objects only contribute to the records of others.
 	Record record.Kind
 	// Quota names the limit of its namespace that an object counts towards, "" = none. An object above the limit is

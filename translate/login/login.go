@@ -56,7 +56,7 @@ const DefaultLifetime = 24 * time.Hour
 type Contents struct {
 	Scopes      []string   `json:"scopes"`
 	Claims      [][]string `json:"claims"`                // the keys that lead to each claim that the policy reads
-	AccessToken bool       `json:"accessToken,omitempty"` // it is forwarded
+	AccessToken bool       `json:"accessToken,omitempty"` // the access token is forwarded
 }
 
 // Header is a request header that holds a claim.

@@ -19,8 +19,8 @@ type Role string
 
 // The roles.
 const (
-	RoleServer  Role = "server"  // directly, as for ExternalAuth
-	RoleForward Role = "forward" // through the asker, for forward authentication
+	RoleServer  Role = "server"  // Envoy calls the backend directly, as for ExternalAuth
+	RoleForward Role = "forward" // Envoy calls the backend through the asker, for forward authentication
 )
 
 // Role returns the role in the name of a backend, where it precedes the consumer; "" = the name has none.

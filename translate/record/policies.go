@@ -18,7 +18,7 @@ type Attached struct {
 // Setting is one field of a policy. In the record of a route, its effect is part of the matches instead.
 type Setting struct {
 	Field  string // as in the spec, such as "authentication.jwt"
-	Value  string // for people; never a credential
+	Value  string // human-readable; never a credential
 	Filter string `json:",omitempty"` // the HTTP filter that Config is for
 	Config []byte `json:",omitempty"` // google.protobuf.Any
 	Action []byte `json:",omitempty"` // envoy.config.route.v3.RouteAction: fields for routes that forward
@@ -36,8 +36,8 @@ type Guard struct {
 	Quota bool `json:",omitempty"`
 	// Stages are the configurations of consecutive slots, each a google.protobuf.Any. A route has them in its matches.
 	Stages        [][]byte   `json:",omitempty"`
-	Addresses     *Addresses `json:",omitempty"` // for streams, which have no HTTP filters
-	Authenticates bool       `json:",omitempty"` // it requires credentials, which only HTTP can carry
+	Addresses     *Addresses `json:",omitempty"` // checked for streams, which have no HTTP filters
+	Authenticates bool       `json:",omitempty"` // the policy requires credentials, which only HTTP can carry
 	Refs          []Key      `json:",omitempty"` // backends and sealed credentials that the stages use
 	Problem       *Problem   `json:",omitempty"` // why nobody may enter, nil = the stages decide
 }

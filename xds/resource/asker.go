@@ -12,7 +12,7 @@ const (
 
 	// The headers of a request to the asker. The server gets none of them.
 	AskerCluster = "x-envoy-fleetgate-cluster" // the cluster of the server
-	AskerHost    = "x-envoy-fleetgate-host"    // its Host; "-" = the client's
+	AskerHost    = "x-envoy-fleetgate-host"    // the Host for the server; "-" = the client's
 	AskerSignIn  = "x-envoy-fleetgate-sign-in" // precedes the escaped X-Original-URL in a redirect; "-" = none
 )
 

@@ -40,12 +40,12 @@ type walker struct {
 	Tree
 	used  []bool   // by page
 	spare [][]byte // buffers for pages
-	err   error    // the first one
+	err   error    // first error of the walk
 }
 
 // bucket is the state of the walk through one bucket, or through the list of buckets.
 type bucket struct {
-	flags uint32 // of its elements
+	flags uint32 // flags of the bucket's elements
 	visit Visitor
 	last  []byte // the previous key
 }
@@ -167,8 +167,8 @@ func countOf(page []byte) uint64 { return uint64(order.Uint16(page[10:])) }
 // element is an entry of a page.
 type element struct {
 	key, value, end uint64 // offsets in the page
-	flags           uint32 // in a leaf
-	child           uint64 // in a branch
+	flags           uint32 // set only in a leaf page
+	child           uint64 // set only in a branch page
 }
 
 func elementOf(page []byte, i uint64) element {

@@ -17,9 +17,9 @@ import (
 // evidence is what a consistent read has shown of the objects of one follower. Without objects and lastChange, it
 // proves only a follower whose watch reaches revision, which that of a quiet kind never does.
 type evidence struct {
-	revision   string         // of the cluster
-	objects    map[key]string // their resourceVersions at revision; nil = not listed
-	lastChange string         // none of them has changed between this resourceVersion and revision; "" = unknown
+	revision   string         // the cluster's revision
+	objects    map[key]string // resourceVersion of each object at revision; nil = not listed
+	lastChange string         // no object has changed between this resourceVersion and revision; "" = unknown
 	err        error
 }
 

@@ -23,7 +23,7 @@ import (
 // other objects keep a watch of their own.
 
 const (
-	manyRequests = 16 // of one kind: more share a watch
+	manyRequests = 16 // above this many requests of one kind, they share a watch
 	// An API server that is starting may forbid everything for a moment, so a watch that has worked gets this long.
 	forbiddenPatience = 10 * time.Second
 	retryRefused      = 5 * time.Minute
@@ -32,21 +32,21 @@ const (
 // index tells the followers of requested objects in one place when to read them. Only the loop uses it.
 type index struct {
 	in      place
-	watch   *follower // of the metadata; nil = refused, until retry
+	watch   *follower // watches the metadata; nil = refused, until retry
 	members map[key]*follower
 	queue   []*follower // members that must be read
 
 	ready     bool      // the first list has arrived or failed
 	revision  string    // resourceVersion of the last list or event, "" = none
 	forbidden time.Time // since when the watch is forbidden, zero = it is not
-	refused   bool      // it has no members, because its watch is forbidden or exceeds the budget
+	refused   bool      // the index has no members: its watch is forbidden or exceeds the budget
 	retry     time.Time
 }
 
 // reading is the state of an object that is read when its index says so. Only the loop uses it.
 type reading struct {
 	via    *index // nil = the object has a watch of its own
-	due    bool   // it must be read, or read again
+	due    bool   // the object must be read, or read again
 	active bool   // a request is in flight
 	floor  string // the answer to that request is not older than this resourceVersion
 }

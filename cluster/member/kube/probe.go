@@ -25,7 +25,7 @@ import (
 
 const (
 	probeEvery   = time.Second
-	probeGap     = 250 * time.Millisecond // after a probe that Heard has asked for
+	probeGap     = 250 * time.Millisecond // pause after a probe that Heard has asked for
 	probeTimeout = 4 * time.Second
 	auditEvery   = 2 * time.Second
 	auditTimeout = 30 * time.Second // enough to list a kind again

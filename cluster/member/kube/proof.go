@@ -28,7 +28,7 @@ type proof struct {
 	ctx    context.Context
 	began  time.Time
 	urgent <-chan struct{}
-	kind   string        // the only one that it concerns, "" = all
+	kind   string        // the only kind to check, "" = all
 	done   chan struct{} // has a value once the view is current
 	slots  chan struct{} // holds a value for each first request in flight
 	checks map[*follower]*check

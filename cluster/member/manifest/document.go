@@ -18,8 +18,8 @@ type parser struct {
 	file     string
 	known    map[string]Entry // valid objects by source
 	out      File
-	document int   // number of the current one, 1-based
-	sizes    sizes // of the current document
+	document int   // number of the current document, 1-based
+	sizes    sizes // sizes in the current document
 	budget   int64 // size that the remaining documents may have after their aliases are expanded
 	strays   int   // problems of documents that nobody meant as Kubernetes objects
 }

@@ -8,10 +8,10 @@ import (
 
 // Raw is an object of any kind that is not validated. See Options.Raw.
 type Raw struct {
-	Ref       member.Ref     // with a namespace even if its kind has none, which only its CRD tells
-	Fields    map[string]any // with apiVersion and kind
+	Ref       member.Ref     // always has a namespace: only a CRD tells whether the kind is namespaced
+	Fields    map[string]any // includes apiVersion and kind
 	Line      int
-	Encrypted bool // with SOPS
+	Encrypted bool // the object is encrypted with SOPS
 }
 
 // keepRaw records an object as the file has it.

@@ -16,11 +16,11 @@ import (
 type Skipped struct {
 	Why      Reason
 	Group    string
-	Ref      member.Ref // with a namespace even if its kind has none, which only its CRD tells
+	Ref      member.Ref // always has a namespace: only a CRD tells whether the kind is namespaced
 	Document int
 	Line     int
-	Spec     map[string]any   // of a custom resource that Fleetgate does not read
-	Problems []member.Problem // those of the file's problems that follow from Why
+	Spec     map[string]any   // set for a custom resource that Fleetgate does not read
+	Problems []member.Problem // the file's problems that follow from Why
 }
 
 // Reason is why an object is not checked. All but Unrelated are problems for a reader who has to serve the object.

@@ -21,9 +21,9 @@ import (
 // needs twenty times the memory of its text.
 type piece struct {
 	text    []byte
-	line    int // of the file, in which the text begins
+	line    int // line of the file in which the text begins
 	json    bool
-	notJSON *fault // why text that looks like JSON is none; it may still be YAML
+	notJSON *fault // why text that looks like JSON is not JSON; it may still be YAML
 }
 
 var byteOrderMark = []byte("\ufeff")

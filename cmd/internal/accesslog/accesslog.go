@@ -71,7 +71,7 @@ type Log struct {
 // The limits of a log.
 const (
 	MaxEntries = 2_000_000
-	maxBytes   = 1 << 30 // of the distinct requests
+	maxBytes   = 1 << 30 // total size of the distinct requests
 	maxLine    = 64 << 10
 	maxNamed   = 20
 )

@@ -26,7 +26,7 @@ const hashWithin = 5 * time.Second
 
 // basic checks users and passwords.
 type basic struct {
-	key     []byte // of the digests by which passwords are remembered; it never leaves this process
+	key     []byte // keys the digests of verified passwords, and never leaves this process
 	turns   *turns
 	flights singleflight.Group // a browser sends many requests at once
 	matches func(credential.Hash, string) bool
@@ -114,7 +114,7 @@ func (b *basic) verify(s *secret, user, password string) (bool, error) {
 	return right == true && known, err
 }
 
-// admit lets the request of a user or client pass. removal takes the credentials out of it.
+// admit allows the request of a user or client. removal strips the credentials from the request.
 func admit(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
 	changes := removal
 	if s.Forward {

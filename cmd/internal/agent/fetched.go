@@ -22,8 +22,8 @@ var errWithdrawn = errors.New("withdrawn")
 
 // source says how to get a value from a provider.
 type source[T any] struct {
-	fresh time.Duration // the age at which it is fetched again
-	stale time.Duration // the age up to which it is used while that fails
+	fresh time.Duration // age at which the value is fetched again
+	stale time.Duration // age up to which the value is used while fetching fails
 	now   func() time.Time
 	fetch func(context.Context) (T, error)
 }
@@ -33,7 +33,7 @@ type fetched[T any] struct {
 	mu      sync.Mutex
 	value   T
 	got     time.Time // when value was fetched; zero = there is none
-	err     error     // of the last fetch
+	err     error     // error of the last fetch
 	tried   time.Time // when the last fetch ended
 	running chan struct{}
 }

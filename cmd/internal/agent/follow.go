@@ -63,8 +63,8 @@ func (a *Agent) rest(ctx context.Context, pause time.Duration) {
 
 // backoff chooses the pauses between the attempts to connect.
 type backoff struct {
-	attempts int // since the last stream that lasted
-	failures int // of these, since a replica last answered
+	attempts int // number of attempts since the last stream that lasted
+	failures int // failed attempts since a replica last answered
 }
 
 // after returns the pause after a search, and whether it is time to report that none succeeds. A wrong replica is no

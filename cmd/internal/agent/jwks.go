@@ -18,7 +18,7 @@ const (
 	keySetStale = 12 * time.Hour
 
 	maxKeySets    = 10000
-	maxKeySetSize = 16 << 10 // after jwks.Filter
+	maxKeySetSize = 16 << 10 // bytes that may remain after jwks.Filter
 )
 
 // keySetID includes the authorities, so that no policy gets keys from a server that only another one trusts.

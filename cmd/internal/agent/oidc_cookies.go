@@ -28,7 +28,7 @@ const (
 
 // cookieJar reads and writes the cookies of one policy during one request.
 type cookieJar struct {
-	prefix  string // of all their names
+	prefix  string // prefix of all the policy's cookie names
 	secure  bool
 	aead    cipher.AEAD
 	binding string // what values are valid for, beside their key

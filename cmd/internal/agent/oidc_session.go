@@ -30,11 +30,11 @@ const (
 // errTooLarge means that a user's tokens or claims do not fit into a session.
 var errTooLarge = errors.New("the session is too large")
 
-// session is what a browser holds of a login. It is not changed once it is complete.
+// session is the state of a login that the browser stores. A complete session is immutable.
 type session struct {
 	Subject      string         `json:"sub"`
 	Claims       map[string]any `json:"claims"` // only those that the policy reads
-	Renew        int64          `json:"renew"`  // from when it is refreshed, in Unix milliseconds
+	Renew        int64          `json:"renew"`  // when a refresh is due, in Unix milliseconds
 	Expiry       int64          `json:"expiry"`
 	RefreshToken string         `json:"refresh,omitempty"`
 	AccessToken  string         `json:"access,omitempty"` // only if it is forwarded
@@ -42,7 +42,7 @@ type session struct {
 
 	// Sessions of earlier releases lack these fields.
 	Login        int64    `json:"login,omitempty"`  // see began
-	SignedExpiry int64    `json:"signed,omitempty"` // of the newest ID token
+	SignedExpiry int64    `json:"signed,omitempty"` // expiry of the newest ID token
 	FromUserInfo []string `json:"info,omitempty"`   // the names of the claims that no ID token has stated
 }
 

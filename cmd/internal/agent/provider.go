@@ -22,7 +22,7 @@ const (
 	providerTimeout     = 15 * time.Second
 	providerBody        = 256 << 10
 	providerRedirects   = 3
-	providerConnections = 32 // of one policy to one host
+	providerConnections = 32 // connections of one policy to one host
 )
 
 // providers is the part of the agent that talks to identity providers.

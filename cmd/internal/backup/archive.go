@@ -40,7 +40,7 @@ var (
 // Header is everything in a backup except the store.
 type Header struct {
 	Created time.Time         `json:"created"`
-	Version string            `json:"version"` // of the replica that made it
+	Version string            `json:"version"` // version of the replica that made the backup
 	Keys    map[string][]byte `json:"-"`       // by file name; opaque to this package
 }
 

@@ -37,9 +37,9 @@ func KindsOf(origins []Origin) (kinds []Kind) {
 // Options are the user's choices.
 type Options struct {
 	GatewayClass   string               // Fleetgate's
-	Gateway        types.NamespacedName // to create for Ingresses
-	IngressClasses []string             // to convert; empty = those of ingress-nginx
-	ConfigMap      types.NamespacedName // of ingress-nginx; zero = the one that its labels or its name identify
+	Gateway        types.NamespacedName // the Gateway to create for Ingresses
+	IngressClasses []string             // the classes to convert; empty = those of ingress-nginx
+	ConfigMap      types.NamespacedName // ingress-nginx's ConfigMap; zero = found by its labels or its name
 	// DefaultCertificate is NAMESPACE/NAME of the Secret for hosts without one; "" = the one that ingress-nginx names.
 	DefaultCertificate string
 	Progress           Progress

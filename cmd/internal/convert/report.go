@@ -39,7 +39,7 @@ type Finding struct {
 // Result is the outcome of a conversion.
 type Result struct {
 	Manifests []byte    // YAML
-	Findings  []Finding // those of one object are adjacent
+	Findings  []Finding // the findings of one object are adjacent
 
 	notes []*Notes
 	byKey map[string]*Notes

@@ -22,7 +22,7 @@ type Contents struct {
 	// Places has the file and the line of each of Objects, except for the namespaces that are used but not declared.
 	Places       map[member.Ref]string
 	Experimental []member.Ref       // objects that only the CRDs of the experimental channel accept
-	Policies     []manifest.Skipped // of other implementations; their problems are among Problems
+	Policies     []manifest.Skipped // policies of other implementations; Problems includes theirs
 	Deferred     []Deferred
 	Unrendered   []Unrendered
 
@@ -38,7 +38,7 @@ type Contents struct {
 type Deferred struct {
 	Ref      member.Ref // zero if it is encrypted too
 	Why      string
-	Problems []member.Problem // for a reader who needs the object now
+	Problems []member.Problem // what to report if the object is needed now
 }
 
 // Unrendered is a file that may add or change routes in a way that only its tool knows.

@@ -13,7 +13,7 @@ import (
 type creator struct {
 	who     string
 	creates member.Ref // an empty field stands for any value
-	release string     // of a chart; the names of its objects often contain it
+	release string     // name of a Helm release, which the names of its objects often contain
 }
 
 // addCreator notes what the controller of a custom resource will create.

@@ -14,9 +14,9 @@ import (
 
 // patch is a patch of a kustomization, as far as needed to tell which objects it may change.
 type patch struct {
-	text   []byte         // of the patch and of its file
-	target bool           // it selects its objects; otherwise its text names one
-	kind   *regexp.Regexp // of the target
+	text   []byte         // text of the patch and of its file
+	target bool           // the patch selects its objects with a target; otherwise its text names one
+	kind   *regexp.Regexp // matches the kinds that the target selects
 	name   *regexp.Regexp
 }
 

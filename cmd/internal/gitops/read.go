@@ -20,8 +20,8 @@ import (
 // File is the content of a file.
 type File struct {
 	Data     []byte
-	Found    bool // in a directory: unlike a file that the user named, it need not be a manifest
-	TooLarge bool // so Data is empty
+	Found    bool // the file was found in a directory, not named by the user, so it need not be a manifest
+	TooLarge bool // the file exceeds the limit, and Data is empty
 }
 
 // Files maps names to files.

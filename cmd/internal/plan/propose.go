@@ -18,10 +18,10 @@ func CheckSize(files gitops.Files) error {
 	size, objects := 0, 0
 	for _, f := range files {
 		if size += len(f.Data); f.TooLarge || size > MaxBytes {
-			return fmt.Errorf("the manifests are larger than %d MiB: name a part of them", MaxBytes>>20)
+			return fmt.Errorf("the manifests are larger than %d MiB: pass fewer files with -f", MaxBytes>>20)
 		}
 		if objects += bytes.Count(f.Data, []byte("\nkind:")); objects > MaxObjects {
-			return fmt.Errorf("the manifests have more than %d objects: name a part of them", MaxObjects)
+			return fmt.Errorf("the manifests have more than %d objects: pass fewer files with -f", MaxObjects)
 		}
 	}
 	return nil
@@ -57,8 +57,8 @@ func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 		r.Notes = append(r.Notes, "deletions are left out, because a file that cannot be read may hold the objects")
 	}
 	if n := len(p.Objects) + len(p.Deleted); n > MaxObjects || size > MaxBytes {
-		return p, nil, fmt.Errorf("the change has %d objects of %d MiB, the limits are %d and %d MiB: name a part of "+
-			"the manifests", n, size>>20, MaxObjects, MaxBytes>>20)
+		return p, nil, fmt.Errorf("the change has %d objects of %d MiB, the limits are %d and %d MiB: pass fewer "+
+			"files with -f", n, size>>20, MaxObjects, MaxBytes>>20)
 	}
 	return p, r, nil
 }

@@ -22,17 +22,17 @@ type Trait uint8
 // The traits.
 const (
 	Answers           Trait = 1 << iota // requests reach no backend
-	AnswersPreflights                   // so the rule must also match the CORS preflights of its requests
+	AnswersPreflights                   // the filter answers CORS preflights, so the rule must match them too
 	DependsOnListener                   // Edit reads the scheme and port of its Place
 	setsPath
-	forwards // it has an effect only on requests that reach a backend
+	forwards // the filter affects only requests that reach a backend
 )
 
 // Place is where an Envoy route is served.
 type Place struct {
-	Scheme string // of the listener, "" = any
-	Port   int32  // of the listener, 0 = any
-	Path   string // of the match
+	Scheme string // the listener's scheme, "" = any
+	Port   int32  // the listener's port, 0 = any
+	Path   string // the path of the match
 }
 
 // Filters are the filters that a request passes, in their order.

@@ -44,7 +44,7 @@ var (
 type limit struct {
 	// id is the same for the same settings in policies of the same namespace and name, wherever they stand in the list.
 	id       string
-	text     string // for people
+	text     string // human-readable description
 	requests int
 	class    resource.BucketClass
 	client   string // the format that yields what tells clients apart
@@ -142,7 +142,7 @@ func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// setClient makes a limit one for each client.
+// setClient makes a limit count each client separately.
 func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) (err error) {
 	login := g.Spec.Authentication
 	switch {

@@ -25,7 +25,7 @@ var trafficFields = []struct {
 
 // Effect is what one field of a TrafficPolicy does.
 type Effect struct {
-	Field, Value string // for people
+	Field, Value string // human-readable
 	Filter       string // the HTTP filter that Config is for, "" = none
 	Config       *anypb.Any
 	Action       *routev3.RouteAction // fields for routes that forward, nil = none

@@ -34,7 +34,7 @@ var buckets = []string{metadb.StableBucket, metadb.MetaBucket}
 type Store struct {
 	mu   sync.Mutex // held during each use of db
 	db   *bolt.DB   // nil unless the file is open
-	file *os.File   // of db, which closes it
+	file *os.File   // the file of db; db closes it
 }
 
 // Check inspects the file in a directory that no process is using. It may be missing only with the log.

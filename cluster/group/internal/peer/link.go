@@ -22,7 +22,7 @@ type link struct {
 	client *rpc.Client
 
 	progress atomic.Int64 // grows with each sign of life; see counted
-	calls    atomic.Int64 // that wait for their answer
+	calls    atomic.Int64 // number of calls that wait for an answer
 	watching atomic.Bool  // see watch
 	silent   atomic.Bool  // watch has closed the connection
 }

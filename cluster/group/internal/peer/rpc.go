@@ -65,7 +65,7 @@ var kinds = map[string]error{"no-leader": ErrNoLeader, "too-large": ErrTooLarge,
 // much CPU as one of net/rpc, and replicas call each other all the time.
 type Caller struct {
 	self Self
-	ctx  context.Context // of handlers
+	ctx  context.Context // context of the handlers
 	stop context.CancelFunc
 	work sync.WaitGroup // connections of other replicas, with their handlers
 

@@ -13,7 +13,7 @@ import (
 type client struct {
 	*reader
 	fleet           Map // fields of an EnvoyFleet
-	validation      Map // of clients' certificates, for tls.frontend of the Gateway; nil = none
+	validation      Map // validation of client certificates, for tls.frontend of the Gateway; nil = none
 	responseHeaders Map // a ResponseHeaderModifier for the rules; nil = none
 }
 

@@ -13,7 +13,7 @@ import (
 
 // routeFilter is a converted HTTPRouteFilter.
 type routeFilter struct {
-	name        string // of the RouteFilter, "" = it needs none
+	name        string // name of the RouteFilter, "" = none is needed
 	backendHost bool   // the Host header becomes the hostname of the backend
 	response    Map    // a ResponseHeaderModifier, nil = none
 }

@@ -15,10 +15,10 @@ import (
 type parent struct {
 	convert.Object
 	spec      Map
-	name      string  // of the copy
-	gateway   *parent // itself for a Gateway; nil for a ListenerSet whose Gateway is not in the input
+	name      string  // name of the copy
+	gateway   *parent // a Gateway points to itself; nil for a ListenerSet whose Gateway is not in the input
 	listeners []*listener
-	members   []*parent // of a Gateway: itself and its ListenerSets
+	members   []*parent // for a Gateway: the Gateway and its ListenerSets
 	// pushesDown is set on a Gateway whose SecurityPolicies move to the routes, because some route replaces them.
 	pushesDown bool
 }

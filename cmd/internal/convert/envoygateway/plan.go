@@ -19,8 +19,8 @@ type plan struct {
 // rulePlan is what the policies do to a rule.
 type rulePlan struct {
 	denial   string
-	access   []*security // those whose AccessPolicies the rule must name
-	servers  []*security // those whose filter ExternalAuth it needs
+	access   []*security // SecurityPolicies whose AccessPolicies the rule must name
+	servers  []*security // SecurityPolicies whose ExternalAuth filter the rule needs
 	cors     Map
 	traffic  Map
 	fields   Map // retry and timeouts

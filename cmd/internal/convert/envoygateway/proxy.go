@@ -174,7 +174,7 @@ func accessLog(f field) Map {
 		"fields": format.at("json").take()})
 }
 
-// allow lets the Gateways of a class request what one of them does.
+// allow permits all Gateways of a class to request what one Gateway of that class requests.
 func (k *class) allow(g *parent) {
 	for _, address := range mapsIn(g.spec["addresses"]) {
 		if ip, err := netip.ParseAddr(text(address["value"])); err == nil {

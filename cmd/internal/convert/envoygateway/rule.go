@@ -15,7 +15,7 @@ type ruleWriter struct {
 	*converter
 	notes   *convert.Notes
 	route   *route
-	name    string            // of the copy
+	name    string            // name of the route's copy
 	written map[string]string // the names of the objects that the rules share, by content
 }
 

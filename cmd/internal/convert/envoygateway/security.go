@@ -11,7 +11,7 @@ import (
 // security is a converted SecurityPolicy.
 type security struct {
 	*reader
-	merges bool // with the policy of the Gateway, which it otherwise replaces
+	merges bool // the policy merges with the Gateway's instead of replacing it
 	access Map  // the spec of an AccessPolicy without targets, nil = it needs none
 	// local is set if access names a Secret or a ConfigMap, and so works only in the policy's namespace.
 	local        bool

@@ -14,8 +14,8 @@ import (
 // traffic is a converted BackendTrafficPolicy.
 type traffic struct {
 	*reader
-	merges bool  // with the policy of the Gateway, which it otherwise replaces
-	spec   Map   // of a TrafficPolicy, without targets
+	merges bool  // the policy merges with the Gateway's instead of replacing it
+	spec   Map   // spec of a TrafficPolicy, without targets
 	rule   Map   // the fields retry and timeouts of rules
 	limits []Map // the rateLimits of an AccessPolicy
 }

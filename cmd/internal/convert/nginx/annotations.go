@@ -7,7 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// fate is what usually becomes of an annotation. Some values have a worse one, which the report then gives.
+// fate is the usual verdict for an annotation. The report may give a worse verdict for a particular value.
 type fate int
 
 const (

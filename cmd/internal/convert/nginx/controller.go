@@ -19,8 +19,8 @@ import (
 // controller is the configuration of ingress-nginx itself. Its settings are the keys of the ConfigMap.
 type controller struct {
 	*settings
-	found       bool              // the input has its pods
-	args        map[string]string // their flags
+	found       bool              // the input has the controller's pods
+	args        map[string]string // flags of these pods
 	certificate string            // NAMESPACE/NAME of the default certificate, "" = unknown
 }
 

@@ -13,9 +13,9 @@ import (
 type gateway struct {
 	profile
 	namespace, name string
-	listeners       map[string]*listener // on port 443, by hostname
-	ingresses       []*ingress           // with repetitions
-	mixedTargets    bool                 // they differ in the target for external-dns
+	listeners       map[string]*listener // listeners on port 443, by hostname
+	ingresses       []*ingress           // may contain duplicates
+	mixedTargets    bool                 // the Ingresses have different targets for external-dns
 }
 
 // listener is a listener on port 443.

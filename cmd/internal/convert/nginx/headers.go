@@ -59,7 +59,7 @@ func (c *conversion) readHeaders(ing *ingress) {
 	t.response = c.setHeaders(t.response, ing.settings, "custom-headers", ing.namespace)
 }
 
-// maxHeaders is how many headers a filter sets from ConfigMaps. It has room for one more.
+// maxHeaders limits the headers that a filter sets from ConfigMaps, which leaves room for one more header.
 const maxHeaders = 15
 
 // setHeaders adds the headers of the ConfigMap that a key names. A header whose value cannot be converted is removed,

@@ -31,16 +31,16 @@ type ingress struct {
 	spec            networkingv1.IngressSpec
 	others          map[string]string // annotations without the prefix of ingress-nginx
 	className       string
-	named           bool // it names its class
+	named           bool // the Ingress names its class
 	proven          bool // an IngressClass says that ingress-nginx serves it
 
 	class     *class
-	servers   []*server   // those that it names, with their aliases
-	listeners []*listener // for its certificates
+	servers   []*server   // servers of its hosts and their aliases
+	listeners []*listener // listeners for its certificates
 	access    access
 	grpc      bool
 	traffic   traffic
-	denyName  string // of the AccessPolicy that denies its paths
+	denyName  string // name of the AccessPolicy that denies its paths
 }
 
 // readIngresses returns the Ingresses to convert, sorted by namespace and name.

@@ -12,8 +12,8 @@ import (
 // filter is a filter of a rule: one of the Gateway API, or a RouteFilter that is created when a rule names it.
 type filter struct {
 	standard Map
-	suffix   string // of the RouteFilter's name
-	spec     Map    // of the RouteFilter
+	suffix   string // suffix of the RouteFilter's name
+	spec     Map    // spec of the RouteFilter
 }
 
 func standard(kind, field string, settings Map) filter {

@@ -12,7 +12,7 @@ type draft struct {
 	kind, suffix string
 	parents      []Map
 	hostnames    []string // nil = all others
-	rules        [][]Map  // those of each route
+	rules        [][]Map  // the rules of each route
 	forwards     bool     // the Ingress's TrafficPolicy concerns it
 }
 
@@ -176,7 +176,8 @@ func (c *conversion) writeRoutes(ing *ingress, all []*draft) {
 	}
 }
 
-// ownersOf says whose annotations a route gets. A dashboard that reads them should list an application once.
+// ownersOf returns the tools whose annotations are copied to a route. Extra routes get only those of external-dns, so
+// that dashboards list an application once.
 func ownersOf(d *draft) []owner {
 	if d.suffix != "" {
 		return []owner{externalDNS}

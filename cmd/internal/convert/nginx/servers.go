@@ -10,16 +10,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// server is what nginx has for one host.
+// server models nginx's server block for one host.
 type server struct {
 	host          string // "" for all others
 	ingresses     []*ingress
 	locations     []*location
 	locationsOf   map[*ingress][]*location // in the order in which they are tried
 	byKey         map[locationKey]*location
-	main          *server // itself, or the server that it is an alias of, or redirects to
+	main          *server // the target of an alias or a redirect, or else this server
 	regex         bool    // all paths are regular expressions
-	onlyRedirects bool    // to main, with or without "www."
+	onlyRedirects bool    // the server only redirects to main, adding or removing "www."
 	passthrough   *ingress
 
 	gateway *gateway
@@ -35,15 +35,15 @@ type locationKey struct {
 	exact bool
 }
 
-// location is what nginx makes of a path. A Prefix makes two: one for the path, and one for all below it.
+// location models nginx's location block. A Prefix path yields two: one for the path, and one for all paths below it.
 type location struct {
 	locationKey
 	ingress  *ingress
 	written  string                              // the path as the Ingress has it
 	backend  *networkingv1.IngressServiceBackend // nil if it only answers
-	fallback bool                                // it has the default backend, which nothing rewrites for
+	fallback bool                                // backend is the default backend, for which no path is rewritten
 	match    Map                                 // nil if that of another location covers it
-	answer   []filter                            // in place of a backend
+	answer   []filter                            // filters that answer in place of a backend
 	rewrite  []filter
 	canary   *canary
 }

@@ -15,10 +15,10 @@ type traffic struct {
 	request, response headerChanges
 	cors              Map
 	mirror            Map
-	host              string // that the backend gets, "" = the client's
+	host              string // Host header that the backend gets, "" = the client's
 	retry             Map
 	retriesAll        bool   // also POST and PATCH, after a status
-	cookie            string // of sessions, "" = no affinity
+	cookie            string // name of the session cookie, "" = no affinity
 	persistence       bool   // sessions use sessionPersistence, and not a hash
 }
 
