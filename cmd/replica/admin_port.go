@@ -66,11 +66,7 @@ func (r *replica) openAdmin(port *admin.Server) {
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership)}
 	r.views = admin.Views{Compose: r.view, Following: r.membership.Following, Proxies: r.xds.Proxies,
 		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
-	waiting := DataDir(r.cfg.DataDir).actions()
-	if r.cfg.EdgeOf != "" { // it cannot write to the group's history
-		waiting = ""
-	}
-	r.journal = admin.OpenJournal(waiting, r.db, r.membership.Require, r.log)
+	r.journal = admin.OpenJournal(r.role.actions, r.db, r.membership.Require, r.log)
 	port.Open(r.adminTable(), r.journal)
 }
 
@@ -122,13 +118,4 @@ func (r *replica) setFleet(ctx context.Context, f api.FleetRequest) (none admin.
 		}
 		return err
 	})
-}
-
-// readyz answers the readiness probe.
-func (r *replica) readyz(w http.ResponseWriter, req *http.Request) {
-	if r.cfg.EdgeOf != "" {
-		r.edgeReadyz(w)
-		return
-	}
-	r.membership.Readyz(w, req)
 }

@@ -26,7 +26,7 @@ func (r *replica) processEndpoints() []admin.Endpoint {
 	return []admin.Endpoint{
 		{Route: "GET /livez", Needs: admin.Probe, About: "200 while the process runs.", Handler: text(admin.Alive)},
 		{Route: "GET /healthz", Needs: admin.Probe, About: "The same as `/livez`.", Handler: text(admin.Alive)},
-		{Route: "GET /readyz", Needs: admin.Probe, Handler: text(r.readyz),
+		{Route: "GET /readyz", Needs: admin.Probe, Handler: text(r.role.readyz),
 			About: "200 once it has a vote and has caught up, else 503. It stays ready without a leader."},
 		{Route: "GET /metrics", Needs: admin.View, About: "[Metrics](metrics.md) for Prometheus.",
 			Handler: text(r.metrics.Handler().ServeHTTP)},

@@ -16,11 +16,10 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 )
 
 // theTable returns the endpoints of a replica that has not started.
-func theTable() []admin.Endpoint { return (&replica{metrics: metrics.New()}).adminTable() }
+func theTable() []admin.Endpoint { return newReplica(Config{}, slog.Default()).adminTable() }
 
 // inquiries are the endpoints that change nothing, although they are no GET.
 var inquiries = []string{"POST /v1/clusters/check", "POST /v1/clusters/losses", "POST /v1/rollback/preview",

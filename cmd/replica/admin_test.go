@@ -8,15 +8,14 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
 // TestSetFleetIsOnlyForDirectories: setFleet does not know its caller, and in a cluster every pod can reach the admin
 // port.
 func TestSetFleetIsOnlyForDirectories(t *testing.T) {
-	r := &replica{registry: servingtest.Registry(t), membership: session.NewMembership(), metrics: metrics.New()}
+	r := newReplica(Config{}, slog.Default())
+	r.registry = servingtest.Registry(t)
 	port := admin.NewServer(nil, slog.Default())
 	port.Open(r.adminTable(), nil)
 	for _, c := range []struct {

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/handshake"
 )
@@ -55,13 +54,7 @@ func (r *replica) serveCertificates() (stop func(), err error) {
 		Gone: r.departed.Has, Now: time.Now, Log: r.log}
 	pages := http.NewServeMux()
 	pages.Handle("/", issuer)
-	if r.cfg.EdgeOf == "" {
-		r.feed = r.edgeFeed(issuer)
-		pages.Handle("POST "+edge.Path, r.feed)
-		pages.Handle("POST "+keysPath, r.serveKeys(issuer))
-	} else {
-		pages.HandleFunc("GET "+edge.CopyPath, r.follower.ServeCopy)
-	}
+	r.role.route(pages, issuer)
 	server := certificateServer(pages)
 	go func() { _ = server.Serve(tls.NewListener(lis, enroll.TLS(r.proxies.ServerConfig("http/1.1")))) }()
 	return func() { _ = server.Close() }, nil

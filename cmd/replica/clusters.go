@@ -27,8 +27,8 @@ func (r *replica) clusterCalls() map[string]func(context.Context, []byte) (api.C
 		}),
 		"check":  decoded(r.registry.Check),
 		"losses": decoded(r.registry.Losses),
-		"edge":   decoded(r.edgeManifests),
-		"voter":  decoded(r.voterManifests),
+		"edge":   decoded(r.registrar.EdgeManifests),
+		"voter":  decoded(r.registrar.VoterManifests),
 		"remove": decoded(func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 			notes, err := r.registry.Remove(ctx, q.Cluster)
 			return api.ClusterAnswer{Notes: notes}, err

@@ -53,17 +53,6 @@ func (r *replica) awaitOperator(ctx context.Context, reason error) error {
 	return reason
 }
 
-// watchCopy stops an edge replica whose store is damaged, so that the next start replaces what is lost. While the group
-// is away, it keeps serving from its memory, which is sound.
-func (r *replica) watchCopy(ctx context.Context) error {
-	damage := r.db.Watch(ctx)
-	if damage == nil {
-		return nil
-	}
-	r.log.Error("the store is damaged: this edge replica restarts once it can reach the group", "err", damage)
-	return errors.Join(damage, r.follower.AwaitGroup(ctx))
-}
-
 // serveReadable serves proxies from a copy of the readable part of a damaged store. While a replica is not in the
 // group, it removes nothing from proxies.
 func (r *replica) serveReadable(ctx context.Context, dir string) (stop func(), err error) {

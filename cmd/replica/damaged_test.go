@@ -20,9 +20,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -56,15 +54,14 @@ func servesWhatCanBeRead(t *testing.T, others ...string) {
 	copyDamaged(t, c.DB, in("data/store/store.db"), []byte("rotten-rotten"))
 
 	peer := freeport.Address(t)
-	r := &replica{log: slog.New(slog.DiscardHandler), membership: session.NewMembership(), metrics: metrics.New(),
-		cfg: Config{
-			DataDir: in("data"), Pod: "r-0", Advertise: peer, RaftListen: peer,
-			Peers:     append(others, peer),
-			XDSListen: freeport.Address(t), SealKeyFile: in(keyset.SealEntry),
-			PeerCert: in("peer.crt"), PeerKey: in("peer.key"), PeerCA: in("peers-ca.crt"), ProxyCert: in("xds.crt"),
-			ProxyKey: in("xds.key"), ProxyCA: in("proxies-ca.crt"),
-			ListenAddress: "0.0.0.0", ControllerNames: []string{replicatest.Controller},
-		}}
+	r := newReplica(Config{
+		DataDir: in("data"), Pod: "r-0", Advertise: peer, RaftListen: peer,
+		Peers:     append(others, peer),
+		XDSListen: freeport.Address(t), SealKeyFile: in(keyset.SealEntry),
+		PeerCert: in("peer.crt"), PeerKey: in("peer.key"), PeerCA: in("peers-ca.crt"), ProxyCert: in("xds.crt"),
+		ProxyKey: in("xds.key"), ProxyCA: in("proxies-ca.crt"),
+		ListenAddress: "0.0.0.0", ControllerNames: []string{replicatest.Controller},
+	}, slog.New(slog.DiscardHandler))
 	if err := r.loadCertificates(); err != nil {
 		t.Fatal(err)
 	}

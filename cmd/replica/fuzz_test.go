@@ -7,10 +7,8 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 )
 
 // FuzzAdmin sends arbitrary bytes to all admin endpoints that change something, before this replica is in the group.
@@ -21,9 +19,8 @@ func FuzzAdmin(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	c := replicatest.NewCommitted(f)
-	r := &replica{db: c.DB, pipe: servingtest.Pipeline(f, c, nil),
-		registry:   servingtest.Registry(f),
-		membership: session.NewMembership(), metrics: metrics.New()}
+	r := newReplica(Config{}, slog.Default())
+	r.db, r.pipe, r.registry = c.DB, servingtest.Pipeline(f, c, nil), servingtest.Registry(f)
 	port, table := admin.NewServer(nil, slog.Default()), r.adminTable()
 	port.Open(table, nil)
 	f.Fuzz(func(t *testing.T, body []byte) {

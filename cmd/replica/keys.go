@@ -110,7 +110,7 @@ func (c *Config) keys(log *slog.Logger) *keys.Config {
 		out.Secret = keys.EdgeSecretName
 	}
 	if c.VoterIn != "" {
-		out.Request = c.requestKeys
+		out.Request = c.voter().RequestKeys
 	}
 	return out
 }

@@ -9,7 +9,7 @@ import (
 
 func TestMessagesOfReleases(t *testing.T) {
 	for name, v := range map[string]any{"heartbeat": new(shard.Heartbeat),
-		"endpoints": new([]shard.EndpointUpdate), "edge-offer": new(edgeRequest)} {
+		"endpoints": new([]shard.EndpointUpdate)} {
 		fixtures.Message(t, name, v, fixtures.JSON)
 	}
 }

@@ -14,31 +14,18 @@ import (
 
 // measureReplica returns what this replica knows of itself, for a scrape.
 func (r *replica) measureReplica() metrics.Replica {
-	m := metrics.Replica{Applied: r.db.Applied(), Ready: r.hasCopy(), FreeBytes: group.FreeBytes(r.cfg.DataDir),
+	m := metrics.Replica{Applied: r.db.Applied(), FreeBytes: group.FreeBytes(r.cfg.DataDir),
 		XDS: r.xds.Stats(), Refers: r.standing.Standing().Referral.Reason != ""}
-	held := map[string]int{}
-	if r.joined() {
-		m.Leads, m.HasLeader, m.Ready = r.group.IsLeader(), r.membership.LeaderID() != "", r.membership.Unready() == nil
-		m.Compiled, m.ShardFailures = r.manager.Compiled(), r.manager.Failures()
-		for _, h := range r.session.Held() {
-			held[h.Cluster] += h.Count
-		}
-	}
 	for _, c := range r.registry.List() {
 		faults := slices.DeleteFunc(c.Problems(), func(p member.Problem) bool { return p.Contained })
-		m.Members = append(m.Members, metrics.Member{Name: c.Name, Problems: len(faults), Held: held[c.Name]})
+		m.Members = append(m.Members, metrics.Member{Name: c.Name, Problems: len(faults)})
 	}
 	for name, source := range map[string]*pki.Source{"peers": r.peers, "proxies": r.proxies} {
 		key := metrics.Key{Name: name}
 		key.Expires, key.AuthorityExpires = source.Expiry()
 		m.Keys = append(m.Keys, key)
 	}
-	if r.cfg.EdgeOf != "" {
-		m.Edge = &metrics.Edge{}
-	}
-	if r.follower != nil {
-		m.Edge = &metrics.Edge{Connected: r.follower.Connected(), Current: r.follower.Current()}
-	}
+	r.role.measure(&m)
 	return m
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keyset"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate"
@@ -33,11 +32,10 @@ func TestVolumeFromBeforeARotationIsReplaced(t *testing.T) {
 		dir := t.TempDir()
 		in := func(name string) string { return filepath.Join(dir, name) }
 		replicatest.WriteFile(t, in(keyset.SealEntry), string(key))
-		r := &replica{log: slog.New(slog.DiscardHandler), metrics: metrics.New(), ended: make(chan error, 1),
-			cfg: Config{DataDir: in("data"), Pod: pod, Advertise: own, Peers: []string{own, address},
-				SealKeyFile: in(keyset.SealEntry), PeerCert: in("peer.crt"), PeerKey: in("peer.key"),
-				PeerCA: filepath.Join(shared, "peers-ca.crt"), ProxyCert: in("xds.crt"),
-				ProxyKey: in("xds.key"), ProxyCA: filepath.Join(shared, "proxies-ca.crt")}}
+		r := newReplica(Config{DataDir: in("data"), Pod: pod, Advertise: own, Peers: []string{own, address},
+			SealKeyFile: in(keyset.SealEntry), PeerCert: in("peer.crt"), PeerKey: in("peer.key"),
+			PeerCA: filepath.Join(shared, "peers-ca.crt"), ProxyCert: in("xds.crt"),
+			ProxyKey: in("xds.key"), ProxyCA: filepath.Join(shared, "proxies-ca.crt")}, slog.New(slog.DiscardHandler))
 		if err := errors.Join(authorities.IssueReplica(dir, pod), r.loadCertificates()); err != nil {
 			t.Fatal(err)
 		}

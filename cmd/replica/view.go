@@ -189,7 +189,7 @@ func (r *replica) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 		v.Notice = r.membership.NoLeader()
 		v.Proxies = r.xds.Proxies()
 	}
-	r.asEdge(&v)
+	r.role.describe(&v)
 	votes := map[string]bool{}
 	if r.joined() {
 		for _, m := range r.group.Members() {

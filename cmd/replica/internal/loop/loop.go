@@ -36,3 +36,11 @@ func Notify(c chan struct{}) {
 	default:
 	}
 }
+
+// A Starter runs a task of a replica in the background until the replica stops. An error of the task stops the replica.
+type Starter func(what string, task func(context.Context) error)
+
+// Infallible adapts a task that cannot fail to a Starter.
+func Infallible(task func(context.Context)) func(context.Context) error {
+	return func(ctx context.Context) error { task(ctx); return nil }
+}

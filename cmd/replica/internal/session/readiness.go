@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 )
 
@@ -92,4 +93,21 @@ func (m *Membership) whereProxiesGo() string {
 		return "proxies are sent to the other replicas, and served from this one's disk only if they reach none"
 	}
 	return "proxies are served from this replica's disk"
+}
+
+// Measure adds what only a member of the group has to a scrape that already lists the member clusters.
+func (m *Membership) Measure(out *metrics.Replica) {
+	s := m.Session()
+	if s == nil {
+		return
+	}
+	out.Leads, out.HasLeader, out.Ready = s.Group.IsLeader(), s.LeaderID() != "", m.Unready() == nil
+	out.Compiled, out.ShardFailures = s.Manager.Compiled(), s.Manager.Failures()
+	held := map[string]int{}
+	for _, h := range s.Held() {
+		held[h.Cluster] += h.Count
+	}
+	for i, c := range out.Members {
+		out.Members[i].Held = held[c.Name]
+	}
 }

@@ -1,4 +1,4 @@
-package replica
+package remote
 
 import (
 	"bytes"
@@ -15,9 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -38,7 +36,7 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 			}
 			return enroll.Pod{Namespace: token, ServiceAccount: "fleetgate-edge", UID: "u"}, nil
 		}}
-	r := &replica{log: pods.Log, statuses: statuses.New(nil, metrics.New(), pods.Log)}
+	f := &Feeder{Log: pods.Log}
 	const accepted = http.StatusHTTPVersionNotSupported // the recorder below has no connection to feed
 	for _, c := range []struct {
 		name, cluster, token string
@@ -55,7 +53,7 @@ func TestOnlyEdgeReplicasAreFed(t *testing.T) {
 			req.Header.Set("Authorization", "Bearer "+c.token)
 		}
 		got := httptest.NewRecorder()
-		feed := r.edgeFeed(pods)
+		feed := f.feed(pods)
 		feed.Admit = nil // this replica has no store
 		feed.ServeHTTP(got, req)
 		if got.Code != c.want {

@@ -1,0 +1,182 @@
+// Package remote implements the replicas that run outside of the home cluster, and the group's side of them. An Edge
+// serves one cluster from a copy, and a Voter is a full member of the group. On the members, a Feeder sends both what
+// they need, and a Registrar records them and prints their manifests.
+package remote
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/edge"
+	"github.com/fleetgate/fleetgate/cluster/enroll"
+	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/member/kube"
+	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// Edge is the part that an edge replica (--edge-of) has instead of a group. Such a replica serves the proxies of one
+// member cluster, with the same code as every other, from a store that package cluster/edge feeds. It compiles nothing
+// except the endpoints of its cluster, which it reads itself.
+type Edge struct {
+	Pod, Cluster, DataDir string
+	// Group is the address at which the replicas of the group issue certificates. GroupCA and GroupToken are files.
+	Group, GroupCA, GroupToken string
+	PeerCA, ProxyCA            string // These files hold the authorities of the edge replicas.
+	XDS, Certificates          string // These are the addresses at which proxies reach the edge replicas.
+	XDSListen                  string
+	InPod                      bool
+	Home                       func() (*installation.Namespace, error) // Home may only be called if InPod is true.
+	Log                        *slog.Logger
+
+	// Open sets these fields.
+	store    *store.Store
+	follower *edge.Follower
+	keys     *keys.Edge
+
+	// Attach sets these fields.
+	pipe     *serving.Pipeline
+	registry *registry.Registry
+}
+
+// Open opens the store, and returns all records. It leaves out records that are damaged, or sealed with a lost key: the
+// group sends them again.
+func (e *Edge) Open(ring *keys.Keyring, acks *converge.Acks) (*store.Store, []*store.Record, error) {
+	records, err := e.openReadable()
+	if err != nil {
+		return nil, nil, err
+	}
+	e.keys = &keys.Edge{GroupCA: e.GroupCA, Home: e.Home, Connected: func() bool { return e.follower.Connected() },
+		Credentials: func() []xds.Credentials { return e.pipe.Server().Credentials() }}
+	e.follower = &edge.Follower{Store: e.store, Cluster: e.Cluster, Address: e.Group, Token: e.GroupToken,
+		TLS:     func() (*tls.Config, error) { return enroll.Trust(e.GroupCA, pki.ServerName) },
+		Seal:    func(c store.Change) (store.Change, error) { return recode(c, ring.Key.Seal) },
+		Reports: acks.TakeOwn, Reported: acks.OwnChanged(),
+		Traffic: func(authority []byte) error { return e.pipe.TakeAuthority(authority) },
+		Keys:    e.keys.TakeNotice, KeyReport: e.keys.Report, Offer: e.offer, Log: e.Log,
+		Stamp: filepath.Join(e.DataDir, "copied")}
+	records, err = e.withoutUnsealable(records, ring.Checker(e.store))
+	return e.store, records, err
+}
+
+// openReadable opens the store. If it is damaged, its readable part replaces it.
+func (e *Edge) openReadable() (records []*store.Record, err error) {
+	dir := filepath.Join(e.DataDir, "store")
+	open := func() error {
+		records = nil
+		e.store, err = store.Open(dir, store.Options{Logger: e.Log,
+			Visit: func(rec *store.Record) { records = append(records, rec) }})
+		return err
+	}
+	if errors.Is(open(), store.ErrCorrupt) {
+		e.Log.Error("the store is damaged: serving its readable part until the group sends the rest", "err", err)
+		readable := dir + ".readable"
+		if err := errors.Join(store.Salvage(dir, readable), os.RemoveAll(dir),
+			atomicfile.Rename(readable, dir)); err != nil {
+			return nil, err
+		}
+		err = open()
+	}
+	return records, err
+}
+
+// Attach sets the parts that are built from the store. Until then, only Monitor and CatchUp may be called.
+func (e *Edge) Attach(pipe *serving.Pipeline, clusters *registry.Registry) {
+	e.pipe, e.registry = pipe, clusters
+}
+
+// Monitor returns the monitor of this replica's standing. It reaches the other edge replicas as their proxies do.
+func (e *Edge) Monitor() *standing.Monitor {
+	siblings := edge.Siblings{Address: e.Certificates,
+		TLS: func() (*tls.Config, error) { return enroll.Trust(e.ProxyCA, pki.ServerName) }}
+	return &standing.Monitor{Log: e.Log, Source: standing.Edge{Follower: e.follower, Siblings: siblings}}
+}
+
+// CatchUp waits until the store has all that the group has committed, and returns its index.
+func (e *Edge) CatchUp(ctx context.Context) (uint64, error) {
+	err := e.follower.CatchUp(ctx)
+	return e.store.Applied(), err
+}
+
+// Route adds the route at which other edge replicas ask about this one's copy.
+func (e *Edge) Route(pages *http.ServeMux) {
+	pages.HandleFunc("GET "+edge.CopyPath, e.follower.ServeCopy)
+}
+
+// withoutUnsealable removes the secrets that this replica's key does not open.
+func (e *Edge) withoutUnsealable(records []*store.Record, check func(*store.Record) error) ([]*store.Record, error) {
+	var gone []store.Change
+	records = slices.DeleteFunc(records, func(rec *store.Record) bool {
+		err := check(rec)
+		if err != nil {
+			gone = append(gone, store.Change{Key: rec.Key})
+		}
+		return err != nil
+	})
+	if len(gone) == 0 {
+		return records, nil
+	}
+	e.Log.Warn("the seal key has changed: listeners lack their certificates until the group sends them", "secrets",
+		len(gone))
+	return records, e.store.ApplyCopy(store.Copy{Group: e.store.ClusterID(), Index: e.store.Applied(), Cluster: e.Cluster,
+		Changes: gone})
+}
+
+// Start starts the tasks that an edge replica runs instead of joining a group.
+func (e *Edge) Start(run loop.Starter) error {
+	c := e.registry.List()[0]
+	source, ok := c.Source.(*kube.Source)
+	if !ok {
+		return fmt.Errorf("member cluster %s has no API server", c.Name)
+	}
+	source.Only(serving.EndpointKinds...)
+	endpoints := serving.NewOwnEndpoints(c.Name, e.pipe)
+	endpoints.Hears, endpoints.Heard = source.Connected, source.Heard
+	c.DeliverTo(endpoints.Observe)
+	run("following the group", e.follower.Run)
+	run("checking the store", e.watchCopy)
+	run("aligning the indexes of fleets", e.pipe.AlignEdge)
+	run("watching the endpoints of the cluster", func(ctx context.Context) error {
+		e.registry.KeepFollowing(ctx, c)
+		return nil
+	})
+	run("comparing endpoints with those of the group", endpoints.Run)
+	if e.InPod {
+		run("following the authorities of the group", e.keys.Follow)
+		run("publishing the authority of the admin port", e.publishAuthority)
+	}
+	e.Log.Info("edge replica is up", "cluster", c.Name, "xds", e.XDSListen, "group", e.Group)
+	return nil
+}
+
+// offer returns how the proxies of this cluster reach its edge replicas.
+func (e *Edge) offer() (edge.Offer, error) {
+	authority, err := os.ReadFile(e.ProxyCA)
+	return edge.Offer{XDS: e.XDS, Certificates: e.Certificates, Authority: authority}, err
+}
+
+// watchCopy stops an edge replica whose store is damaged, so that the next start replaces what is lost. While the group
+// is away, it keeps serving from its memory, which is sound.
+func (e *Edge) watchCopy(ctx context.Context) error {
+	damage := e.store.Watch(ctx)
+	if damage == nil {
+		return nil
+	}
+	e.Log.Error("the store is damaged: this edge replica restarts once it can reach the group", "err", damage)
+	return errors.Join(damage, e.follower.AwaitGroup(ctx))
+}

@@ -1,0 +1,11 @@
+package remote
+
+import (
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/fixtures"
+)
+
+func TestMessagesOfReleases(t *testing.T) {
+	fixtures.Message(t, "edge-offer", new(edgeRequest), fixtures.JSON)
+}

@@ -1,0 +1,181 @@
+package remote
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"reflect"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet"
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/registration"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+)
+
+// A Registrar records the edge replicas and voters of member clusters, and prints their manifests. Only the leader's is
+// asked.
+type Registrar struct {
+	Image         string
+	ProxyCA       string // ProxyCA is the file with the authority of the group's xDS servers.
+	Reach         registry.Reach
+	InstalledIn   string            // InstalledIn is the namespace of the installation in the home cluster.
+	VoterSettings map[string]string // VoterSettings holds the environment variables that a voter inherits.
+
+	Store    *store.Store
+	Registry *registry.Registry
+	Members  func() []group.Member
+	Log      *slog.Logger
+}
+
+// edgeCall tells the leader about the edge replicas of a cluster.
+const edgeCall call.Call[edgeRequest, call.Empty] = "edge"
+
+type edgeRequest struct {
+	Cluster string
+	Edge    store.Edge
+}
+
+// Handle registers the handler for the offers of edge replicas.
+func (r *Registrar) Handle(m call.Mux) { edgeCall.Handle(m, r.recordEdge) }
+
+// recordEdge records the edge replicas of a member cluster. From then on the fleets of the cluster use them.
+func (r *Registrar) recordEdge(ctx context.Context, q edgeRequest) (none call.Empty, err error) {
+	if err := registry.CheckOffer(q.Edge); err != nil {
+		return none, err
+	}
+	if entry, _ := r.Store.Cluster(q.Cluster); reflect.DeepEqual(entry.Edge, &q.Edge) {
+		return none, nil
+	}
+	r.Log.Info("the Envoys of a member cluster move to its edge replicas", "cluster", q.Cluster, "xds", q.Edge.XDS)
+	return none, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) { c.Edge = &q.Edge })
+}
+
+// EdgeManifests returns the manifests of a registered cluster's edge replicas, or moves its proxies back to the group.
+func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answer api.ClusterAnswer, err error) {
+	if q.Remove {
+		return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) {
+			if registry.UsesEdgeReplicas(*c) {
+				c.Edge = nil
+			}
+		})
+	}
+	entry, _ := r.Store.Cluster(q.Cluster)
+	if !entry.Registered() {
+		return answer, fmt.Errorf("there is no registered member cluster %q: register it with fleetgate cluster add",
+			q.Cluster)
+	}
+	authority, err := os.ReadFile(r.ProxyCA)
+	if err != nil {
+		return answer, fmt.Errorf("reading the CA certificate of this replica: %w", err)
+	}
+	_, certificates := r.Reach.At(entry.XDS, entry.Certificates)
+	if entry.Voter { // The voter has all configuration, even while other clusters are unreachable.
+		certificates = r.Reach.Certificates
+	}
+	w, err := registry.MergeWorkload(entry.EdgeWorkload, q.Workload)
+	if err != nil {
+		return answer, err
+	}
+	manifests, err := registration.Edge{Cluster: q.Cluster, Audience: fleet.Audience(q.Cluster), Image: r.Image,
+		Group: certificates, Authority: authority, HasViewRole: entry.Voter || entry.Home}.Manifests()
+	if err == nil {
+		manifests, err = registry.WorkloadOf(w).Adapt(manifests)
+	}
+	if err == nil {
+		err = r.Registry.KeepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.EdgeWorkload })
+	}
+	return api.ClusterAnswer{Manifests: manifests, Workload: &w}, err
+}
+
+// VoterManifests returns the manifests of the voter of a member cluster. For the cluster in which Fleetgate was
+// installed, these only give an address to one of its replicas.
+func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (answer api.ClusterAnswer, err error) {
+	if q.Remove {
+		return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) {
+			if c.Voter = false; !registry.UsesEdgeReplicas(*c) {
+				c.Edge = nil
+			}
+		})
+	}
+	entry, _ := r.Store.Cluster(q.Cluster)
+	switch {
+	case !entry.Registered():
+		return answer, fmt.Errorf("there is no registered member cluster %q: register it with fleetgate cluster add",
+			q.Cluster)
+	case entry.Scope.ReadOnly:
+		return answer, fmt.Errorf("member cluster %s is read-only, so replicas cannot authenticate its voter: run "+
+			"fleetgate cluster add again without --read-only", q.Cluster)
+	}
+	w, err := registry.MergeWorkload(entry.VoterWorkload, q.Workload)
+	if err != nil {
+		return answer, err
+	}
+	if q.Address != "" {
+		w.Address = &q.Address
+	}
+	pod := r.Registry.HomeOf(q.Cluster)
+	if answer, err = r.renderVoter(q.Cluster, pod, w); err != nil || answer.Manifests == "" {
+		return answer, err
+	}
+	answer.Workload = &w
+	if answer.Manifests, err = registry.WorkloadOf(w).Adapt(answer.Manifests); err == nil {
+		err = r.Registry.KeepWorkload(ctx, entry, w, func(c *store.Cluster) *[]byte { return &c.VoterWorkload })
+	}
+	if err != nil || entry.Voter || pod != "" {
+		return answer, err
+	}
+	return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) { c.Voter = true })
+}
+
+// renderVoter returns the manifests of a voter, or a note that says what they wait for. home is the pod of a replica
+// that was installed in the cluster, "" = none.
+func (r *Registrar) renderVoter(cluster, home string, w api.Workload) (answer api.ClusterAnswer, err error) {
+	address := ""
+	if w.Address != nil {
+		address = *w.Address
+	}
+	if home != "" {
+		if registry.WorkloadOf(w).ChangesPods() {
+			return answer, fmt.Errorf("the pods in %s belong to its installation, so only their Service is printed: set "+
+				"everything but --address and --service-annotation in the chart's values or the kustomization", cluster)
+		}
+		answer.Manifests, err = registration.HomeVoter(home, address)
+		answer.Manifests = registration.Relocate(answer.Manifests, r.InstalledIn)
+		return answer, err
+	}
+	peers, why := r.peersOutside(registration.VoterPod(cluster))
+	if why != "" {
+		return api.ClusterAnswer{Notes: []string{why}}, nil
+	}
+	authority, err := os.ReadFile(r.ProxyCA)
+	if err != nil {
+		return answer, fmt.Errorf("reading the CA certificate of this replica: %w", err)
+	}
+	answer.Manifests, err = registration.Voter{Cluster: cluster, Audience: fleet.Audience(cluster),
+		Image: r.Image, Address: address, Peers: peers, Authority: authority,
+		Settings: r.VoterSettings}.Manifests()
+	return answer, err
+}
+
+// peersOutside returns the addresses of all replicas except one. If other clusters cannot reach all of them yet, it
+// returns the reason instead.
+func (r *Registrar) peersOutside(except string) (peers []string, why string) {
+	for _, m := range r.Members() {
+		if strings.HasPrefix(m.ID, except+"-") {
+			continue
+		}
+		if registry.InsideCluster(m.Address) {
+			return nil, fmt.Sprintf("other clusters cannot reach replica %s at %s: of the replicas where Fleetgate was "+
+				"installed, keep one (kubectl -n %s scale statefulset/fleetgate --replicas=1), and apply what fleetgate "+
+				"cluster voter prints for that cluster, whose Service fleetgate-voter must get an address", m.ID, m.Address,
+				r.InstalledIn)
+		}
+		peers = append(peers, m.Address)
+	}
+	return peers, ""
+}
