@@ -3,6 +3,7 @@
 package api
 
 import (
+	"strconv"
 	"strings"
 	"time"
 
@@ -54,10 +55,15 @@ type View struct {
 	Edge        *EdgeReplica    `json:"edgeReplica,omitempty"` // nil = a replica of the group has answered
 	Format      *Format         `json:"format,omitempty"`      // nil = the replica's release has no format levels
 
-	// Failures are the most urgent causes of failing requests that no condition shows, such as an expired certificate.
-	// MoreFailures counts the others. Both are set only if the query has nothing but OmitLive.
+	// Failures are the most urgent causes of failing requests that no condition shows, such as an expired certificate,
+	// followed by warnings. MoreFailures counts the other errors. Unexamined is the number of objects that the replica
+	// has not examined yet, as after its start. They are set if the query has nothing but OmitLive. If it has a name,
+	// Failures lists the Gateways of that name whose class does not exist.
 	Failures     []Finding `json:"failures,omitempty"`
 	MoreFailures int       `json:"moreFailures,omitempty"`
+	Unexamined   int       `json:"unexamined,omitempty"`
+	// FailuresRevision changes when the field Failure of a listed object may have changed.
+	FailuresRevision uint64 `json:"failuresRevision,omitempty"`
 
 	// Selector is that of the query, if the replica has applied it. Unlabelled counts the objects that it left out
 	// because their labels are unknown.
@@ -118,6 +124,8 @@ type Gateway struct {
 	Listeners  []Listener  `json:"listeners"`
 	Conditions []Condition `json:"conditions"`
 	Where      string      `json:"where,omitempty"` // file:line
+	// Failure is why requests fail although no condition of this object shows it. It is not set with Query.OmitLive.
+	Failure *Finding `json:"failure,omitempty"`
 	MemberState
 }
 
@@ -133,6 +141,8 @@ type ListenerSet struct {
 	Listeners  []Listener  `json:"listeners"`
 	Conditions []Condition `json:"conditions"`
 	Where      string      `json:"where,omitempty"` // file:line
+	// Failure is why requests fail although no condition of this object shows it. It is not set with Query.OmitLive.
+	Failure *Finding `json:"failure,omitempty"`
 	MemberState
 }
 
@@ -167,6 +177,18 @@ type Listener struct {
 	Hostname       string      `json:"hostname,omitempty"`
 	AttachedRoutes int32       `json:"attachedRoutes"`
 	Conditions     []Condition `json:"conditions"`
+	// Certificates are those that it serves. They are not set with Query.OmitLive.
+	Certificates []Certificate `json:"certificates,omitempty"`
+}
+
+// Certificate is the first certificate in a Secret.
+type Certificate struct {
+	Secret   string    `json:"secret"` // namespace/name
+	Names    []string  `json:"names"`  // its DNS names
+	Issuer   string    `json:"issuer"`
+	NotAfter time.Time `json:"notAfter"`
+	// Problem is the reason of the finding about it, such as CertificateExpired; "" = there is none.
+	Problem string `json:"problem,omitempty"`
 }
 
 // Route is a route of any kind.
@@ -185,6 +207,8 @@ type Route struct {
 	RolledBack string `json:"rolledBack,omitempty"`
 	// Proxies counts those that run what is served. It is set only if the query has a name.
 	Proxies *Count `json:"proxies,omitempty"`
+	// Failure is why requests fail although no condition of this object shows it. It is not set with Query.OmitLive.
+	Failure *Finding `json:"failure,omitempty"`
 	MemberState
 }
 
@@ -204,6 +228,21 @@ type Parent struct {
 	Conditions []Condition `json:"conditions"`
 	// Controller is set if another controller wrote this status.
 	Controller string `json:"controller,omitempty"`
+	Port       int32  `json:"port,omitempty"` // that the reference names, 0 = none
+
+	// Requests says what the requests of a route get at this parent: Served, or else the worst that any of them get and
+	// the reason, such as 503:NoEndpoints. Hostnames are those of the listeners, if the route has none itself. Neither
+	// is set if the query has OmitLive.
+	Requests  string   `json:"requests,omitempty"`
+	Hostnames []string `json:"hostnames,omitempty"`
+}
+
+// Name returns the name of the parent for users: namespace/name, and then /section and :port if the reference has them.
+func (p Parent) Name() string {
+	if p.Port == 0 {
+		return p.Parent
+	}
+	return p.Parent + ":" + strconv.Itoa(int(p.Port))
 }
 
 // Condition is a Kubernetes condition without its time.

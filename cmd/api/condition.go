@@ -1,6 +1,11 @@
 package api
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
 
 // ConditionProgrammed is the condition in Fleetgate's entries of a route's status.parents that says whether proxies
 // have ACKed the route.
@@ -14,6 +19,14 @@ func (c Condition) Bad() bool {
 	default:
 		return c.Status != "True" && !slices.Contains(noticeTypes, c.Type)
 	}
+}
+
+// harmless are the reasons of conditions with which requests are still answered as before.
+var harmless = []string{RolledBack, "Pending", "Overruled", assemble.ReasonNotServed}
+
+// Severity returns the severity of the problem that a condition shows.
+func (c Condition) Severity() string {
+	return errorIf(!slices.Contains(harmless, c.Reason) && c.Type != record.ConditionHeadersEffective)
 }
 
 // noticeTypes are the conditions that describe a choice of the object's author, with which the object is served.

@@ -70,6 +70,12 @@ type Finding struct {
 	Hostnames []string `json:"hostnames,omitempty"` // the first ones of a route
 }
 
+// String describes a finding about an object in one line.
+func (f Finding) String() string {
+	return oneLine(fmt.Sprintf("%s %s/%s: %s: %s", f.Subject.Kind, f.Subject.Namespace, f.Subject.Name, f.Reason,
+		f.Message))
+}
+
 // ClusterSummary is a member cluster in an Overview.
 type ClusterSummary struct {
 	Name  string `json:"name"`
@@ -129,7 +135,7 @@ func (v View) Findings() []Finding {
 	for _, c := range v.Clusters {
 		out = append(out, v.clusterFindings(c)...)
 	}
-	for _, p := range v.Problems {
+	for _, p := range v.otherProblems() {
 		out = append(out, Finding{Severity: SeverityError, Subject: clusterRef(p.Cluster), Reason: "Problem",
 			Message: p.Where() + ": " + p.Message})
 	}

@@ -38,7 +38,18 @@ type Count struct {
 // summary collects the content of a Status.
 type summary struct {
 	Status
-	several bool // there are several member clusters, so findings name theirs
+	several bool     // there are several member clusters, so findings name theirs
+	later   []string // findings about objects whose requests are still answered
+}
+
+// condition adds the finding that a condition of an object shows.
+func (s *summary) condition(cluster, what string, c Condition) {
+	line := s.line(cluster, "%s: %s: %s", what, cmp.Or(c.Reason, "<none>"), c.Message)
+	if c.Severity() == SeverityError {
+		s.Findings = append(s.Findings, line)
+	} else {
+		s.later = append(s.later, line)
+	}
 }
 
 func (s *summary) find(cluster, format string, args ...any) {
@@ -81,6 +92,7 @@ func Summarize(v View) Status {
 	s.failures(v)
 	s.gateways(v)
 	s.routes(v)
+	s.Findings = append(s.Findings, s.later...)
 	for _, m := range v.Replicas {
 		s.Replicas.add(m.Live && m.Trouble == "")
 		if m.Trouble != "" {
@@ -106,20 +118,32 @@ func Summarize(v View) Status {
 	return s.Status
 }
 
-// failures adds the causes of failing requests that no condition shows. A directory of manifests reports a missing
-// class itself, with the file and the line.
+// failures adds the causes of failing requests that no condition shows. Those that are only warnings are notices.
 func (s *summary) failures(v View) {
-	for _, f := range v.Failures {
-		what := fmt.Sprintf("%s %s/%s", f.Subject.Kind, f.Subject.Namespace, f.Subject.Name)
-		if f.Reason != "ClassNotFound" || !slices.ContainsFunc(v.Problems, func(p Problem) bool {
-			return p.Cluster == f.Subject.Cluster && p.Object == what && p.Field == "spec.gatewayClassName"
-		}) {
-			s.find(f.Subject.Cluster, "%s: %s: %s", what, f.Reason, f.Message)
+	add := func(severity, line string) {
+		if severity == SeverityWarning {
+			s.Notices = append(s.Notices, line)
+		} else {
+			s.Findings = append(s.Findings, line)
 		}
 	}
-	if v.MoreFailures > 0 {
-		s.find("", "%d more certificates, backends or Gateways make requests fail", v.MoreFailures)
+	for _, f := range v.Failures {
+		if !v.Repeats(f) {
+			add(f.Severity, s.line(f.Subject.Cluster, "%s", f))
+		}
 	}
+	if v.MoreFailures > 0 && len(v.Failures) > 0 {
+		add(v.Failures[0].Severity, fmt.Sprint(v.MoreFailures, " more certificates, backends or Gateways make requests fail"))
+	}
+}
+
+// Repeats reports whether Problems has the same cause as a finding. A directory of manifests reports a missing class
+// itself, with the file and the line.
+func (v *View) Repeats(f Finding) bool {
+	return f.Reason == "ClassNotFound" && slices.ContainsFunc(v.Problems, func(p Problem) bool {
+		return p.Cluster == f.Subject.Cluster && p.Field == "spec.gatewayClassName" &&
+			p.Object == "Gateway "+f.Subject.Namespace+"/"+f.Subject.Name
+	})
 }
 
 // gateways checks Gateways and ListenerSets. It reports no unprogrammed Gateway of a cluster that is no longer
@@ -130,7 +154,7 @@ func (s *summary) gateways(v View) {
 		s.Gateways.add(g.Programmed == "True")
 		if v.IsConfigured(g.Cluster) {
 			for _, c := range g.problems() {
-				s.find(g.Cluster, "%s: %s: %s", what, cmp.Or(c.Reason, "<none>"), c.Message)
+				s.condition(g.Cluster, what, c)
 			}
 		}
 		s.notice(g.Cluster, what, g.Conditions)
@@ -138,11 +162,19 @@ func (s *summary) gateways(v View) {
 	}
 	for _, l := range v.ListenerSets {
 		what := fmt.Sprintf("ListenerSet %s/%s%s", l.Namespace, l.Name, inParentheses(l.Where))
-		if bad := FirstBad(l.Conditions); bad != nil {
-			s.find(l.Cluster, "%s: %s: %s", what, bad.Reason, bad.Message)
+		if bad := FirstBad(l.Conditions); bad != nil && (bad.Reason != "ListenersNotValid" || !anyFails(l.Listeners)) {
+			s.condition(l.Cluster, what, *bad)
 		}
 		s.listeners(l.Cluster, what, l.Listeners)
 	}
+}
+
+// anyFails reports whether a condition of a listener says why it is not served.
+func anyFails(listeners []Listener) bool {
+	return slices.ContainsFunc(listeners, func(l Listener) bool {
+		bad := FirstBad(l.Conditions)
+		return bad != nil && bad.Reason != "Pending" && bad.Reason != "Invalid"
+	})
 }
 
 // problems returns the conditions that say what is wrong with a Gateway as a whole. It leaves out those that only refer
@@ -154,7 +186,7 @@ func (g Gateway) problems() (out []Condition) {
 			out = append(out, c)
 		}
 	}
-	if g.Programmed != "True" && (g.Reason != "Invalid" || len(out) == 0) {
+	if g.Programmed != "True" && (g.Reason != "Invalid" || len(out) == 0 && !anyFails(g.Listeners)) {
 		out = append(out, Condition{Reason: g.Reason, Message: g.Message})
 	}
 	return out
@@ -163,31 +195,48 @@ func (g Gateway) problems() (out []Condition) {
 func (s *summary) listeners(cluster, what string, listeners []Listener) {
 	for _, l := range listeners {
 		if bad := FirstBad(l.Conditions); bad != nil {
-			s.find(cluster, "%s: listener %s: %s: %s", what, l.Name, bad.Reason, bad.Message)
+			s.condition(cluster, what+": listener "+l.Name, *bad)
 		}
 		s.notice(cluster, what+": listener "+l.Name, l.Conditions)
 	}
 }
 
-// routes checks routes and policies, for each parent.
+// routes checks routes and policies. AccessPolicies come first, since one that cannot be enforced closes its routes.
 func (s *summary) routes(v View) {
-	s.Routes = Count{Good: v.LiveRoutes, Total: v.LiveRoutes}
-	for _, route := range v.Routes {
-		for _, p := range route.Parents {
-			bad := FirstBad(p.Conditions)
-			if s.Routes.add(bad == nil) {
-				s.find(route.Cluster, "%s %s/%s%s at %s: %s: %s", route.Kind, route.Namespace, route.Name,
-					inParentheses(route.Where), p.Parent, bad.Reason, bad.Message)
+	policies := func(access bool) {
+		for _, p := range v.Policies {
+			if (p.Kind == "AccessPolicy") == access {
+				s.parents(p.Cluster, fmt.Sprintf("%s %s/%s%s", p.Kind, p.Namespace, p.Name, inParentheses(p.Where)),
+					p.Ancestors)
 			}
 		}
 	}
-	for _, p := range v.Policies {
-		for _, a := range p.Ancestors {
-			if bad := FirstBad(a.Conditions); bad != nil {
-				s.find(p.Cluster, "%s %s/%s%s at %s: %s: %s", p.Kind, p.Namespace, p.Name, inParentheses(p.Where),
-					a.Parent, bad.Reason, bad.Message)
-			}
+	policies(true)
+	s.Routes = Count{Good: v.LiveRoutes, Total: v.LiveRoutes}
+	for _, r := range v.Routes {
+		for _, p := range r.Parents { // a route whose listener is not served lacks the condition
+			served := p.Controller != "" || FindCondition(p.Conditions, ConditionProgrammed).Status == "True"
+			s.Routes.add(served && FirstBad(p.Conditions) == nil)
 		}
+		s.parents(r.Cluster, fmt.Sprintf("%s %s/%s%s", r.Kind, r.Namespace, r.Name, inParentheses(r.Where)), r.Parents)
+	}
+	policies(false)
+}
+
+// parents adds one finding for each problem of an object, with all parents at which it has that problem.
+func (s *summary) parents(cluster, what string, parents []Parent) {
+	var problems []Condition
+	at := map[Condition][]string{}
+	for _, p := range parents {
+		if bad := FirstBad(p.Conditions); bad != nil {
+			if at[*bad] == nil {
+				problems = append(problems, *bad)
+			}
+			at[*bad] = append(at[*bad], p.Name())
+		}
+	}
+	for _, c := range problems {
+		s.condition(cluster, what+" at "+strings.Join(at[c], ", "), c)
 	}
 }
 
@@ -206,30 +255,43 @@ func (s *summary) members(v View) {
 	for _, u := range v.Knowledge.Unknown {
 		s.find("", "unknown: %s", u)
 	}
+	if v.Unexamined > 0 {
+		s.find("", "unknown: whether requests fail for %d objects that have not been examined yet", v.Unexamined)
+	}
 	for _, h := range v.Held {
 		s.find("",
 			"member cluster %s: %d objects were deleted, but have been kept and served since %s: %s",
 			h.Cluster, h.Count, clock(h.Since), h.Reason)
 	}
-	reported := map[[2]string]bool{} // reasons of unread clusters, which s.member has already reported
 	for _, c := range v.Clusters {
 		s.member(c)
-		for _, r := range c.Replicas {
-			if !r.Synced {
-				reported[[2]string{c.Name, r.Reason}] = true
-			}
-		}
 	}
-	for _, p := range v.Problems {
-		if reported[[2]string{p.Cluster, p.Message}] {
-			continue
-		}
+	for _, p := range v.otherProblems() {
 		cluster := p.Cluster
 		if strings.HasPrefix(p.File, "cluster ") { // the file already names the cluster
 			cluster = ""
 		}
 		s.find(cluster, "%s: %s%s", p.Where(), p.Message, inParentheses(since(p.Since)))
 	}
+}
+
+// otherProblems returns the problems of a view, except the reasons for which clusters are not read. The finding about
+// such a cluster has its reason.
+func (v *View) otherProblems() []Problem {
+	unread, disconnected := map[[2]string]bool{}, map[[2]string]bool{}
+	for _, c := range v.Clusters {
+		for _, r := range c.Replicas {
+			if key := [2]string{c.Name, r.Reason}; !r.Synced {
+				unread[key] = true
+			} else if r.Disconnected {
+				disconnected[key] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(v.Problems), func(p Problem) bool {
+		key := [2]string{p.Cluster, p.Message}
+		return unread[key] || disconnected[key] && p.File == "cluster "+p.Cluster // a reason names no file
+	})
 }
 
 func (s *summary) member(c MemberCluster) {
@@ -258,7 +320,8 @@ func (s *summary) member(c MemberCluster) {
 	}
 	for _, r := range alike(c.Replicas) {
 		if r.Synced && r.Disconnected {
-			s.find("", "member cluster %s is not being read by %s since %s", c.Name, r.Replica, clock(r.Since))
+			s.find("", "member cluster %s is not being read by %s since %s%s", c.Name, r.Replica, clock(r.Since),
+				inParentheses(r.Reason))
 		}
 		if !r.Synced {
 			s.find("",

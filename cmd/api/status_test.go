@@ -44,6 +44,10 @@ func TestStatusKnowsWhatEachReplicaReports(t *testing.T) {
 			"b": {Clusters: []shard.ClusterReport{{Name: "east", Reason: "refused", Since: t0}}}}, nil,
 			[]string{"member cluster east has not been read completely by a, b since 2026-12-17T12:00:00Z: it keeps " +
 				"its last good configuration (refused)"}},
+		"the API server of a cluster is down": {map[string]shard.Report{"a": {
+			Clusters: []shard.ClusterReport{{Name: "east", Synced: true, Disconnected: true, Reason: "refused", Since: t0}},
+			Problems: []shard.Problem{{Cluster: "east", File: "cluster east", Object: "watches", Message: "refused"}}}},
+			nil, []string{"member cluster east is not being read by a since 2026-12-17T12:00:00Z (refused)"}},
 		"two replicas see one problem": {map[string]shard.Report{"a": {Clusters: synced("east"),
 			Problems: []shard.Problem{broken}}, "b": {Clusters: synced("east"), Problems: []shard.Problem{broken}}},
 			nil,
@@ -66,5 +70,25 @@ func TestStatusKnowsWhatEachReplicaReports(t *testing.T) {
 	half := View{Leader: "a", Clusters: []MemberCluster{{Name: "east", Configured: true, Incomplete: true}}}
 	if got := Summarize(half).Findings; len(got) != 1 || !strings.Contains(got[0], "proxies keep their configuration") {
 		t.Errorf("a group that was made anew has not read its cluster yet: %q", got)
+	}
+}
+
+func TestStatusHasEachCauseOnceAndFailingRequestsFirst(t *testing.T) {
+	bad := func(typ, reason string) []Condition { return []Condition{{Type: typ, Status: "False", Reason: reason}} }
+	route := func(name string, parents ...Parent) Route {
+		return Route{Kind: "HTTPRoute", Namespace: "n", Name: name, Parents: parents}
+	}
+	missing := bad("ResolvedRefs", "BackendNotFound")
+	s := Summarize(View{Leader: "a",
+		ListenerSets: []ListenerSet{{Namespace: "n", Name: "set", Conditions: bad("Accepted", "ListenersNotValid"),
+			Listeners: []Listener{{Name: "tls", Conditions: bad("ResolvedRefs", "InvalidCertificateRef")}}}},
+		Routes: []Route{route("late", Parent{Parent: "n/gw", Conditions: bad(ConditionProgrammed, "Pending")}),
+			route("of-set", Parent{Parent: "n/set", Conditions: []Condition{{Type: "Accepted", Status: "True"}}}),
+			route("twice", Parent{Parent: "n/gw", Port: 80, Conditions: missing},
+				Parent{Parent: "n/gw", Port: 443, Conditions: missing})}})
+	want := []string{"ListenerSet n/set: listener tls: InvalidCertificateRef:",
+		"HTTPRoute n/twice at n/gw:80, n/gw:443: BackendNotFound:", "HTTPRoute n/late at n/gw: Pending:"}
+	if d := cmp.Diff(want, s.Findings); d != "" || s.Routes.Good != 0 {
+		t.Errorf("%d routes are live; findings (-want +got)\n%s", s.Routes.Good, d)
 	}
 }

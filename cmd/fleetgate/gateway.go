@@ -101,10 +101,17 @@ func describeGateway(a *replicaClient, g api.Gateway) {
 	p("Gateway %s/%s in cluster %s, class %s, generation %d", g.Namespace, g.Name, g.Cluster, g.Class, g.Generation)
 	p("  address     %s", orNone(strings.Join(g.Addresses, ", ")))
 	p("  programmed  %s: %s", orUnknown(g.Programmed), g.Message)
+	if g.Failure != nil {
+		a.line(1, "requests fail: %s", g.Failure)
+	}
 	describeConditions(a, "  ", g.Conditions)
 	for _, l := range g.Listeners {
 		p("  listener %s: %s, port %d, hostname %s, %d routes", l.Name, l.Protocol, l.Port, orAny(l.Hostname),
 			l.AttachedRoutes)
+		for _, c := range l.Certificates {
+			a.line(2, "certificate %s: for %s, issued by %s, valid until %s", c.Secret,
+				orNone(strings.Join(c.Names, ", ")), orNone(c.Issuer), c.NotAfter.Format(time.RFC3339))
+		}
 		describeConditions(a, "    ", l.Conditions)
 	}
 }

@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,14 +31,34 @@ func listenerSets() listing[api.ListenerSet] {
 		at:         func(l api.ListenerSet) (string, string) { return l.Cluster, l.Namespace }, table: listenerSetTable}
 }
 
-// listenerSetTable has the columns of `kubectl get listenerset`, and the Gateway.
+// listenerSetTable has the columns of `kubectl get listenerset`, the Gateway, and the certificate that needs attention
+// first.
 func listenerSetTable(items []api.ListenerSet, now time.Time, s scope) *table.Table {
-	t := &table.Table{Head: s.head("NAME", "GATEWAY", "ACCEPTED", "PROGRAMMED", "AGE"),
+	t := &table.Table{Head: s.head("NAME", "GATEWAY", "ACCEPTED", "PROGRAMMED", "CERTIFICATE", "EXPIRES", "AGE"),
 		WideHead: []string{"LISTENERS", "ROUTES", "REASON"}}
 	for _, l := range items {
+		names, expires := certificateCells(l.Listeners)
 		cells := s.row(l.Cluster, l.Namespace, l.Name, l.Gateway, api.FindCondition(l.Conditions, "Accepted").Status,
-			api.FindCondition(l.Conditions, "Programmed").Status, table.Age(now, l.Created))
+			api.FindCondition(l.Conditions, "Programmed").Status, names, expires, table.Age(now, l.Created))
 		t.Add(cells, fmt.Sprint(len(l.Listeners)), attachedRoutes(l.Listeners), firstFalse(l.Conditions))
 	}
 	return t
+}
+
+// certificateCells returns the names and the end of the certificate that has a problem, or else that expires first.
+func certificateCells(listeners []api.Listener) (names, expires string) {
+	var all []api.Certificate
+	for _, l := range listeners {
+		all = append(all, l.Certificates...)
+	}
+	if len(all) == 0 {
+		return orNone(""), orNone("")
+	}
+	slices.SortStableFunc(all, func(a, b api.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	c := all[max(0, slices.IndexFunc(all, func(c api.Certificate) bool { return c.Problem != "" }))]
+	const shown = 2
+	if names = orNone(strings.Join(c.Names[:min(len(c.Names), shown)], ",")); len(c.Names) > shown {
+		names += fmt.Sprintf(",+%d", len(c.Names)-shown)
+	}
+	return names, strings.TrimSuffix(c.NotAfter.Format(time.DateOnly)+":"+c.Problem, ":")
 }

@@ -44,7 +44,7 @@ func policyTable(items []api.Policy, now time.Time, s scope) *table.Table {
 			ancestors = []api.Parent{{Parent: "<none>"}}
 		}
 		for _, a := range ancestors {
-			cells := s.row(p.Cluster, p.Namespace, p.Kind, p.Name, a.Parent,
+			cells := s.row(p.Cluster, p.Namespace, p.Kind, p.Name, a.Name(),
 				api.FindCondition(a.Conditions, "Accepted").Status,
 				api.FindCondition(a.Conditions, "ResolvedRefs").Status, table.Age(now, p.Created))
 			if own {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -33,18 +34,23 @@ func routes() listing[api.Route] {
 // routeTable has one line for each route and parent, since users ask whether a route is attached to a particular
 // parent.
 func routeTable(items []api.Route, now time.Time, s scope) *table.Table {
-	t := &table.Table{Head: s.head("KIND", "NAME", "HOSTNAMES", "PARENT", "ACCEPTED", "PROGRAMMED", "AGE"),
+	t := &table.Table{Head: s.head("KIND", "NAME", "HOSTNAMES", "PARENT", "ACCEPTED", "PROGRAMMED", "REQUESTS",
+		"AGE"),
 		WideHead: []string{"RESOLVEDREFS", "REASON"}}
 	for _, r := range items {
 		parents := r.Parents
 		if len(parents) == 0 {
 			parents = []api.Parent{{Parent: "<none>"}}
+			if r.Failure != nil {
+				parents[0].Requests = "NotRouted:" + r.Failure.Reason
+			}
 		}
 		for _, p := range parents {
-			hosts := strings.Join(r.Hostnames, ",")
-			cells := s.row(r.Cluster, r.Namespace, r.Kind, r.Name, orAny(hosts), p.Parent,
+			hosts := strings.Join(slices.Concat(r.Hostnames, p.Hostnames), ",")
+			cells := s.row(r.Cluster, r.Namespace, r.Kind, r.Name, orAny(hosts), p.Name(),
 				api.FindCondition(p.Conditions, "Accepted").Status,
-				api.FindCondition(p.Conditions, api.ConditionProgrammed).Status, table.Age(now, r.Created))
+				api.FindCondition(p.Conditions, api.ConditionProgrammed).Status, orUnknown(p.Requests),
+				table.Age(now, r.Created))
 			t.Add(cells, api.FindCondition(p.Conditions, "ResolvedRefs").Status, firstFalse(p.Conditions))
 		}
 	}

@@ -102,7 +102,14 @@ func (t terminal) line(depth int, format string, args ...any) {
 func describeRoute(a *replicaClient, g api.Graph) {
 	r := g.Routes[0]
 	a.line(0, "%s %s/%s in cluster %s, generation %d", r.Kind, r.Namespace, r.Name, r.Cluster, r.Generation)
-	a.line(1, "hostnames %s", orAny(strings.Join(r.Hostnames, ", ")))
+	hostnames := slices.Clone(r.Hostnames)
+	for _, p := range r.Parents {
+		hostnames = append(hostnames, p.Hostnames...)
+	}
+	a.line(1, "hostnames %s", orAny(strings.Join(slices.Compact(hostnames), ", ")))
+	if r.Failure != nil {
+		a.line(1, "requests fail: %s", r.Failure)
+	}
 	if r.Where != "" {
 		a.line(1, "file %s", r.Where)
 	}
@@ -110,7 +117,7 @@ func describeRoute(a *replicaClient, g api.Graph) {
 		a.line(1, "rolled back: %s", strings.TrimPrefix(r.RolledBack, "rolled back: "))
 	}
 	for _, p := range r.Parents {
-		a.line(1, "parent %s", p.Parent)
+		a.line(1, "parent %s", p.Name())
 		describeConditions(a, "    ", p.Conditions)
 	}
 	for _, gateway := range g.Gateways {

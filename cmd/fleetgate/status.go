@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/table"
 )
 
@@ -34,9 +33,10 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 			if err != nil {
 				return false, err
 			}
-			if report = api.Summarize(v); wait > 0 {
-				report = withFailuresAsNotices(v, report.Findings)
+			if wait > 0 {
+				v = problems.ForRollout(v)
 			}
+			report = api.Summarize(v)
 			return report.Healthy, nil
 		})
 		if err != nil && !errors.Is(err, errNotYet) {
@@ -48,16 +48,6 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 		return verdict(report)
 	}
 	return cmd
-}
-
-// withFailuresAsNotices returns the status for those who wait for an installation or a rollout. They must not wait for
-// a backend that its tenant has scaled to zero. findings are those of the whole view.
-func withFailuresAsNotices(v api.View, findings []string) api.Status {
-	v.Failures, v.MoreFailures = nil, 0
-	s := api.Summarize(v)
-	kept := sets.New(s.Findings...)
-	s.Notices = append(s.Notices, slices.DeleteFunc(findings, kept.Has)...)
-	return s
 }
 
 // errFindings causes exit code 2.

@@ -7,19 +7,20 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 )
 
 func TestWaitingForStatusIgnoresEmptyBackends(t *testing.T) {
-	v := api.View{Leader: "a", Failures: []api.Finding{{Reason: "NoEndpoints"}}}
+	v := api.View{Leader: "a", Failures: []api.Finding{{Severity: api.SeverityError, Reason: "NoEndpoints"}}}
 	if api.Summarize(v).Healthy {
 		t.Error("a backend without pods is no problem")
 	}
-	s := withFailuresAsNotices(v, api.Summarize(v).Findings)
+	s := api.Summarize(problems.ForRollout(v))
 	if !s.Healthy || len(s.Notices) != 1 || !strings.Contains(s.Notices[0], "NoEndpoints") {
 		t.Errorf("findings %q, notices %q", s.Findings, s.Notices)
 	}
 	v.Leader = ""
-	if s = withFailuresAsNotices(v, api.Summarize(v).Findings); s.Healthy || len(s.Notices) != 1 {
+	if s = api.Summarize(problems.ForRollout(v)); s.Healthy || len(s.Notices) != 1 {
 		t.Errorf("without a leader: findings %q, notices %q", s.Findings, s.Notices)
 	}
 }

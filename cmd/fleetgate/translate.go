@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/dev"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/cmd/table"
 	"github.com/fleetgate/fleetgate/cmd/translation"
 )
@@ -117,8 +118,7 @@ func translationTable(t *translation.Translation) *table.Table {
 	t.Each(add)
 	for _, r := range t.Routes {
 		for _, m := range r.MissingParents {
-			out.Add([]string{r.Kind + " " + r.Namespace + "/" + r.Name, "parent " + m, "", "", "missing",
-				"the manifests contain no such Gateway or ListenerSet: correct the name or add its manifest"})
+			add(r.Kind+" "+r.Namespace+"/"+r.Name, "parent "+m, statusview.MissingParent(m, 0).Conditions)
 		}
 	}
 	for _, u := range t.Unchecked {

@@ -89,7 +89,8 @@ func (r *replica) readingEndpoints() []admin.Endpoint {
 				admin.IndexParameter}},
 		r.planEndpoint(),
 		{Route: "GET /v1/explain", Needs: admin.Operate, About: "Which route answers a request.",
-			Serial: true, Handler: r.inspector.CaughtUp(admin.Query(api.ParseExplainQuery, r.inspector.Explain)),
+			Serial: true, Handler: r.inspector.CaughtUp(admin.Query(api.ParseExplainQuery,
+				r.survey.Explaining(r.inspector.Explain))),
 			Parameters: admin.Parameters{
 				{Name: "url", Required: true, About: "of the request"},
 				{Name: "method", About: "of the request; default: GET"},

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 
+	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/console"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
@@ -33,5 +34,6 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 // surveySource returns what the survey reads of this replica.
 func (r *replica) surveySource() survey.Source {
 	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, Due: r.pipe.Due, Log: r.log, Open: r.keys.Key.Open,
+		Leads: r.statuses.Leading, Cluster: func(name string) member.Source { return r.registry.Source(name) },
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
 }

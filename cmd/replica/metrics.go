@@ -35,7 +35,8 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 		return metrics.Group{}, false
 	}
 	v := r.viewGroup(r.membership.Heartbeats(), time.Now())
-	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks()}
+	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks(),
+		Problems: r.survey.Count}
 	lag, rollouts := r.statuses.Tracker.Lag(), r.queues.Rollouts()
 	for _, c := range r.registry.List() {
 		entry, _ := r.db.Cluster(c.Name)

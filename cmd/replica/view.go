@@ -13,6 +13,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/shard"
@@ -27,9 +28,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	beats, now := r.membership.Heartbeats(), time.Now()
 	v := r.viewGroup(beats, now)
 	reported := session.Reports(beats, now)
-	if q == (api.Query{OmitLive: true}) { // part of the revision, since a certificate expires without any change
-		v.Failures, v.MoreFailures = r.survey.Failures()
-	}
+	r.survey.AddFailures(&v, q) // part of the revision, since a certificate expires without any change
 	// The revision is determined before the objects are read, so that a change in the meantime leads to a new one.
 	if revision = r.revision(v, reported); known != "" && revision == known && !q.Fresh {
 		return nil, revision
@@ -48,6 +47,7 @@ func (r *replica) view(q api.Query, known string) (view *api.View, revision stri
 	v.Knowledge = r.knowledge(v.Replicas, reported, now)
 	r.statusesOf(&v).addObjects(&v, q)
 	v.Select(q.Selector, r.labels)
+	r.survey.Annotate(&v, q)
 	if q.Name != "" { // after the objects: a fleet that lacks the deletion of one is then among these
 		v.Unconverged, v.Unheard = r.statuses.State.Progress.Unconverged(q.Cluster)
 	}
@@ -387,22 +387,10 @@ func (r statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 	if !ok {
 		return api.Policy{}, false
 	}
-	st := r.policyStatus(k, s)
-	out := api.Policy{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
+	return api.Policy{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
 		Created:    r.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
-		Generation: s.Object.Generation, Ancestors: []api.Parent{}, Where: r.where(k.Cluster, s.Object)}
-	for _, a := range st.Ancestors {
-		ancestor := api.Parent{Parent: refName(a.AncestorRef, s.Object.Namespace),
-			Conditions: api.Conditions(a.Conditions)}
-		if kind := a.AncestorRef.Kind; kind != nil && *kind != "Gateway" {
-			ancestor.Parent = string(*kind) + " " + ancestor.Parent
-		}
-		if !r.isOurs(a.ControllerName) {
-			ancestor.Controller = string(a.ControllerName)
-		}
-		out.Ancestors = append(out.Ancestors, ancestor)
-	}
-	return out, true
+		Generation: s.Object.Generation, Where: r.where(k.Cluster, s.Object),
+		Ancestors: statusview.Ancestors(r.policyStatus(k, s), s.Object.Namespace, r.isOurs)}, true
 }
 
 func (r statusView) viewRoute(k record.Key) (api.Route, bool) {
@@ -410,38 +398,12 @@ func (r statusView) viewRoute(k record.Key) (api.Route, bool) {
 	if !ok {
 		return api.Route{}, false
 	}
-	st := r.routeStatus(k, s)
 	out := api.Route{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
 		Hostnames: s.Hostnames, Generation: s.Object.Generation, Index: s.Index,
 		Created: r.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
-		Where:   r.where(k.Cluster, s.Object), Parents: []api.Parent{}}
+		Where:   r.where(k.Cluster, s.Object), Parents: statusview.Parents(s, r.routeStatus(k, s), r.isOurs)}
 	if out.Hostnames == nil {
 		out.Hostnames = []string{}
 	}
-	for _, p := range st.Parents {
-		parent := api.Parent{Parent: refName(p.ParentRef, s.Object.Namespace), Conditions: api.Conditions(p.Conditions)}
-		if !r.isOurs(p.ControllerName) {
-			parent.Controller = string(p.ControllerName)
-		}
-		out.Parents = append(out.Parents, parent)
-	}
-	for _, p := range s.MissingParents {
-		out.Parents = append(out.Parents, api.Parent{Parent: p,
-			Conditions: []api.Condition{{Type: "Accepted", Status: "False", Reason: "NoMatchingParent",
-				Message: "Gateway " + p +
-					" does not exist, or Fleetgate does not manage its class; create it or correct parentRefs",
-				ObservedGeneration: s.Object.Generation}}})
-	}
 	return withRollback(out, s), true
-}
-
-func refName(p gatewayv1.ParentReference, namespace string) string {
-	if p.Namespace != nil {
-		namespace = string(*p.Namespace)
-	}
-	name := namespace + "/" + string(p.Name)
-	if p.SectionName != nil {
-		name += "/" + string(*p.SectionName)
-	}
-	return name
 }

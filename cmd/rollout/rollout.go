@@ -3,6 +3,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,11 +53,12 @@ func (t Target) Judge(v api.View) (Outcome, string) {
 		if why := refusal(v, served{kind: t.Kind, namespace: t.Namespace, name: t.Name}); why != "" {
 			return Impossible, why
 		}
-		return Pending, "there is no such object"
+		return Pending, t.whyAbsent(v)
 	}
 	said := map[Outcome][]string{}
 	for _, o := range all {
 		got, why := o.judge(v, t)
+		why = o.withFailure(got, why)
 		if got != Pending && o.unread != "" && refusal(v, o) == "" { // an invalid manifest is never read
 			got, why = Pending, o.unread
 		}
@@ -74,6 +76,26 @@ func (t Target) Judge(v api.View) (Outcome, string) {
 		return Pending, "no proxy has connected since the replicas started"
 	}
 	return Reached, strings.Join(slices.Compact(said[Reached]), "; ") // many namespaces may have the name
+}
+
+// whyAbsent says why a view lacks the target. A Gateway whose class does not exist belongs to no controller.
+func (t Target) whyAbsent(v api.View) string {
+	for _, f := range v.Failures {
+		if s := f.Subject; s.Kind == t.Kind && s.Name == t.Name && cmp.Or(t.Namespace, s.Namespace) == s.Namespace &&
+			cmp.Or(t.Cluster, s.Cluster) == s.Cluster {
+			return f.Reason + ": " + f.Message
+		}
+	}
+	return "there is no such object"
+}
+
+// withFailure adds to the reason for an outcome why requests fail. That does not change the outcome: a rollout does not
+// wait for pods or certificates.
+func (o served) withFailure(got Outcome, why string) string {
+	if o.failure == nil || got == Impossible {
+		return why
+	}
+	return why + "; requests fail: " + o.failure.String()
 }
 
 // judgeDeleted returns whether the objects are no longer served.
@@ -112,6 +134,7 @@ type served struct {
 	restored                       string            // describes the rollback that serves it although it is deleted
 	listeners                      []api.Listener
 	proxies                        *api.Count // see api.Route
+	failure                        *api.Finding
 }
 
 func servedObjects(v api.View) []served {
@@ -119,16 +142,16 @@ func servedObjects(v api.View) []served {
 	for _, g := range v.Gateways {
 		out = append(out, served{g.Cluster, "Gateway", g.Namespace, g.Name, g.Where, g.Gone,
 			max(g.Newest, g.Generation), g.SpecHash, [][]api.Condition{g.Conditions}, "Programmed", g.Unread, "",
-			g.Listeners, nil})
+			g.Listeners, nil, g.Failure})
 	}
 	for _, l := range v.ListenerSets {
 		out = append(out, served{l.Cluster, "ListenerSet", l.Namespace, l.Name, l.Where, l.Gone,
 			max(l.Newest, l.Generation), l.SpecHash, [][]api.Condition{l.Conditions}, "Programmed", l.Unread, "",
-			l.Listeners, nil})
+			l.Listeners, nil, l.Failure})
 	}
 	for _, r := range v.Routes {
 		o := served{r.Cluster, r.Kind, r.Namespace, r.Name, r.Where, r.Gone, max(r.Newest, r.Generation), r.SpecHash,
-			nil, api.ConditionProgrammed, r.Unread, "", nil, r.Proxies}
+			nil, api.ConditionProgrammed, r.Unread, "", nil, r.Proxies, r.Failure}
 		if r.Gone && r.Generation == 0 { // with a generation, its deletion is about to end the rollback
 			o.restored = r.RolledBack
 		}

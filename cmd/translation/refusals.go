@@ -1,7 +1,7 @@
 package translation
 
 import (
-	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -15,57 +15,9 @@ type Refusal struct {
 // Refusals returns what is wrong with the object of a record, with one entry for each part. It returns false if the
 // object has no status.
 func Refusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
-	add := func(part string, conditions []api.Condition) {
-		if c := api.FirstBad(conditions); c != nil {
-			out = append(out, Refusal{part, c.Reason, c.Message})
-		}
-	}
-	switch k.Kind {
-	case record.KindClass:
-		s, ok := state.ClassStatus(k)
-		known = ok
-		add("", api.Conditions(s.Conditions))
-	case record.KindGateway:
-		s, ok := state.GatewayStatus(k)
-		known = ok
-		add("", api.Conditions(s.Conditions))
-		for _, l := range s.Listeners {
-			add("listener "+string(l.Name), api.Conditions(l.Conditions))
-		}
-	case record.KindListenerSet:
-		s, ok := state.ListenerSetStatus(k)
-		known = ok
-		add("", api.Conditions(s.Conditions))
-		for _, l := range s.Listeners {
-			add("listener "+string(l.Name), api.Conditions(l.Conditions))
-		}
-	case record.KindRoute:
-		return routeRefusals(state, k)
-	case record.KindPolicy:
-		s, ok := state.PolicyStatus(k)
-		known = ok
-		add("", policyConditions(s))
-	case record.KindExport:
-		s, ok := state.ExportStatus(k)
-		known = ok
-		add("", api.Conditions(s.Conditions))
+	all, known := statusview.Refusals(state, k)
+	for _, r := range all {
+		out = append(out, Refusal(r))
 	}
 	return out, known
-}
-
-func routeRefusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
-	s, _ := state.RouteStatus(k)
-	for _, p := range s.Parents {
-		if c := api.FirstBad(parentConditions(p, s.Object.Generation)); c != nil {
-			out = append(out, Refusal{"parent " + parentName(p, k.Namespace), c.Reason, c.Message})
-		}
-	}
-	for _, name := range s.MissingParents {
-		out = append(out, Refusal{"parent " + name, "NoMatchingParent",
-			"there is no such Gateway or ListenerSet: correct the name, or create it"})
-	}
-	if s.Pending != "" && len(s.Parents) > 0 {
-		out = append(out, Refusal{Reason: "Pending", Message: s.Pending})
-	}
-	return out, len(s.Parents)+len(s.MissingParents) > 0
 }

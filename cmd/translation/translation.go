@@ -15,6 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -202,15 +203,15 @@ func (t *Translation) statuses(state *assemble.State, cluster string, objects []
 		r := Route{Kind: kind, Namespace: k.Namespace, Name: name, Parents: []api.Parent{},
 			MissingParents: s.MissingParents}
 		for _, p := range s.Parents {
-			r.Parents = append(r.Parents, api.Parent{Parent: parentName(p, k.Namespace),
-				Conditions: parentConditions(p, s.Object.Generation)})
+			parent := statusview.ParentWithoutProxies(p, s.Object)
+			r.Parents = append(r.Parents, api.Parent{Parent: parent.Name(), Conditions: parent.Conditions})
 		}
 		t.Routes = append(t.Routes, r)
 	}
 	for _, k := range state.Policies() {
 		s, _ := state.PolicyStatus(k)
 		p := Policy{Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
-			Ancestors: []string{}, Conditions: policyConditions(s)}
+			Ancestors: []string{}, Conditions: statusview.PolicyConditions(s)}
 		for _, a := range s.Ancestors {
 			p.Ancestors = append(p.Ancestors, a.Gateway.Namespace+"/"+a.Gateway.Name)
 		}
@@ -221,48 +222,6 @@ func (t *Translation) statuses(state *assemble.State, cluster string, objects []
 			t.Exports = append(t.Exports, Export{k.Namespace, k.Name, api.Conditions(s.Conditions)})
 		}
 	}
-}
-
-// policyConditions returns the conditions that say best whether a policy would be in effect.
-func policyConditions(s assemble.PolicyStatus) []api.Condition {
-	if s.Unserved != nil {
-		return api.Conditions(s.Unserved.Conditions)
-	}
-	for _, a := range s.Ancestors {
-		if out := api.Conditions(a.Conditions); record.HasTargets(s.Object.Kind) && api.FirstBad(out) != nil {
-			return out
-		}
-	}
-	return api.Conditions(s.Conditions)
-}
-
-// parentConditions returns the conditions of a parent. If another route is served instead of this one, or its listener
-// is closed, it adds that no proxy would run it.
-func parentConditions(p assemble.ParentStatus, generation int64) []api.Condition {
-	out := api.Conditions(p.Conditions)
-	if p.Overruled != "" && !p.Attached {
-		out = append(out, api.Condition{Type: api.ConditionProgrammed, Status: "False", Reason: "Overruled",
-			Message: p.Overruled, ObservedGeneration: generation})
-	} else if p.Closed != "" {
-		out = append(out, api.Condition{Type: api.ConditionProgrammed, Status: "False",
-			Reason:  record.ReasonNotEnforced,
-			Message: p.Closed, ObservedGeneration: generation})
-	}
-	return out
-}
-
-func parentName(p assemble.ParentStatus, namespace string) string {
-	if p.Ref.Namespace != nil {
-		namespace = string(*p.Ref.Namespace)
-	}
-	out := namespace + "/" + string(p.Ref.Name)
-	if p.Ref.SectionName != nil {
-		out += "/" + string(*p.Ref.SectionName)
-	}
-	if p.Ref.Port != nil {
-		out += fmt.Sprintf(":%d", *p.Ref.Port)
-	}
-	return out
 }
 
 // resources fills in the resources that Envoys would get.

@@ -139,6 +139,17 @@ func (s *State) RoutesTo(backend record.Key) (first record.Key, n int) {
 	return first, n
 }
 
+// BackendsOf returns the records of the backends that the served content of a route refers to.
+func (s *State) BackendsOf(route record.Key) []record.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	r := s.routes[route]
+	if r == nil || r.live.decoded == nil {
+		return nil
+	}
+	return filter(r.live.Refs, func(k record.Key) bool { return k.Kind == record.KindBackend })
+}
+
 // Assignment returns the endpoints of a backend as a marshalled ClusterLoadAssignment. It returns nil if the backend is
 // not served, or if its Envoy cluster contains them.
 func (s *State) Assignment(fleet string, backend record.Key) []byte {

@@ -121,6 +121,12 @@ func (s *Source) Problems() []member.Problem {
 	for what, message := range s.problems {
 		subjects[message] = append(subjects[message], what)
 	}
+	for _, whole := range []string{noteCluster, noteDiscovery, noteWatches} {
+		if message := s.problems[whole]; message != "" { // all other requests fail as a consequence
+			subjects = map[string][]string{message: {whole}}
+			break
+		}
+	}
 	var out []member.Problem
 	for _, message := range slices.Sorted(maps.Keys(subjects)) {
 		out = append(out, member.Problem{File: "cluster " + s.name,

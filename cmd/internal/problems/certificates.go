@@ -1,11 +1,9 @@
 package problems
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -17,97 +15,73 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Opener decrypts a sealed Secret.
-type Opener func(sealed, additional []byte) ([]byte, error)
-
-// Certificate is the period in which the certificate of a Secret is valid. It holds nothing else of the Secret, and is
-// kept so that time can pass without the certificate being parsed again.
+// Certificate holds the public facts of the first certificate in a Secret. It is kept so that time can pass without the
+// certificate being parsed again.
 type Certificate struct {
 	Secret      record.Key
+	Names       []string
+	Issuer      string
 	From, Until time.Time
 }
 
-// At returns the finding about a certificate that is not valid at a time, or nil.
+// Due returns the time from which a certificate expires soon: when both two weeks and a fifth of its lifetime are no
+// longer left. cert-manager renews with a third left, so its certificates get there only if that fails.
+func (c Certificate) Due() time.Time {
+	return c.Until.Add(-min(14*24*time.Hour, c.Until.Sub(c.From)/5))
+}
+
+// At returns the finding about a certificate that is not valid at a time or that expires soon, or nil.
 func (c Certificate) At(now time.Time) *api.Finding {
+	secret := refOf(c.Secret, "Secret")
 	switch {
 	case now.After(c.Until):
-		return failure(c.Secret, "Secret", "CertificateExpired", "its certificate expired at "+
-			c.Until.UTC().Format(time.RFC3339)+", so clients refuse it: renew it")
+		return failure(secret, "CertificateExpired", "its certificate expired at "+clock(c.Until)+
+			", so clients refuse it: renew it")
 	case now.Before(c.From):
-		return failure(c.Secret, "Secret", "CertificateNotYetValid", "its certificate is valid only from "+
-			c.From.UTC().Format(time.RFC3339)+", so clients refuse it: check the clock of its issuer")
+		return failure(secret, "CertificateNotYetValid", "its certificate is valid only from "+clock(c.From)+
+			", so clients refuse it: check the clock of its issuer")
+	case now.After(c.Due()):
+		return &api.Finding{Severity: api.SeverityWarning, Subject: secret, Reason: "CertificateExpiresSoon",
+			Message: "its certificate expires at " + clock(c.Until) + ": renew it"}
 	}
 	return nil
 }
 
-// OfListeners examines the certificates of a Gateway or a ListenerSet that is served. It returns their periods, and a
-// finding for each listener whose hostname none of its certificates covers. It leaves out Secrets that cannot be used,
-// since a condition of the listener reports them.
-func OfListeners(state *assemble.State, k record.Key, open Opener) (periods []Certificate, found []api.Finding) {
-	kind, listeners := listenersOf(state, k)
-	for _, l := range listeners {
-		var names []string
-		read := 0
-		for _, secret := range l.SecretKeys {
-			if leaf := leafOf(state, secret, open); leaf != nil {
-				periods = append(periods, Certificate{secret, leaf.NotBefore, leaf.NotAfter})
-				names, read = append(names, leaf.DNSNames...), read+1
-			}
+func clock(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// Reader returns the certificate in a Secret, and false if it has none.
+type Reader func(secret record.Key) (Certificate, bool)
+
+// Served returns a Reader of the Secrets that are served. open decrypts them.
+func Served(state *assemble.State, open func(sealed, additional []byte) ([]byte, error)) Reader {
+	return func(k record.Key) (Certificate, bool) {
+		served, _ := state.InEffect("", k)
+		sealed, ok := served.Value.(*record.Secret)
+		if !ok || len(sealed.Sealed) == 0 {
+			return Certificate{}, false
 		}
-		if l.Hostname == "" || read == 0 || read < len(l.SecretKeys) ||
-			slices.ContainsFunc(names, func(name string) bool { return covers(name, l.Hostname) }) {
-			continue
+		plain, err := open(sealed.Sealed, translate.SecretContext(k))
+		if err != nil {
+			return Certificate{}, false
 		}
-		found = append(found, *failure(k, kind, "HostnameNotCovered", fmt.Sprintf(
-			"listener %s: its certificate is for %q, so clients of %s refuse it: issue one for that hostname",
-			l.Name, names[:min(len(names), 5)], l.Hostname)))
+		c, ok := Parse(plain)
+		c.Secret = k
+		return c, ok
 	}
-	return periods, found
 }
 
-func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener) {
-	served, _ := state.InEffect("", k)
-	switch owner := served.Value.(type) {
-	case *record.Gateway:
-		if _, managed := state.GatewayStatus(k); managed {
-			return "Gateway", owner.Listeners
-		}
-	case *record.ListenerSet:
-		if s, _ := state.ListenerSetStatus(k); s.Valid {
-			return "ListenerSet", owner.Listeners
-		}
-	}
-	return "", nil
-}
-
-// covers reports whether a name in a certificate is valid for a listener's hostname, or for some of the hosts of a
-// wildcard. The wildcard of a certificate stands for one label (RFC 9525, 6.3), that of a listener for any number.
-func covers(name, hostname string) bool {
-	name = strings.ToLower(name)
-	if suffix, ok := strings.CutPrefix(hostname, "*"); ok {
-		return strings.HasSuffix(name, suffix)
-	}
-	_, parent, _ := strings.Cut(hostname, ".")
-	return name == hostname || name == "*."+parent
-}
-
-// leafOf returns the first certificate of a Secret, or nil if it has none.
-func leafOf(state *assemble.State, k record.Key, open Opener) *x509.Certificate {
-	served, _ := state.InEffect("", k)
-	sealed, ok := served.Value.(*record.Secret)
-	if !ok || len(sealed.Sealed) == 0 {
-		return nil
-	}
-	plain, err := open(sealed.Sealed, translate.SecretContext(k))
+// Parse returns the certificate in the decrypted content of a Secret's record, without the field Secret.
+func Parse(plain []byte) (Certificate, bool) {
 	var secret tlsv3.Secret
-	if err != nil || proto.Unmarshal(plain, &secret) != nil {
-		return nil
+	if proto.Unmarshal(plain, &secret) != nil {
+		return Certificate{}, false
 	}
 	chain := secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()
 	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
 		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return leaf
+			return Certificate{Names: leaf.DNSNames, Issuer: cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String()),
+				From: leaf.NotBefore, Until: leaf.NotAfter}, true
 		}
 	}
-	return nil
+	return Certificate{}, false
 }

@@ -1,10 +1,11 @@
 // Package problems finds the causes of failing requests that no condition shows: a certificate that clients refuse, a
-// backend without ready endpoints, and a Gateway whose class does not exist. It words each of them once, for `fleetgate
-// status` and for the console.
+// backend without ready endpoints, and a Gateway whose class does not exist. It words each of them once, for all
+// commands, for events and for the console.
 package problems
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -23,7 +24,7 @@ func OfClass(state *assemble.State, k record.Key) *api.Finding {
 	}
 	for _, p := range g.Problems {
 		if p.Reason == "Pending" && strings.HasPrefix(p.Message, fmt.Sprintf("GatewayClass %q ", g.Class)) {
-			return failure(k, "Gateway", "ClassNotFound", p.Message)
+			return failure(refOf(k, "Gateway"), "ClassNotFound", p.Message)
 		}
 	}
 	return nil
@@ -42,7 +43,20 @@ func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
 			b, routes)}
 }
 
-func failure(k record.Key, kind, reason, message string) *api.Finding {
-	return &api.Finding{Severity: api.SeverityError, Reason: reason, Message: message,
-		Subject: api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: k.Namespace, Name: k.Name}}
+// ForRollout returns a view in which all failures are warnings. Those who wait for an installation or a rollout must
+// not wait for a backend that its tenant has scaled to zero.
+func ForRollout(v api.View) api.View {
+	v.Failures = slices.Clone(v.Failures)
+	for i := range v.Failures {
+		v.Failures[i].Severity = api.SeverityWarning
+	}
+	return v
+}
+
+func failure(subject api.Ref, reason, message string) *api.Finding {
+	return &api.Finding{Severity: api.SeverityError, Subject: subject, Reason: reason, Message: message}
+}
+
+func refOf(k record.Key, kind string) api.Ref {
+	return api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: k.Namespace, Name: k.Name}
 }

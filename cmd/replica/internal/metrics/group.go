@@ -16,6 +16,8 @@ type Group struct {
 	Format    api.Format
 	Clusters  []Cluster
 	Rollbacks []record.Key
+	// Problems calls add for each finding about an object; nil = there are none.
+	Problems func(add func(cluster, severity, reason string))
 }
 
 // Cluster is a member cluster as the leader sees it.
@@ -45,6 +47,9 @@ var groupFamilies = []family[Group]{
 	perCluster("fleetgate_member_cluster_credentials_issued_timestamp_seconds", "Only on the leader: when the "+
 		"credentials of a registered cluster became valid, if that is known.",
 		func(c Cluster, emit emit) { emit.timestamp(c.Issued, c.Name) }),
+	gauge("fleetgate_problems", "Only on the leader: problems of listeners, certificates, routes, backends and policies, "+
+		"by the reason that fleetgate status prints. The severity is Error or Warning. Reasons without any have no "+
+		"series.", countProblems, "cluster", "severity", "reason"),
 	gauge("fleetgate_rollbacks", "Only on the leader: routes that are rolled back.", countRollbacks, "cluster"),
 	gauge("fleetgate_format_level", "Only on the leader: the format level of the group.",
 		func(g Group, emit emit) { emit(float64(g.Format.Level)) }),
@@ -139,5 +144,16 @@ func countOutdated(g Group, emit emit) {
 	}
 	for kind, n := range count {
 		emit(n, strings.ReplaceAll(kind, " ", "_"))
+	}
+}
+
+func countProblems(g Group, emit emit) {
+	if g.Problems == nil {
+		return
+	}
+	counts := map[[3]string]int{}
+	g.Problems(func(cluster, severity, reason string) { counts[[3]string{cluster, severity, reason}]++ })
+	for labels, n := range counts {
+		emit(float64(n), labels[:]...)
 	}
 }

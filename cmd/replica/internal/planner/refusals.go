@@ -6,7 +6,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
-	"github.com/fleetgate/fleetgate/cmd/translation"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -20,12 +20,12 @@ func (c *comparison) findRefusals() {
 		var ref event.Ref
 		ref.Kind, ref.Namespace, ref.Name = translate.ObjectOf(k)
 		name := ref.String() + c.where(k)
-		now, known := translation.Refusals(c.after.State, k)
-		var old []translation.Refusal
+		now, known := statusview.Refusals(c.after.State, k)
+		var old []statusview.Refusal
 		if !known {
 			now = c.abandoned(k, ref)
 		} else if len(now) > 0 && !c.changed[name] {
-			old, _ = translation.Refusals(c.before.State, k)
+			old, _ = statusview.Refusals(c.before.State, k)
 		}
 		for _, r := range now {
 			if !slices.Contains(old, r) {
@@ -45,9 +45,9 @@ func (c *comparison) placeOf(k record.Key, ref event.Ref) string {
 }
 
 // abandoned returns a refusal for an object without a status if it has one today.
-func (c *comparison) abandoned(k record.Key, ref event.Ref) []translation.Refusal {
-	if _, known := translation.Refusals(c.before.State, k); known {
-		return []translation.Refusal{{Reason: "NotServed",
+func (c *comparison) abandoned(k record.Key, ref event.Ref) []statusview.Refusal {
+	if _, known := statusview.Refusals(c.before.State, k); known {
+		return []statusview.Refusal{{Reason: "NotServed",
 			Message: "Fleetgate would no longer serve it: check the class of its Gateway"}}
 	}
 	if c.changed[ref.String()+c.where(k)] && (k.Kind == record.KindRoute || k.Kind == record.KindListenerSet) {

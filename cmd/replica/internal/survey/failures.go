@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"reflect"
 	"slices"
 	"time"
 
@@ -9,11 +10,22 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// listening is what was found about a Gateway or a ListenerSet, apart from its conditions.
+// listening is what was found about a Gateway or a ListenerSet.
 type listening struct {
-	gateway      record.Key
-	certificates []problems.Certificate
-	found        []api.Finding
+	gateway   record.Key
+	listeners []problems.Listener
+	class     *api.Finding
+}
+
+// findings returns the findings at a time that no condition shows.
+func (l listening) findings(now time.Time) (out []api.Finding) {
+	if l.class != nil {
+		out = append(out, *l.class)
+	}
+	for _, each := range l.listeners {
+		out = append(out, each.Findings(each.Hostname, now)...)
+	}
+	return out
 }
 
 // examineListeners brings s.listening up to date for a record. The caller holds s.examining.
@@ -21,43 +33,79 @@ func (s *Survey) examineListeners(k record.Key) {
 	if k.Kind != record.KindGateway && k.Kind != record.KindListenerSet {
 		return
 	}
-	l := listening{gateway: k}
+	before := s.listening[k]
+	delete(s.listening, k) // also if the rest panics
+	delete(s.suspect, k)
+	delete(s.invalid, k)
+	l := listening{gateway: k, class: problems.OfClass(s.state, k),
+		listeners: problems.ListenersOf(s.state, k, problems.Served(s.state, s.Open))}
 	if set, ok := s.state.ListenerSetStatus(k); ok {
 		l.gateway = set.Gateway
 	}
-	l.certificates, l.found = problems.OfListeners(s.state, k, s.Open)
-	if f := problems.OfClass(s.state, k); f != nil {
-		l.found = append(l.found, *f)
-	}
-	if len(l.certificates)+len(l.found) > 0 {
+	if l.class != nil || l.listeners != nil {
 		s.listening[k] = l
+		s.classify(k, time.Now())
+	}
+	if k == l.gateway && slices.ContainsFunc(l.listeners, func(l problems.Listener) bool { return l.Invalid != nil }) {
+		s.invalid[k] = struct{}{}
+	}
+	if !reflect.DeepEqual(before, s.listening[k]) {
+		s.revision++
+	}
+}
+
+// classify adds an entry of s.listening to s.suspect if it has a finding, and otherwise notes when it will have one.
+func (s *Survey) classify(k record.Key, now time.Time) {
+	l := s.listening[k]
+	if len(l.findings(now)) > 0 {
+		s.suspect[k] = struct{}{}
+	}
+	for _, each := range l.listeners {
+		for _, c := range each.Certificates {
+			for _, t := range []time.Time{c.From, c.Due(), c.Until} {
+				if !t.Before(now) && (s.due.IsZero() || t.Before(s.due)) {
+					s.due = t
+				}
+			}
+		}
+	}
+}
+
+// passTime classifies all listeners anew if the finding about any certificate has changed with the time. The caller
+// holds s.examining.
+func (s *Survey) passTime(now time.Time) {
+	if s.due.IsZero() || !now.After(s.due) {
+		return
+	}
+	s.due = time.Time{}
+	s.revision++
+	clear(s.suspect)
+	for k := range s.listening {
+		s.classify(k, now)
 	}
 }
 
 // failures returns the troubles that no condition shows, in no order. A Secret that several listeners share has one.
-// The caller holds s.examining.
+// Its cost depends only on their number. The caller holds s.examining.
 func (s *Survey) failures(now time.Time) (all []*trouble) {
-	secrets := map[record.Key]*trouble{}
-	for k, l := range s.listening {
-		for _, f := range l.found {
-			f.Graph, f.Message = new(refOf(l.gateway)), clip(f.Message)
-			all = append(all, &trouble{Finding: f, key: k, gateways: []record.Key{l.gateway}})
-		}
-		for _, c := range l.certificates {
-			f := c.At(now)
-			if f == nil {
+	s.passTime(now)
+	known := map[api.Ref]*trouble{} // by Secret
+	for k := range s.suspect {
+		l := s.listening[k]
+		for _, f := range l.findings(now) {
+			if t := known[f.Subject]; t != nil {
+				t.gateways = appendNew(t.gateways, []record.Key{l.gateway}, maxGateways)
+				t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))
 				continue
 			}
-			if t := secrets[c.Secret]; t == nil {
-				secrets[c.Secret] = &trouble{Finding: *f, key: c.Secret, gateways: []record.Key{l.gateway}}
-			} else if !slices.Contains(t.gateways, l.gateway) {
-				t.gateways = append(t.gateways, l.gateway)
+			f.Graph, f.Message = new(refOf(l.gateway)), clip(f.Message)
+			t := &trouble{Finding: f, key: k, gateways: []record.Key{l.gateway}}
+			if all = append(all, t); f.Subject.Kind == "Secret" {
+				known[f.Subject] = t
+				t.key = record.Key{Cluster: k.Cluster, Namespace: f.Subject.Namespace, Kind: record.KindSecret,
+					Name: f.Subject.Name}
 			}
 		}
-	}
-	for _, t := range secrets {
-		t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))
-		all = append(all, t)
 	}
 	for k := range s.empty {
 		if t := s.guarded(k, func() *trouble { return emptyBackend(s.state, k) }); t != nil {
@@ -67,13 +115,47 @@ func (s *Survey) failures(now time.Time) (all []*trouble) {
 	return all
 }
 
-// Failures returns the most urgent causes of failing requests that no condition shows, and the number of the others.
-// The overview has the same findings.
-func (s *Survey) Failures() (some []api.Finding, more int) {
+// batchesPerView bounds the work that a view does for the survey. Run does the rest.
+const batchesPerView = 5
+
+// AddFailures sets the fields of a view that say which requests fail: see api.View. The overview has the same findings.
+func (s *Survey) AddFailures(v *api.View, q api.Query) {
+	whole := q == api.Query{OmitLive: true}
+	if !whole && !annotates(q) {
+		return
+	}
 	s.examining.Lock()
 	defer s.examining.Unlock()
-	s.examine()
-	all := s.failures(time.Now())
-	some = mostUrgent(all)
-	return some, len(all) - len(some)
+	now, left := time.Now(), s.examine()
+	if !whole {
+		s.passTime(now)
+		v.FailuresRevision, v.Failures = s.revision, s.missingClasses(q)
+		return
+	}
+	for n := 1; n < batchesPerView && left > 0; n++ {
+		left = s.examine()
+	}
+	all := s.failures(now)
+	v.Failures, v.Unexamined = mostUrgent(all), left
+	for _, t := range all {
+		if t.Severity == api.SeverityError {
+			v.MoreFailures++
+		}
+	}
+	v.MoreFailures = max(0, v.MoreFailures-len(v.Failures))
+}
+
+// missingClasses returns the findings about the Gateways that a query names, and whose class does not exist. A view
+// does not list these. The caller holds s.examining.
+func (s *Survey) missingClasses(q api.Query) (out []api.Finding) {
+	if q.Name == "" {
+		return nil
+	}
+	var named []*trouble
+	for k := range s.suspect {
+		if f := s.listening[k].class; f != nil && q.Selects(api.Gateways, k.Cluster, k.Namespace, k.Name) {
+			named = append(named, &trouble{Finding: *f, key: k})
+		}
+	}
+	return mostUrgent(named)
 }

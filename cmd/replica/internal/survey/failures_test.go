@@ -8,12 +8,15 @@ import (
 	"encoding/pem"
 	"fmt"
 	"math/big"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -41,17 +44,24 @@ func certificate(t *testing.T, host string, from, until int) string {
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
 }
 
+const (
+	v1    = "gateway.networking.k8s.io/v1"
+	https = "{name: tls, protocol: HTTPS, port: %d, hostname: %q, tls: {certificateRefs: [{name: tls}]}}"
+)
+
+// gateway returns the Gateway secure, which serves a host with the Secret tls.
+func gateway(class, host string) string {
+	return object(v1, "Gateway", "secure", "gatewayClassName: "+class+
+		", allowedListeners: {namespaces: {from: Same}}, listeners: ["+fmt.Sprintf(https, 443, host)+"]")
+}
+
+// set returns the ListenerSet tenant of that Gateway.
+func set(host string) string {
+	return object(v1, "ListenerSet", "tenant",
+		"parentRef: {name: secure}, listeners: ["+fmt.Sprintf(https, 8443, host)+"]")
+}
+
 func TestStatusAndOverviewShowFailuresAlike(t *testing.T) {
-	const v1 = "gateway.networking.k8s.io/v1"
-	const https = "{name: tls, protocol: HTTPS, port: %d, hostname: %q, tls: {certificateRefs: [{name: tls}]}}"
-	gateway := func(class, host string) string {
-		return object(v1, "Gateway", "secure", "gatewayClassName: "+class+
-			", allowedListeners: {namespaces: {from: Same}}, listeners: ["+fmt.Sprintf(https, 443, host)+"]")
-	}
-	set := func(host string) string {
-		return object(v1, "ListenerSet", "tenant",
-			"parentRef: {name: secure}, listeners: ["+fmt.Sprintf(https, 8443, host)+"]")
-	}
 	ours, valid := gateway("envoy", "a.shop.example"), certificate(t, "*.shop.example", -1, 30)
 	foreign := "\n---\n{apiVersion: " + v1 + ", kind: GatewayClass, metadata: {name: other}, " +
 		"spec: {controllerName: example.com/other}}\n"
@@ -72,7 +82,7 @@ func TestStatusAndOverviewShowFailuresAlike(t *testing.T) {
 	} {
 		w.put("a", c.manifests)
 		v := api.View{Leader: "one"}
-		v.Failures, v.MoreFailures = w.Failures()
+		w.AddFailures(&v, api.Query{OmitLive: true})
 		status := api.Summarize(v)
 		if c.want == "" {
 			if w.expect("without a mistake"); !status.Healthy {
@@ -88,6 +98,116 @@ func TestStatusAndOverviewShowFailuresAlike(t *testing.T) {
 	}
 }
 
+func TestACertificateExpiresWithoutAChange(t *testing.T) {
+	w := newWorld(t)
+	w.put("a", gateway("envoy", "a.example"), certificate(t, "a.example", -1, 89))
+	w.expect("when it is new")
+	for _, c := range []struct {
+		days              int
+		reason            string
+		findings, notices int
+	}{{74, "", 0, 0}, {76, "CertificateExpiresSoon", 0, 1}, {90, "CertificateExpired", 1, 0}} {
+		s := api.Summarize(api.View{Leader: "one", Failures: mostUrgent(w.failures(time.Now().AddDate(0, 0, c.days)))})
+		if len(s.Findings) != c.findings || len(s.Notices) != c.notices ||
+			!strings.Contains(fmt.Sprint(s.Findings, s.Notices), c.reason) {
+			t.Errorf("after %d days: findings %q, notices %q", c.days, s.Findings, s.Notices)
+		}
+	}
+}
+
+func TestStatusIsNotHealthyBeforeAllIsExamined(t *testing.T) {
+	w := newWorld(t)
+	for i := range batchesPerView*batch + 1 {
+		w.mark([]record.Key{{Kind: record.KindRoute, Name: fmt.Sprint("HTTPRoute/", i)}})
+	}
+	for _, healthy := range []bool{false, true} {
+		v := api.View{Leader: "one"}
+		if w.AddFailures(&v, api.Query{OmitLive: true}); api.Summarize(v).Healthy != healthy {
+			t.Errorf("with %d objects left, status finds %q", v.Unexamined, api.Summarize(v).Findings)
+		}
+	}
+}
+
+func TestRoutesSayWhatTheirRequestsGet(t *testing.T) {
+	valid := certificate(t, "*.shop.example", -1, 30)
+	tenant := gateway("envoy", "a.shop.example") + set("b.shop.example")
+	to := func(parent, backend string) string {
+		return object(v1, "HTTPRoute", "shop", "parentRefs: [{"+parent+"}], rules: [{backendRefs: [{name: "+backend+
+			", port: 80}]}]")
+	}
+	const ofSet = "kind: ListenerSet, name: tenant"
+	unready := strings.Replace(web, "[10.0.0.1]", "[10.0.0.1], conditions: {ready: false}", 1)
+	w := newWorld(t)
+	for _, c := range []struct{ manifests, want, failure string }{
+		{tenant + valid + to(ofSet, "web") + web, "Served [b.shop.example]", ""},
+		{tenant + valid + to(ofSet, "wbe"), "500:BackendNotFound [b.shop.example]", ""},
+		{tenant + valid + to(ofSet, "web") + unready, "503:NoEndpoints [b.shop.example]", "Service default/web"},
+		{tenant + to(ofSet, "web") + web, "Failed:InvalidCertificateRef [b.shop.example]", "Secret default/tls"},
+		{tenant + certificate(t, "*.shop.example", -9, -1) + to("name: secure, port: 443", "web") + unready,
+			"Failed:CertificateExpired [a.shop.example]", "Secret default/tls"},
+		{tenant + certificate(t, "a.shop.example", -1, 9) + to("name: secure", "web") + web,
+			"Served [a.shop.example]", ""},
+		{tenant + valid + to("name: secure, port: 1", "web") + web, "NotRouted:NoMatchingParent []", ""},
+		{gateway("envyo", "a.shop.example") + valid + to("name: secure", "web") + web, "", `"envyo" does not exist`},
+	} {
+		w.put("a", c.manifests)
+		r := api.Route{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"}
+		s, _ := w.served.RouteStatus(keyOf(api.Ref{Cluster: "a", Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}))
+		r.Parents = statusview.ComposedParents(s, caughtUp)
+		v := api.View{Routes: []api.Route{r}}
+		w.Annotate(&v, api.Query{})
+		got, failure := "", ""
+		for _, p := range v.Routes[0].Parents {
+			got += fmt.Sprint(p.Requests, " ", p.Hostnames)
+		}
+		if f := v.Routes[0].Failure; f != nil {
+			failure = f.String()
+		}
+		if got != c.want || !strings.Contains(failure, c.failure) || (failure == "") != (c.failure == "") {
+			t.Errorf("got %q and the failure %q, want %q and %q", got, failure, c.want, c.failure)
+		}
+	}
+}
+
+// mailbox is a member cluster that collects events.
+type mailbox struct {
+	member.Source
+	events []string
+}
+
+func (m *mailbox) Notify(n member.Notice) {
+	m.events = append(m.events, fmt.Sprint(n.Kind, " ", n.Name, " ", n.Reason))
+}
+
+func TestALastingFailureGetsOneEvent(t *testing.T) {
+	w, box, events, leads := newWorld(t), &mailbox{}, &announcer{}, true
+	w.Leads, w.Cluster = func() bool { return leads }, func(string) member.Source { return box }
+	rounds := func(when string, n int, want ...string) {
+		t.Helper()
+		box.events = nil
+		for range n {
+			w.announce(events, time.Now())
+		}
+		if !slices.Equal(box.events, want) {
+			t.Errorf("%s: events %q, want %q", when, box.events, want)
+		}
+	}
+	secure := gateway("envoy", "a.example")
+	w.put("a", secure, certificate(t, "a.example", -9, -1))
+	rounds("at first", 1)
+	rounds("while it lasts", 3, "Gateway secure CertificateExpired")
+	var counted []string
+	w.Count(func(cluster, severity, reason string) { counted = append(counted, cluster, severity, reason) })
+	if !slices.Equal(counted, []string{"a", "Error", "CertificateExpired"}) {
+		t.Errorf("the metric has %q", counted)
+	}
+	w.put("a", secure, certificate(t, "a.example", -1, 9))
+	rounds("after the renewal", 3, "Gateway secure Resolved")
+	w.put("a", secure, certificate(t, "a.example", -9, -1))
+	leads = false
+	rounds("on a follower", 3)
+}
+
 // BenchmarkFailures measures what each call of status adds with 10,000 tenants, whose certificates have been examined.
 func BenchmarkFailures(b *testing.B) {
 	state := assemble.New(assemble.Config{})
@@ -95,9 +215,11 @@ func BenchmarkFailures(b *testing.B) {
 	s.examineBatch()
 	for i := range 10000 {
 		k := record.Key{Namespace: fmt.Sprint("tenant-", i), Kind: record.KindListenerSet}
-		s.listening[k] = listening{certificates: []problems.Certificate{{Secret: k, Until: time.Now().Add(time.Hour)}}}
+		s.listening[k] = listening{listeners: []problems.Listener{{Certificates: []problems.Certificate{{Secret: k,
+			From: time.Now().Add(-time.Hour), Until: time.Now().Add(time.Hour)}}}}}
+		s.classify(k, time.Now())
 	}
 	for b.Loop() {
-		s.Failures()
+		s.AddFailures(&api.View{}, api.Query{OmitLive: true})
 	}
 }

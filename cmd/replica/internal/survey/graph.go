@@ -7,6 +7,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -207,7 +208,7 @@ func (d *drawing) routeOf(k record.Key, s assemble.RouteStatus) api.Route {
 	if s.RolledBack {
 		out.RolledBack = s.Pending
 	}
-	out.Parents = parentsOf(s, func(fleet string) (c status.Convergence) {
+	out.Parents = statusview.ComposedParents(s, func(fleet string) (c status.Convergence) {
 		due := d.source.Due(fleet, s.Index)
 		for _, p := range d.proxies[fleet] {
 			if c.Counted++; p.Acked >= due {
@@ -224,7 +225,7 @@ func (d *drawing) policies(all []explain.Policy) (out []api.GraphPolicy) {
 	for _, p := range all {
 		s, _ := d.state.PolicyStatus(record.Key{Cluster: d.Subject.Cluster, Namespace: p.Namespace,
 			Kind: record.KindPolicy, Name: record.Join(p.Kind, p.Name)})
-		out = append(out, api.GraphPolicy{Policy: p, Conditions: policyConditions(s)})
+		out = append(out, api.GraphPolicy{Policy: p, Conditions: statusview.PolicyConditions(s)})
 	}
 	return out
 }

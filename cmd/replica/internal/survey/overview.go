@@ -26,6 +26,7 @@ func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overvie
 		return api.Overview{}, err
 	}
 	troubles, unchecked := s.current()
+	troubles = slices.DeleteFunc(troubles, func(t *trouble) bool { return v.Repeats(t.Finding) })
 	troubles = append(troubles, viewTroubles(v)...)
 	state := s.State()
 	out := api.Overview{Index: v.Index, Time: v.Knowledge.Time, Leader: v.Leader, Notice: v.Notice, Edge: v.Edge,
@@ -157,7 +158,8 @@ func count(out *api.Overview, v api.View, clusters []api.ClusterSummary, trouble
 
 // reach orders the kinds of subjects by how much a finding about them affects. Objects come before a cluster that is
 // not being read, because requests are still answered there.
-var reach = map[string]int{"Group": -3, "Gateway": -2, "Secret": -1, "Cluster": 1, "Replica": 2, "Proxy": 3}
+var reach = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, "AccessPolicy": -1, "Cluster": 1, "Replica": 2,
+	"Proxy": 3}
 
 // urgency orders troubles by severity, then by reach, and then has the newest first.
 func urgency(a, b *trouble) int {
@@ -168,6 +170,9 @@ func urgency(a, b *trouble) int {
 	return cmp.Or(strings.Compare(a.Subject.Cluster, b.Subject.Cluster), a.key.Compare(b.key),
 		strings.Compare(a.Subject.Name, b.Subject.Name), strings.Compare(a.Message, b.Message))
 }
+
+// indirect returns 1 for a trouble that lets no request fail by itself, and 0 for the others.
+func indirect(t *trouble) int { return min(1, max(0, reach[t.Subject.Kind])) }
 
 // mostUrgent returns the first findings. Clusters take turns within a severity, so that a thousand broken routes in one
 // do not hide the only one in another.
@@ -184,7 +189,8 @@ func mostUrgent(troubles []*trouble) []api.Finding {
 		round int
 	}
 	chosen := first[turn]{n: maxFindings, compare: func(a, b turn) int {
-		return cmp.Or(strings.Compare(a.Severity, b.Severity), a.round-b.round, urgency(a.trouble, b.trouble))
+		return cmp.Or(strings.Compare(a.Severity, b.Severity), indirect(a.trouble)-indirect(b.trouble), a.round-b.round,
+			urgency(a.trouble, b.trouble))
 	}}
 	for _, c := range clusters {
 		for round, t := range c.values {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -33,7 +34,10 @@ type Source struct {
 	Due func(fleet string, index uint64) uint64
 	// Open decrypts a Secret.
 	Open func(sealed, additional []byte) ([]byte, error)
-	Log  *slog.Logger
+	// Leads reports whether this replica leads. Only the leader sends events, to the sources that Cluster returns.
+	Leads   func() bool
+	Cluster func(name string) member.Source
+	Log     *slog.Logger
 }
 
 // Survey keeps the findings of one replica. Source must be set before any method but Observe is called.
@@ -48,6 +52,10 @@ type Survey struct {
 	troubles  map[record.Key]*trouble
 	empty     map[record.Key]struct{} // backends without a ready endpoint
 	listening map[record.Key]listening
+	suspect   map[record.Key]struct{} // the entries of listening that have a finding which no condition shows
+	invalid   map[record.Key]struct{} // the Gateways in listening that have an invalid listener
+	due       time.Time               // when the finding about a certificate changes next, zero = never
+	revision  uint64                  // counts the changes of empty and listening, and those that come with time
 }
 
 // Observe notes what a change of the state may have affected.
@@ -87,12 +95,17 @@ func (s *Survey) take() (keys []record.Key, left int) {
 	return keys, left
 }
 
-// Run examines changed records in the background, with at most a fifth of a core, until ctx is done.
+// Run examines changed records in the background, with at most a fifth of a core, and sends events, until ctx is
+// done.
 func (s *Survey) Run(ctx context.Context) error {
+	events, announced := &announcer{}, time.Now()
 	for pause := time.Second; loop.Pause(ctx, pause); {
 		began := time.Now()
 		if pause = time.Second; s.examineBatch() > 0 {
 			pause = min(pause, 4*time.Since(began))
+		} else if began.Sub(announced) >= announceEvery {
+			announced = began
+			s.announce(events, began)
 		}
 	}
 	return nil

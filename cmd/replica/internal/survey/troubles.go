@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -25,10 +26,6 @@ type trouble struct {
 	gateways []record.Key // that it affects
 }
 
-// caughtUp is the convergence with which objects are examined. Proxies that lag are a finding of their own, and not one
-// for each of their routes.
-var caughtUp = status.Convergence{Counted: 1, Acked: 1}
-
 // examine brings the findings about a batch of changed records up to date, and returns how many are left. The caller
 // holds s.examining.
 func (s *Survey) examine() (left int) {
@@ -36,7 +33,8 @@ func (s *Survey) examine() (left int) {
 	state := s.State() // after take: the state has all changes that marked these records
 	if s.state == nil {
 		s.troubles, s.empty = map[record.Key]*trouble{}, map[record.Key]struct{}{}
-		s.listening = map[record.Key]listening{}
+		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key]struct{}{},
+			map[record.Key]struct{}{}
 	}
 	if state != s.state { // a rebuilt state does not report what it lacks
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
@@ -44,21 +42,45 @@ func (s *Survey) examine() (left int) {
 		s.state = state
 	}
 	for _, k := range keys {
-		delete(s.troubles, k)
-		delete(s.empty, k)
-		delete(s.listening, k)
-		t := s.guarded(k, func() *trouble {
-			if k.Kind == record.KindBackend && explain.LacksEndpoints(state, k) {
-				s.empty[k] = struct{}{}
-			}
-			s.examineListeners(k)
-			return troubleOf(state, k)
-		})
-		if t != nil {
-			s.troubles[k] = t
-		}
+		s.examineOne(k)
 	}
 	return left
+}
+
+// examineOne brings the findings about a record up to date. The caller holds s.examining.
+func (s *Survey) examineOne(k record.Key) {
+	_, wasEmpty := s.empty[k]
+	delete(s.troubles, k)
+	delete(s.empty, k)
+	t := s.guarded(k, func() *trouble {
+		if k.Kind == record.KindBackend && explain.LacksEndpoints(s.state, k) {
+			s.empty[k] = struct{}{}
+		}
+		s.examineListeners(k)
+		return troubleOf(s.state, k)
+	})
+	if t != nil {
+		s.troubles[k] = t
+	}
+	if _, empty := s.empty[k]; empty != wasEmpty {
+		s.revision++
+	}
+}
+
+// refresh examines a record ahead of its turn, if it has changed. The caller holds s.examining, and has called examine.
+func (s *Survey) refresh(k record.Key) {
+	s.mu.Lock()
+	_, changed := s.changed[k]
+	delete(s.changed, k)
+	s.mu.Unlock()
+	if !changed {
+		return
+	}
+	if s.State() != s.state { // examine adopts a rebuilt state
+		s.mark([]record.Key{k})
+		return
+	}
+	s.examineOne(k)
 }
 
 // current returns the troubles of all objects in no order, and the number of records that have not been examined yet.
@@ -85,29 +107,29 @@ func troubleOf(state *assemble.State, k record.Key) *trouble {
 	return nil
 }
 
-// harmless are the reasons of conditions with which requests are still answered as before.
-var harmless = []string{api.RolledBack, "Pending", "Overruled", assemble.ReasonNotServed}
-
 // worst returns the trouble that the worst of an object's conditions shows, nil = none.
 func worst(k record.Key, conditions []api.Condition) (t *trouble) {
 	for _, c := range conditions {
 		if !c.Bad() {
 			continue
 		}
-		f := api.Finding{Severity: api.SeverityError, Subject: refOf(k), Reason: c.Reason, Message: clip(c.Message)}
-		if !slices.Contains(harmless, c.Reason) && c.Type != record.ConditionHeadersEffective {
+		f := api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason, Message: clip(c.Message)}
+		if f.Severity == api.SeverityError {
 			return &trouble{Finding: f, key: k}
 		}
-		f.Severity = api.SeverityWarning
 		t = cmp.Or(t, &trouble{Finding: f, key: k})
 	}
 	return t
 }
 
+// caughtUp is the convergence with which objects are examined. Proxies that lag are a finding of their own, and not one
+// for each of their routes.
+func caughtUp(string) status.Convergence { return statusview.CaughtUp }
+
 func routeTrouble(state *assemble.State, k record.Key) *trouble {
 	s, _ := state.RouteStatus(k)
 	var conditions []api.Condition
-	for _, p := range parentsOf(s, func(string) status.Convergence { return caughtUp }) {
+	for _, p := range statusview.ComposedParents(s, caughtUp) {
 		conditions = append(conditions, p.Conditions...)
 	}
 	t := worst(k, conditions)
@@ -118,25 +140,16 @@ func routeTrouble(state *assemble.State, k record.Key) *trouble {
 	return t
 }
 
-// parentsOf composes the status of a route as the status writer does, and adds the parents that do not exist.
-func parentsOf(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
-	out := []api.Parent{}
-	for _, p := range status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil).Parents {
-		name := parentName(p.ParentRef, s.Object.Namespace)
-		out = append(out, api.Parent{Parent: name, Conditions: api.Conditions(p.Conditions)})
+// parentKey returns the record of the Gateway or ListenerSet that a route names.
+func parentKey(route record.Key, ref gatewayv1.ParentReference) record.Key {
+	k := record.Key{Cluster: route.Cluster, Namespace: route.Namespace, Kind: record.KindGateway, Name: string(ref.Name)}
+	if ref.Namespace != nil {
+		k.Namespace = string(*ref.Namespace)
 	}
-	for _, name := range s.MissingParents {
-		out = append(out, api.Parent{Parent: name, Conditions: []api.Condition{{Type: "Accepted", Status: "False",
-			Reason: "NoMatchingParent", Message: name + " does not exist; create it or correct parentRefs"}}})
+	if ref.Kind != nil && *ref.Kind == "ListenerSet" {
+		k.Kind = record.KindListenerSet
 	}
-	return out
-}
-
-func parentName(p gatewayv1.ParentReference, namespace string) string {
-	if p.Namespace != nil {
-		namespace = string(*p.Namespace)
-	}
-	return namespace + "/" + string(p.Name)
+	return k
 }
 
 // gatewaysOf returns the Gateways that a route is attached to or that it names, sorted.
@@ -145,7 +158,7 @@ func gatewaysOf(route record.Key, s assemble.RouteStatus) (out []record.Key) {
 		if p.Fleet != "" {
 			out = append(out, gatewayOf(p.Fleet))
 		} else if p.Ref.Kind == nil || *p.Ref.Kind == "Gateway" {
-			out = append(out, gatewayOf(record.Join(route.Cluster)+"/"+parentName(p.Ref, route.Namespace)))
+			out = append(out, parentKey(route, p.Ref))
 		}
 	}
 	slices.SortFunc(out, record.Key.Compare)
@@ -154,7 +167,7 @@ func gatewaysOf(route record.Key, s assemble.RouteStatus) (out []record.Key) {
 
 // listenersOf returns the listeners of a ListenerSet, named as in a graph.
 func listenersOf(k record.Key, s assemble.ListenerSetStatus) (listeners []api.Listener, own []api.Condition) {
-	st := status.ListenerSet(s, caughtUp, metav1.Time{}, gatewayv1.ListenerSetStatus{})
+	st := status.ListenerSet(s, statusview.CaughtUp, metav1.Time{}, gatewayv1.ListenerSetStatus{})
 	listeners = api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts, api.ListenersOfEntries(st.Listeners))
 	for i, l := range listeners {
 		listeners[i].Name = record.Join(k.Namespace, k.Name, l.Name)
@@ -179,26 +192,12 @@ func setTrouble(state *assemble.State, k record.Key) *trouble {
 	return t
 }
 
-// policyConditions returns the conditions of a policy at its first ancestor with a problem, or else at its first.
-func policyConditions(s assemble.PolicyStatus) (out []api.Condition) {
-	if s.Unserved != nil {
-		return api.Conditions(s.Unserved.Conditions)
-	}
-	for _, a := range s.Ancestors {
-		conditions := api.Conditions(s.Conditions)
-		if a.Conditions != nil {
-			conditions = api.Conditions(a.Conditions)
-		}
-		if out == nil || api.FirstBad(out) == nil && api.FirstBad(conditions) != nil {
-			out = conditions
-		}
-	}
-	return out
-}
-
 func policyTrouble(state *assemble.State, k record.Key) *trouble {
 	s, _ := state.PolicyStatus(k)
-	t := worst(k, policyConditions(s))
+	if len(s.Ancestors) == 0 && s.Unserved == nil { // it has no status, and affects no request
+		return nil
+	}
+	t := worst(k, statusview.PolicyConditions(s))
 	if t == nil || len(s.Ancestors) == 0 {
 		return t
 	}
@@ -228,16 +227,14 @@ func emptyBackend(state *assemble.State, k record.Key) *trouble {
 }
 
 // routeFinding returns what is wrong with a route or with one of its backends, nil = nothing.
-func (s Source) routeFinding(state *assemble.State, k record.Key) *api.Finding {
+func routeFinding(state *assemble.State, k record.Key) *api.Finding {
 	t := routeTrouble(state, k)
 	if t != nil && t.Severity == api.SeverityError {
 		return &t.Finding
 	}
-	for _, rule := range s.servedRoute("", k).Rules {
-		for _, b := range backendsOf(rule) {
-			if explain.LacksEndpoints(state, b) {
-				t = cmp.Or(emptyBackend(state, b), t)
-			}
+	for _, b := range state.BackendsOf(k) {
+		if explain.LacksEndpoints(state, b) {
+			t = cmp.Or(emptyBackend(state, b), t)
 		}
 	}
 	if t == nil {

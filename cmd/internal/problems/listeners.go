@@ -1,0 +1,127 @@
+package problems
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Listener is a listener that has certificates, or that does not forward requests.
+type Listener struct {
+	Owner          api.Ref // a Gateway or a ListenerSet
+	Name, Hostname string
+	Port           int32
+	Certificates   []Certificate // nil if any of them cannot be read
+	// Invalid is why it does not forward requests, in the words of its conditions; nil = it does.
+	Invalid *api.Finding
+}
+
+// ListenersOf examines the listeners of a Gateway or a ListenerSet of Fleetgate. It returns those about which there may
+// be a finding, now or later.
+func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listener) {
+	kind, listeners, statuses := listenersOf(state, k)
+	for _, l := range listeners {
+		i := slices.IndexFunc(statuses, func(s gatewayv1.ListenerStatus) bool { return string(s.Name) == l.Name })
+		if i < 0 {
+			continue
+		}
+		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port}
+		if all := api.Conditions(statuses[i].Conditions); api.FindCondition(all, "Programmed").Status == "False" {
+			bad := api.FirstBad(all)
+			next.Invalid = failure(next.Owner, bad.Reason, "listener "+l.Name+": "+bad.Message)
+		} else {
+			next.Certificates = readAll(l.SecretKeys, read)
+		}
+		if next.Invalid != nil || next.Certificates != nil {
+			out = append(out, next)
+		}
+	}
+	return out
+}
+
+func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener, _ []gatewayv1.ListenerStatus) {
+	served, _ := state.InEffect("", k)
+	switch owner := served.Value.(type) {
+	case *record.Gateway:
+		s, _ := state.GatewayStatus(k)
+		return "Gateway", owner.Listeners, s.Listeners
+	case *record.ListenerSet:
+		s, _ := state.ListenerSetStatus(k)
+		return "ListenerSet", owner.Listeners, api.ListenersOfEntries(s.Listeners)
+	}
+	return "", nil, nil
+}
+
+func readAll(secrets []record.Key, read Reader) (out []Certificate) {
+	for _, k := range secrets {
+		c, ok := read(k)
+		if !ok {
+			return nil
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// Findings returns what is wrong with the certificates of a listener at a time, for the clients of a host. The host may
+// be a wildcard, or "" for any.
+func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
+	var names []string
+	for _, c := range l.Certificates {
+		if f := c.At(now); f != nil {
+			out = append(out, *f)
+		}
+		names = append(names, c.Names...)
+	}
+	if host == "" || len(l.Certificates) == 0 ||
+		slices.ContainsFunc(names, func(name string) bool { return covers(name, host) }) {
+		return out
+	}
+	return append(out, *failure(l.Owner, "HostnameNotCovered", fmt.Sprintf(
+		"listener %s: its certificate is for %q, so clients of %s refuse it: issue one for that hostname",
+		l.Name, names[:min(len(names), 5)], host)))
+}
+
+// Failure returns the first error among Findings, or nil.
+func (l Listener) Failure(host string, now time.Time) *api.Finding {
+	for _, f := range l.Findings(host, now) {
+		if f.Severity == api.SeverityError {
+			return &f
+		}
+	}
+	return nil
+}
+
+// Describe returns the certificates of a listener for users.
+func (l Listener) Describe(now time.Time) (out []api.Certificate) {
+	failure := l.Failure(l.Hostname, now)
+	for _, c := range l.Certificates {
+		next := api.Certificate{Secret: c.Secret.Namespace + "/" + c.Secret.Name, Issuer: c.Issuer,
+			Names: append([]string{}, c.Names...), NotAfter: c.Until.UTC()}
+		if failure != nil && failure.Subject == l.Owner {
+			next.Problem = failure.Reason
+		} else if f := c.At(now); f != nil {
+			next.Problem = f.Reason
+		}
+		out = append(out, next)
+	}
+	return out
+}
+
+// covers reports whether a name in a certificate is valid for a listener's hostname, or for some of the hosts of a
+// wildcard. The wildcard of a certificate stands for one label (RFC 9525, 6.3), that of a listener for any number.
+func covers(name, hostname string) bool {
+	name = strings.ToLower(name)
+	if suffix, ok := strings.CutPrefix(hostname, "*"); ok {
+		return strings.HasSuffix(name, suffix)
+	}
+	_, parent, _ := strings.Cut(hostname, ".")
+	return name == hostname || name == "*."+parent
+}

@@ -1,0 +1,74 @@
+package statusview
+
+import (
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Refusal is why a part of an object is not served as written.
+type Refusal struct {
+	Part            string // such as "listener https", "" = the whole object
+	Reason, Message string
+}
+
+// Refusals returns what is wrong with the object of a record, with one entry for each part. It returns false if the
+// object has no status.
+func Refusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
+	add := func(part string, conditions []api.Condition) {
+		if c := api.FirstBad(conditions); c != nil {
+			out = append(out, Refusal{part, c.Reason, c.Message})
+		}
+	}
+	switch k.Kind {
+	case record.KindClass:
+		s, ok := state.ClassStatus(k)
+		known = ok
+		add("", api.Conditions(s.Conditions))
+	case record.KindGateway:
+		s, ok := state.GatewayStatus(k)
+		known = ok
+		add("", api.Conditions(s.Conditions))
+		for _, l := range s.Listeners {
+			add("listener "+string(l.Name), api.Conditions(l.Conditions))
+		}
+	case record.KindListenerSet:
+		s, ok := state.ListenerSetStatus(k)
+		known = ok
+		add("", api.Conditions(s.Conditions))
+		for _, l := range s.Listeners {
+			add("listener "+string(l.Name), api.Conditions(l.Conditions))
+		}
+	case record.KindRoute:
+		return routeRefusals(state, k)
+	case record.KindPolicy:
+		s, ok := state.PolicyStatus(k)
+		known = ok
+		add("", PolicyConditions(s))
+	case record.KindExport:
+		s, ok := state.ExportStatus(k)
+		known = ok
+		add("", api.Conditions(s.Conditions))
+	}
+	return out, known
+}
+
+func routeRefusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
+	s, _ := state.RouteStatus(k)
+	var parents []api.Parent
+	for _, p := range s.Parents {
+		parents = append(parents, ParentWithoutProxies(p, s.Object))
+	}
+	for _, name := range s.MissingParents {
+		parents = append(parents, MissingParent(name, s.Object.Generation))
+	}
+	for _, p := range parents {
+		if c := api.FirstBad(p.Conditions); c != nil {
+			out = append(out, Refusal{"parent " + p.Name(), c.Reason, c.Message})
+		}
+	}
+	if s.Pending != "" && len(s.Parents) > 0 {
+		out = append(out, Refusal{Reason: "Pending", Message: s.Pending})
+	}
+	return out, len(parents) > 0
+}

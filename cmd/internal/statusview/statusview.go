@@ -1,0 +1,109 @@
+// Package statusview prepares the status of an object for users. The commands, the console, translate and plan all use
+// it, so they give a parent the same name, and choose the same conditions. It is pure.
+package statusview
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// CaughtUp is the convergence of a fleet whose proxies have everything. A status that is composed with it shows only
+// what is wrong with the object itself.
+var CaughtUp = status.Convergence{Counted: 1, Acked: 1}
+
+// Parent returns the entry for a parent of a route, or for an ancestor of a policy. namespace is that of the object.
+func Parent(ref gatewayv1.ParentReference, namespace string, conditions []metav1.Condition) api.Parent {
+	if ref.Namespace != nil {
+		namespace = string(*ref.Namespace)
+	}
+	out := api.Parent{Parent: namespace + "/" + string(ref.Name), Conditions: api.Conditions(conditions)}
+	if ref.SectionName != nil {
+		out.Parent += "/" + string(*ref.SectionName)
+	}
+	if ref.Port != nil {
+		out.Port = *ref.Port
+	}
+	return out
+}
+
+// MissingParent returns the entry for a parent that does not exist, which no controller can report in a status.
+func MissingParent(name string, generation int64) api.Parent {
+	return api.Parent{Parent: name, Conditions: []api.Condition{{Type: "Accepted", Status: "False",
+		Reason: "NoMatchingParent", ObservedGeneration: generation, Message: "Gateway or ListenerSet " + name +
+			" does not exist, or Fleetgate does not manage its class; create it or correct parentRefs"}}}
+}
+
+// Parents returns the entries of a route's status, followed by those of its missing parents. ours reports whether a
+// controller is Fleetgate.
+func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
+	ours func(gatewayv1.GatewayController) bool) []api.Parent {
+	out := []api.Parent{}
+	for _, p := range written.Parents {
+		parent := Parent(p.ParentRef, s.Object.Namespace, p.Conditions)
+		if !ours(p.ControllerName) {
+			parent.Controller = string(p.ControllerName)
+		}
+		out = append(out, parent)
+	}
+	for _, name := range s.MissingParents {
+		out = append(out, MissingParent(name, s.Object.Generation))
+	}
+	return out
+}
+
+// ComposedParents is like Parents, with the status that the status writer would write.
+func ComposedParents(s assemble.RouteStatus, converge func(fleet string) status.Convergence) []api.Parent {
+	return Parents(s, status.Route(s, converge, metav1.Time{}, gatewayv1.RouteStatus{}, nil),
+		func(gatewayv1.GatewayController) bool { return true })
+}
+
+// ParentWithoutProxies returns the entry for a parent of a route that no proxy has seen. It has the condition
+// api.ConditionProgrammed only if another route is served instead, or if the listener is closed.
+func ParentWithoutProxies(p assemble.ParentStatus, route record.Object) api.Parent {
+	out := Parent(p.Ref, route.Namespace, p.Conditions)
+	never := func(reason, message string) {
+		out.Conditions = append(out.Conditions, api.Condition{Type: api.ConditionProgrammed, Status: "False",
+			Reason: reason, Message: message, ObservedGeneration: route.Generation})
+	}
+	if p.Overruled != "" && !p.Attached {
+		never("Overruled", p.Overruled)
+	} else if p.Closed != "" {
+		never(record.ReasonNotEnforced, p.Closed)
+	}
+	return out
+}
+
+// Ancestors returns the entries of a policy's status. The name of an ancestor that is no Gateway begins with its kind.
+func Ancestors(written gatewayv1.PolicyStatus, namespace string,
+	ours func(gatewayv1.GatewayController) bool) []api.Parent {
+	out := []api.Parent{}
+	for _, a := range written.Ancestors {
+		ancestor := Parent(a.AncestorRef, namespace, a.Conditions)
+		if kind := a.AncestorRef.Kind; kind != nil && *kind != "Gateway" {
+			ancestor.Parent = string(*kind) + " " + ancestor.Parent
+		}
+		if !ours(a.ControllerName) {
+			ancestor.Controller = string(a.ControllerName)
+		}
+		out = append(out, ancestor)
+	}
+	return out
+}
+
+// PolicyConditions returns the conditions of a policy at its first ancestor with a problem, or else its own.
+func PolicyConditions(s assemble.PolicyStatus) []api.Condition {
+	if s.Unserved != nil {
+		return api.Conditions(s.Unserved.Conditions)
+	}
+	for _, a := range s.Ancestors {
+		if out := api.Conditions(a.Conditions); api.FirstBad(out) != nil {
+			return out
+		}
+	}
+	return api.Conditions(s.Conditions)
+}

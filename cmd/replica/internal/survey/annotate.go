@@ -1,0 +1,143 @@
+package survey
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// maxHostnames bounds api.Parent.Hostnames: a route may be attached to the listeners of many tenants.
+const maxHostnames = 16
+
+// annotates reports whether the objects of a query get their failures. With OmitLive, the view lists the failures once.
+func annotates(q api.Query) bool {
+	return !q.OmitLive && q.Only != api.NoObjects && q.Only != api.Policies
+}
+
+// Annotate adds to the objects of a view what their conditions do not show: their certificates, and what their requests
+// get. Its cost depends only on the number of these objects.
+func (s *Survey) Annotate(v *api.View, q api.Query) {
+	if !annotates(q) {
+		return
+	}
+	s.examining.Lock()
+	defer s.examining.Unlock()
+	s.examine()
+	now := time.Now()
+	for i, g := range v.Gateways {
+		k := record.Key{Cluster: g.Cluster, Namespace: g.Namespace, Kind: record.KindGateway, Name: g.Name}
+		v.Gateways[i].Failure = s.annotateListeners(k, g.Listeners, now)
+	}
+	for i, l := range v.ListenerSets {
+		k := record.Key{Cluster: l.Cluster, Namespace: l.Namespace, Kind: record.KindListenerSet, Name: l.Name}
+		v.ListenerSets[i].Failure = s.annotateListeners(k, l.Listeners, now)
+	}
+	for i := range v.Routes {
+		s.annotateRoute(&v.Routes[i], now)
+	}
+}
+
+// annotateListeners adds their certificates to the listeners of a Gateway or a ListenerSet, and returns their first
+// failure. The caller holds s.examining.
+func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now time.Time) (failure *api.Finding) {
+	s.refresh(k)
+	for _, l := range s.listening[k].listeners {
+		if i := slices.IndexFunc(listeners, func(o api.Listener) bool { return o.Name == l.Name }); i >= 0 {
+			listeners[i].Certificates = l.Describe(now)
+		}
+		failure = cmp.Or(failure, l.Failure(l.Hostname, now))
+	}
+	return failure
+}
+
+// annotateRoute sets the failure of a route, and what its requests get at each parent. The caller holds s.examining.
+func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
+	k := keyOf(api.Ref{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name})
+	status, _ := s.state.RouteStatus(k)
+	bindings, backend := s.state.Bindings(k), s.backendFailure(k)
+	for i, p := range r.Parents {
+		if p.Controller != "" {
+			continue
+		}
+		var listener *api.Finding
+		for _, at := range status.Parents {
+			if statusview.Parent(at.Ref, k.Namespace, nil).Name() != p.Name() {
+				continue
+			}
+			var hostnames []string
+			if hostnames, listener = s.entrance(k, at, bindings, now); len(r.Hostnames) == 0 {
+				r.Parents[i].Hostnames = hostnames
+			}
+		}
+		r.Parents[i].Requests = problems.Requests(r.Kind, p.Conditions, listener, backend)
+		r.Failure = cmp.Or(r.Failure, listener)
+	}
+	if r.Failure = cmp.Or(r.Failure, backend); len(status.Parents) == 0 {
+		r.Failure = s.classFailure(k)
+	}
+}
+
+// entrance returns the hostnames under which a route is reached at a parent, nil = any, and the first failure of its
+// listeners there.
+func (s *Survey) entrance(route record.Key, p assemble.ParentStatus, bindings []assemble.Binding,
+	now time.Time) (hostnames []string, failure *api.Finding) {
+	if api.FindCondition(api.Conditions(p.Conditions), "Accepted").Status != "True" {
+		return nil, nil
+	}
+	owner := parentKey(route, p.Ref)
+	named := func(name string, port int32) bool {
+		return (p.Ref.SectionName == nil || string(*p.Ref.SectionName) == name) &&
+			(p.Ref.Port == nil || *p.Ref.Port == port)
+	}
+	var bound []string
+	for _, b := range bindings {
+		if name := shortName(b.Listener); *cmp.Or(b.Set, &b.Gateway) == owner && named(name, b.Port) {
+			bound, hostnames = append(bound, name), append(hostnames, b.Hostname)
+		}
+	}
+	s.refresh(owner)
+	for _, l := range s.listening[owner].listeners {
+		if slices.Contains(bound, l.Name) {
+			failure = cmp.Or(failure, l.Invalid, l.Failure(l.Hostname, now))
+		} else if len(bound) == 0 && l.Invalid != nil && named(l.Name, l.Port) { // it is not served, so nothing is bound
+			failure, hostnames = cmp.Or(failure, l.Invalid), append(hostnames, l.Hostname)
+		}
+	}
+	if slices.Contains(hostnames, "") {
+		return nil, failure
+	}
+	return appendNew(nil, hostnames, maxHostnames), failure
+}
+
+// backendFailure returns the finding about the first backend of a route that has no ready endpoint, or nil.
+func (s *Survey) backendFailure(route record.Key) *api.Finding {
+	for _, k := range s.state.BackendsOf(route) {
+		s.refresh(k)
+		if _, empty := s.empty[k]; empty {
+			return problems.OfEmptyBackend(k, refOf(route), 1)
+		}
+	}
+	return nil
+}
+
+// classFailure returns the finding about a Gateway of a route whose class does not exist, or nil.
+func (s *Survey) classFailure(route record.Key) *api.Finding {
+	served, _ := s.state.InEffect("", route)
+	r, ok := served.Value.(*record.Route)
+	if !ok {
+		return nil
+	}
+	for _, p := range r.Parents {
+		k := record.Key{Cluster: route.Cluster, Namespace: p.Namespace, Kind: record.KindGateway, Name: p.Name}
+		if f := problems.OfClass(s.state, k); f != nil && p.Kind == "Gateway" {
+			return f
+		}
+	}
+	return nil
+}
