@@ -4,9 +4,12 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"net/netip"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,6 +120,7 @@ func TestMeasureLeaks(t *testing.T) {
 	connections := r.xdsConnections()
 	goroutines, files, leads := metric(admin, "go_goroutines"), metric(admin, "process_open_fds"),
 		metric(admin, "fleetgate_raft_leader")
+	started := r.goroutinesOf(admin)
 	connections = min(connections, r.xdsConnections()) // an agent may be passing through, in search of its Envoy
 	generation := int64(1)
 	change := func() {
@@ -125,7 +129,7 @@ func TestMeasureLeaks(t *testing.T) {
 			fmt.Sprintf("web=%d", generation)))
 		r.waitLive(spaces[0], "web", generation, soon)
 	}
-	changes, kills := times(1000), times(20)
+	changes, kills := times(1000), times(30)
 	for range changes {
 		change()
 	}
@@ -138,27 +142,67 @@ func TestMeasureLeaks(t *testing.T) {
 		change()
 		r.back(victim, pid)
 	}
-	// What a replica takes over from a killed peer is not a leak: the connection of an Envoy or its agent (eight
-	// goroutines, one file), or the leadership (replication to two peers, planning, status).
-	const clients = 4 // two Envoys, each with an agent
+	// What a replica takes over from a killed peer is not a leak: the connections of Envoys and their agents, shards, or
+	// the leadership. Each starts a function a few times, or once for each of the 16 shards. A leak starts one for each
+	// change or kill.
+	const (
+		clients   = 4 // two Envoys, each with an agent
+		takenOver = 24
+	)
 	for begin := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		// Ignore connections and leadership that the replica had at the start and has lost since: they may have used
-		// fewer resources than these limits.
+		// fewer files than these limits.
 		led := max(0, metric(admin, "fleetgate_raft_leader")-leads)
 		more := max(0, min(clients, r.xdsConnections())-connections)
-		g, f := metric(admin, "go_goroutines"), metric(admin, "process_open_fds")
-		if g <= goroutines+8*more+24*led+4 && f <= files+more+8*led+4 {
+		grown, f := r.goroutinesOf(admin), metric(admin, "process_open_fds")
+		maps.DeleteFunc(grown, func(function string, n int) bool { return n <= started[function]+takenOver })
+		if len(grown) == 0 && f <= files+more+8*led+4 {
 			break
 		}
 		if time.Since(begin) > soon {
-			t.Errorf("%v goroutines and %v files after %d changes and %d kills; %v and %v before (%v more "+
-				"connections, %v more leadership)", g, f, changes, kills, goroutines, files, more, led)
+			t.Errorf("after %d changes and %d kills, these goroutines have multiplied: %v; %v files are open, and %v "+
+				"were before (%v more connections, %v more leadership)", changes, kills, grown, f, files, more, led)
 			break
 		}
 	}
 	row(t, "goroutines, files of a replica", "%v, %v before; %v, %v after %d changes and %d kills", goroutines, files,
 		metric(admin, "go_goroutines"), metric(admin, "process_open_fds"), changes, kills)
 }
+
+// goroutinesOf counts the goroutines of a replica by the function that each was started with.
+func (r *rig) goroutinesOf(admin string) map[string]int {
+	r.t.Helper()
+	resp, err := patient.Get("http://" + admin + "/debug/pprof/goroutine?debug=1")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	counts := map[string]int{}
+	for _, stack := range stackOfProfile.FindAllStringSubmatch(string(text), -1) {
+		n, _ := strconv.Atoi(stack[1]) // It consists of digits.
+		for _, frame := range slices.Backward(frameOfProfile.FindAllStringSubmatch(stack[2], -1)) {
+			if !startsOthers.MatchString(frame[1]) {
+				counts[frame[1]] += n
+				break
+			}
+		}
+	}
+	if len(counts) == 0 {
+		r.t.Fatalf("the profile shows no goroutines: %s", text)
+	}
+	return counts
+}
+
+var (
+	stackOfProfile = regexp.MustCompile(`(?m)^(\d+) @.*\n((?:#.*\n)+)`)
+	frameOfProfile = regexp.MustCompile(`#\s+0x\w+\s+(\S+)\+0x`)
+	// startsOthers matches the wrappers that many different goroutines begin with.
+	startsOthers = regexp.MustCompile(`^sync\.|/errgroup\.|/contain\.|\.goFunc`)
+)
 
 // xdsConnections counts the connections that the first replica has accepted on its xDS port.
 func (r *rig) xdsConnections() float64 {
