@@ -19,39 +19,40 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 )
 
-// TestMeasureRestore follows the manual on two clusters: backup, loss of the namespace with its volumes and keys,
-// restore. Routes and pods change after the backup. No request fails, no Envoy or edge replica is replaced, and the
-// history and a rollback are back.
+// TestRestore follows the manual on two clusters: backup, loss of the namespace with its volumes and keys, restore.
+// Routes and pods change after the backup. No request fails, no Envoy or edge replica is replaced, and the history and
+// a rollback are back.
+func TestRestore(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t)
+	defer d.end()
+	other := d.r.Cluster(1)
+	d.joins(other, other.Name)
+	d.getsEdge(other)
+	d.losesAndRestores()
+}
+
+// TestMeasureRestore is like TestRestore, but with daily backups, and with a cluster whose Secret is lost too.
 func TestMeasureRestore(t *testing.T) {
 	if !measuring {
 		t.Skip("takes some minutes: make measure runs it")
 	}
-	t.Run("added by a person using edge replicas", func(t *testing.T) {
-		d := newDesk(t)
-		defer d.end()
-		other := d.r.Cluster(1)
-		d.joins(other, other.Name)
-		d.getsEdge(other)
-		d.losesAndRestores()
-	})
-	t.Run("registered by a Secret that is lost too", func(t *testing.T) {
-		d := newDesk(t)
-		defer d.end()
-		other := d.r.Cluster(1)
-		bench{t, d.r, other}.kubectl("apply", "--server-side", "-f", deploy+"crds")
-		d.declares(other)
-		d.serves(other)
-		d.backsUpDaily()
-		d.losesAndRestores()
-		restored := func() bool {
-			return strings.Contains(d.person("cluster", "show", other.Name), "the backup of Secret")
-		}
-		if !restored() {
-			t.Error("the cluster is not shown as restored")
-		}
-		d.declares(other)
-		d.until("the Secret registers the cluster again", func() bool { return !restored() })
-	})
+	d := newDesk(t)
+	defer d.end()
+	other := d.r.Cluster(1)
+	bench{t, d.r, other}.kubectl("apply", "--server-side", "-f", deploy+"crds")
+	d.declares(other)
+	d.serves(other)
+	d.backsUpDaily()
+	d.losesAndRestores()
+	restored := func() bool {
+		return strings.Contains(d.person("cluster", "show", other.Name), "the backup of Secret")
+	}
+	if !restored() {
+		t.Error("the cluster is not shown as restored")
+	}
+	d.declares(other)
+	d.until("the Secret registers the cluster again", func() bool { return !restored() })
 }
 
 // desk is a campaign with a working directory for the manual's commands.

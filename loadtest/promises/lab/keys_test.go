@@ -42,13 +42,11 @@ metadata: {name: far}
 const farRoute = `[{"op":"replace","path":"/spec/rules/0/backendRefs","value":` +
 	`[{"group":"multicluster.x-k8s.io","kind":"ServiceImport","name":"far","port":8080}]}]`
 
-// TestMeasureKeyRotations: all keys are rotated with the commands of deploy/docs/keys.md, while requests flow to two
+// TestKeyRotations: all keys are rotated with the commands of deploy/docs/keys.md, while requests flow to two
 // clusters and from one to the other, which has edge replicas. None fails, and no Envoy is replaced. Afterwards the old
 // keys are refused, and new pods of every kind work.
-func TestMeasureKeyRotations(t *testing.T) {
-	if !measuring {
-		t.Skip("takes minutes: make measure runs it")
-	}
+func TestKeyRotations(t *testing.T) {
+	t.Parallel()
 	c := campaign{startClusters(t, 2), map[string]*requests{}}
 	defer c.tellsOfKeys()
 	c.starts(3)

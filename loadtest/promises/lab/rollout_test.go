@@ -21,11 +21,9 @@ type staging struct {
 	away bench
 }
 
-// TestMeasureEnvoyRollout follows the page on upgrading clusters, while both clusters get requests and none fails.
-func TestMeasureEnvoyRollout(t *testing.T) {
-	if !measuring {
-		t.Skip("takes minutes: make measure runs it")
-	}
+// TestEnvoyRollout follows the page on upgrading clusters, while both clusters get requests and none fails.
+func TestEnvoyRollout(t *testing.T) {
+	t.Parallel()
 	home := startClusters(t, 2)
 	s := staging{campaign{home, map[string]*requests{}}, bench{t, home.r, home.r.Cluster(1)}}
 	defer s.end()

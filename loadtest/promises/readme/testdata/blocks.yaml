@@ -88,13 +88,13 @@ deploy/docs/troubleshooting.md:
   "## Report a bug": TestPagesFromInstallToUninstall
 
 deploy/docs/backup.md:
-  "## Take a backup": TestMeasureRestore
+  "## Take a backup": TestRestore
   "## Take one every day": TestMeasureRestore
-  "## Restore on Kubernetes": TestMeasureRestore
+  "## Restore on Kubernetes": TestRestore
   "## Back up and restore without Kubernetes": TestBackupOfDev
 
 deploy/docs/keys.md:
-  "## Rotate a key": TestMeasureKeyRotations
+  "## Rotate a key": TestKeyRotations
 
 deploy/docs/own-envoys.md:
   "## Start one": "not run: it needs another machine; the tests of cmd/proxy start an Envoy with such a bootstrap"
@@ -116,9 +116,9 @@ deploy/docs/upgrade.md:
   "## From v0.1.0": TestMeasureUpgradeOfTheFirstRelease
 
 deploy/docs/upgrade-clusters.md:
-  "## Member clusters and edge replicas": TestMeasureEnvoyRollout
-  "## Envoys": TestMeasureEnvoyRollout
-  "### When a rollout stops": TestMeasureEnvoyRollout
+  "## Member clusters and edge replicas": TestEnvoyRollout
+  "## Envoys": TestEnvoyRollout
+  "### When a rollout stops": TestEnvoyRollout
 
 deploy/docs/from-envoy-gateway.md:
   "*": "not run: it needs Envoy Gateway; TestMeasureConversion converts a cluster, applies the result and waits for it"
