@@ -15,7 +15,7 @@ import (
 // TestOperatorsActions runs the commands that change a group of three replicas, and finds each in the history.
 func TestOperatorsActions(t *testing.T) {
 	long(t)
-	t.Setenv("USER", "ann")
+	setenv(t, "USER", "ann")
 	manifests := map[string]string{"gateway.yaml": base, "backends.yaml": backend("default", "a")}
 	for i := range 7 {
 		manifests[fmt.Sprint("r", i, ".yaml")] = route("default", fmt.Sprint("r", i), fmt.Sprint("/r", i), "a")

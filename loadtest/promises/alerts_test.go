@@ -23,6 +23,7 @@ type alerting struct {
 // TestMeasureAlertsFire causes real faults, and sees the chart's alerts fire and end. Their expressions are unchanged,
 // but each waits 5 s instead of its "for".
 func TestMeasureAlertsFire(t *testing.T) {
+	long(t)
 	if !full {
 		t.Skip("takes some minutes: make measure runs it")
 	}

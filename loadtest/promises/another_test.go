@@ -34,7 +34,7 @@ func (r *rig) says(text string, args ...string) {
 // register registers a cluster with the credentials of its administrator, which work in any cluster of the test.
 func (r *rig) register(name string) {
 	r.t.Helper()
-	kubeconfig, err := os.ReadFile(os.Getenv("KUBECONFIG"))
+	kubeconfig, err := os.ReadFile(getenv(r.t, "KUBECONFIG"))
 	if err != nil {
 		r.t.Fatal(err)
 	}

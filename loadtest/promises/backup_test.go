@@ -14,7 +14,7 @@ import (
 // backup, and serves a route that was created after it.
 func TestBackupOfDev(t *testing.T) {
 	long(t)
-	t.Setenv("USER", "ann")
+	setenv(t, "USER", "ann")
 	commands, err := readme.Section("../../deploy/docs/backup.md", "## Back up and restore without Kubernetes")
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestBackupOfDev(t *testing.T) {
 	}
 	for _, c := range commands {
 		cmd := exec.CommandContext(t.Context(), bin, strings.Fields(c.Line)[1:]...)
-		cmd.Dir = dir
+		cmd.Dir, cmd.Env = dir, environ(t)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", c.Line, err, out)
 		}

@@ -72,7 +72,7 @@ spec:
 
 // TestInspectionShowsNoSecrets looks at an installation with many secrets, also while most of it is down.
 func TestInspectionShowsNoSecrets(t *testing.T) {
-	t.Parallel()
+	long(t)
 	provider := httptest.NewTLSServer(http.NotFoundHandler()) // nobody logs in
 	t.Cleanup(provider.Close)
 	certificate := newSigner(t).secret("cert", 1, "secure.example")

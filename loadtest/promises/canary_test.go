@@ -37,6 +37,7 @@ data: {tls.crt: %s, tls.key: %s}
 // TestNoKeyIsReadableAtRest: a replica's data directory, its log and its admin port reveal no private key, neither a
 // tenant's nor the group's.
 func TestNoKeyIsReadableAtRest(t *testing.T) {
+	long(t)
 	s := newServing(t)
 	cert, key, err := s.proxies.Issue(t.TempDir(), "canary", []string{"canary.example"}, nil, false, true)
 	if err != nil {

@@ -36,6 +36,7 @@ func fleetgate(t *testing.T, servers string, args ...string) (out string, code i
 		t.Fatal(err)
 	}
 	cmd := exec.Command(bin, append(args, "--server", servers)...)
+	cmd.Env = environ(t)
 	b, _ := cmd.CombinedOutput()
 	return string(b), cmd.ProcessState.ExitCode()
 }

@@ -27,6 +27,7 @@ import (
 // full configuration from its disk, and reports that it accepts no changes and why. A client that connects as soon as
 // the process starts receives a complete first response quickly.
 func TestMeasureColdServe(t *testing.T) {
+	long(t)
 	routes := times(1000)
 	manifests := map[string]string{"gateway.yaml": base, "backends.yaml": backend("default", "web")}
 	var all strings.Builder

@@ -13,7 +13,6 @@ import (
 // but are still served as before.
 func TestStatusIsOfWhatIsServed(t *testing.T) {
 	long(t)
-	t.Parallel()
 	objects := object("Gateway", "invalid", "gatewayClassName: envoy\n"+
 		"listeners: [{name: own, protocol: example.com/none, port: 81}]") +
 		object("ListenerSet", "tenant", "parentRef: {name: gw}\nlisteners: [{name: set, protocol: HTTP, port: 82}]") +

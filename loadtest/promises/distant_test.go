@@ -17,7 +17,7 @@ import (
 
 // TestServeWaitsForItsName: a replica whose name does not resolve stays alive, unready, and open to proxies.
 func TestServeWaitsForItsName(t *testing.T) {
-	t.Parallel()
+	long(t)
 	const name = "nowhere.onion" // Go's resolver asks no name server about this domain (RFC 7686)
 	s := newServing(t)
 	s.flags["advertise"] = name + ":7000"
@@ -57,6 +57,7 @@ func TestServeWaitsForItsName(t *testing.T) {
 // TestMeasureSlowReplicas runs real processes through what TestDistantVoters and TestStallingReplicas of package sim
 // check in virtual time.
 func TestMeasureSlowReplicas(t *testing.T) {
+	long(t)
 	if !full {
 		t.Skip("takes two minutes: make measure runs it")
 	}

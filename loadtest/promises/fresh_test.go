@@ -102,6 +102,7 @@ const wave = 4
 // response is first 404 and then always 200, never 5xx. The Service is in the same file as the route, or in separate
 // files that are written immediately before it.
 func TestMeasureNewRoutes(t *testing.T) {
+	long(t)
 	r := start(t, map[string]string{"gateway.yaml": base})
 	port, codes, took := answerWeb(t, "server"), map[int]int{}, []time.Duration(nil)
 	n := times(1000)

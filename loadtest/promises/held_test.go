@@ -20,7 +20,9 @@ func (r *rig) ask(admin string, args ...string) (string, int) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	out, err := exec.CommandContext(r.t.Context(), bin, append(args, "--server", admin)...).CombinedOutput()
+	cmd := exec.CommandContext(r.t.Context(), bin, append(args, "--server", admin)...)
+	cmd.Env = environ(r.t)
+	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		return string(out), exit.ExitCode()

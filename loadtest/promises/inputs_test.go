@@ -210,6 +210,7 @@ func (s *steady) check(t *testing.T) {
 // TestBadInputs: mistakes are reported where their author looks, with file, object, field and remedy, and do not
 // disturb the traffic of others.
 func TestBadInputs(t *testing.T) {
+	long(t)
 	r := start(t, map[string]string{"gateway.yaml": inputsGateway, "backends.yaml": backend("default", "web"),
 		"routes.yaml": route("default", "steady", "/steady", "web")})
 	r.waitLive("default", "steady", 1, soon)

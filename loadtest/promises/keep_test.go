@@ -33,7 +33,7 @@ func drainSoon(t *testing.T) {
 		int(drainTime.Seconds())), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("FLEETGATE_ENVOY", file)
+	setenv(t, "FLEETGATE_ENVOY", file)
 }
 
 // TestMeasureKeptConnections: while the test makes changes of every kind, to objects in use and to others, connections

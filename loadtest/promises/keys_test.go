@@ -19,13 +19,11 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
 
-// TestMeasureSealKeyFile: the seal key of `fleetgate dev` is replaced by the steps of deploy/docs/keys.md, while
+// TestSealKeyFile: the seal key of `fleetgate dev` is replaced by the steps of deploy/docs/keys.md, while
 // requests go through an east-west Gateway. None is lost, the history gets no entry, and everything starts again with
 // only the new key.
-func TestMeasureSealKeyFile(t *testing.T) {
-	if os.Getenv("FLEETGATE_MEASURE") != "1" {
-		t.Skip("takes half a minute: make measure runs it")
-	}
+func TestSealKeyFile(t *testing.T) {
+	long(t)
 	west, ca := newRemote(t, "west"), newSigner(t)
 	secure := fmt.Sprintf("  - {name: https, protocol: HTTPS, port: %d, tls: {certificateRefs: [{name: cert}]}}\n",
 		freeport.Take(t))

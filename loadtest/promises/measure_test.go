@@ -91,6 +91,7 @@ func (r *rig) waitLive(namespace, name string, generation int64, limit time.Dura
 // TestMeasurePropagation measures the time from saving a changed weight to the ACKs of both Envoys. It then checks that
 // the traffic is split accordingly.
 func TestMeasurePropagation(t *testing.T) {
+	long(t)
 	r := start(t, map[string]string{"gateway.yaml": base, "backends.yaml": backend("default", "v1") + backend("default",
 		"v2"), "route.yaml": route("default", "split", "/", "v1=90", "v2=10")})
 	r.waitLive("default", "split", 1, soon)
@@ -276,6 +277,7 @@ func (r *rig) equalHashes() {
 // TestMeasureStoppedProxy: while one Envoy is stopped, a new generation is not programmed, and the condition reports "1
 // of 2 proxies".
 func TestMeasureStoppedProxy(t *testing.T) {
+	long(t)
 	r := start(t, map[string]string{"gateway.yaml": base, "backends.yaml": backend("default", "web"),
 		"route.yaml": route("default", "web", "/", "web")})
 	r.waitLive("default", "web", 1, soon)
@@ -307,6 +309,7 @@ func TestMeasureStoppedProxy(t *testing.T) {
 // The route's status reports this, its last good version stays in use, other routes are not delayed, and an Envoy that
 // starts does not receive the rejected version.
 func TestRejectedRoute(t *testing.T) {
+	long(t)
 	r := start(t, map[string]string{"gateway.yaml": base, "backends.yaml": backend("default", "a") + backend("default",
 		"b"),
 		"bad.yaml": route("default", "bad", "/bad", "a"), "good.yaml": route("default", "good", "/good", "a")},

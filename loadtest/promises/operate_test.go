@@ -29,7 +29,7 @@ func TestClusterCommandsSayWhatHappens(t *testing.T) {
 	s := newServing(t)
 	kubeconfig, home := filepath.Join(s.dir, "kubeconfig"), filepath.Join(s.dir, "home")
 	save(t, kubeconfig, apiserver.Kubeconfig(east.AuthenticatingProxy(t)))
-	t.Setenv("KUBECONFIG", kubeconfig)
+	setenv(t, "KUBECONFIG", kubeconfig)
 	if err := os.Mkdir(home, 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,6 @@ import (
 
 // TestPlanInCI runs the forms of the manual against two clusters, and checks their exit codes.
 func TestPlanInCI(t *testing.T) {
-	t.Parallel()
 	long(t)
 	repo, endpoints := newRepository(t, nil)
 	route := planRoute("red", "a", "a.example", "{backendRefs: [{name: one, port: 80}]}")
@@ -72,10 +71,12 @@ func TestPlanInCI(t *testing.T) {
 }
 
 // TestMeasurePlan plans changes of a Gateway with 10,000 routes, replays logs in which all requests differ, and
-// measures how long a real change takes meanwhile.
+// measures how long a real change takes meanwhile. `make test` runs it with 200 routes.
 func TestMeasurePlan(t *testing.T) {
-	if !full {
-		t.Skip("make measure runs it")
+	long(t)
+	hosts := 200
+	if full {
+		hosts = 10_000
 	}
 	repo, endpoints := newRepository(t, nil)
 	routes := func(n int, service string) (text string) {
@@ -88,7 +89,7 @@ func TestMeasurePlan(t *testing.T) {
 	}
 	f := &future{repo: repo, scratch: t.TempDir()}
 	f.rig = start(t, map[string]string{"all.yaml": repo.text() + markers(0), "pods.yaml": endpoints,
-		"routes.yaml": routes(10_000, "one")}, "--replicas", "1")
+		"routes.yaml": routes(hosts, "one")}, "--replicas", "1")
 	f.apply(0)
 	timed := func(name, says string, args ...string) time.Duration {
 		begin := time.Now()
@@ -101,20 +102,23 @@ func TestMeasurePlan(t *testing.T) {
 	}
 	row(t, "no plan", "the replica's peak memory: %s", f.peakMemory())
 	saveIn(t, f.scratch, "new.yaml", routes(1, "two"))
-	timed("plan, 1 of 10,000 routes", "1 object would change, and 2 of") // a sample for each port
-	saveIn(t, f.scratch, "new.yaml", routes(10_000, "two"))
-	timed("plan, all 10,000 routes", "10000 objects would change, and 20000 of")
-	saveIn(t, f.scratch, "new.yaml", routes(100, "two"))
-	small := timed("replay, 100,000 lines", "1000 of 100000 requests", "--replay", f.writeLog(100_000))
-	log := f.writeLog(1_000_000)
-	large := timed("replay, 1,000,000 lines", "replayed 900000 of 1000000", "--replay", log)
+	timed("plan, one route", "1 object would change, and 2 of") // a sample for each port
+	saveIn(t, f.scratch, "new.yaml", routes(hosts, "two"))
+	timed(fmt.Sprintf("plan, all %d routes", hosts), fmt.Sprintf("%d objects would change, and %d of", hosts, 2*hosts))
+	saveIn(t, f.scratch, "new.yaml", routes(hosts/100, "two"))
+	replay := func(name string, lines int, log string) time.Duration {
+		return timed(name, fmt.Sprintf("%d of %d requests", lines/100, lines), "--replay", log)
+	}
+	small := replay(fmt.Sprintf("replay, %d lines", 10*hosts), 10*hosts, f.writeLog(10*hosts, hosts))
+	log := f.writeLog(100*hosts, hosts)
+	large := replay(fmt.Sprintf("replay, %d lines", 100*hosts), 100*hosts, log)
 	row(t, "ten times the lines", "%.1f times the time", float64(large)/float64(small))
 
 	var ended atomic.Bool
-	idle := f.timeChanges(1, func(n int) bool { return n < 20 })
+	idle := f.timeChanges(1, func(n int) bool { return n < times(20) })
 	go func() {
 		defer ended.Store(true)
-		timed("the same beside changes", "10000 of 1000000 requests", "--replay", log)
+		replay("the same beside changes", 100*hosts, log)
 	}()
 	busy := f.timeChanges(100, func(int) bool { return !ended.Load() })
 	row(t, "a change until it is live", "median %v, at most %v; during the plan %v and %v", quantile(idle, 0.5),
@@ -132,8 +136,8 @@ func (f *future) timeChanges(first int, more func(int) bool) (times []time.Durat
 	return times
 }
 
-// writeLog writes a log of different requests for each of 10,000 hosts in turn, and returns its path.
-func (f *future) writeLog(lines int) string {
+// writeLog writes a log of different requests for each of several hosts in turn, and returns its path.
+func (f *future) writeLog(lines, hosts int) string {
 	file, err := os.Create(filepath.Join(f.scratch, "access.log"))
 	if err != nil {
 		f.t.Fatal(err)
@@ -141,7 +145,7 @@ func (f *future) writeLog(lines int) string {
 	w := bufio.NewWriter(file)
 	for i := range lines {
 		_, _ = fmt.Fprintf(w, "[2026-01-01T00:00:00.000Z] 10.1.2.3 \"GET /items/%d?session=%x HTTP/1.1\" 200 - 1ms "+
-			"h%d.example -> 10.0.0.1:80 HTTPRoute/%s/r%[3]d/0/0\n", i, rand.Uint64(), i%10_000, planTeams[i%2])
+			"h%d.example -> 10.0.0.1:80 HTTPRoute/%s/r%[3]d/0/0\n", i, rand.Uint64(), i%hosts, planTeams[i%2])
 	}
 	if err := errors.Join(w.Flush(), file.Close()); err != nil {
 		f.t.Fatal(err)

@@ -71,11 +71,13 @@ type future struct {
 // applies them, and real Envoys must do what the plan has said: for its samples, for exactly the requests of a log that
 // it lists, and for open connections. The routes must get the conditions that it has announced.
 func TestPlanTellsTheFuture(t *testing.T) {
-	t.Parallel()
+	long(t)
 	tellTheFuture(t, 12)
 }
 
+// TestMeasurePlanTellsTheFuture is the long form of TestPlanTellsTheFuture.
 func TestMeasurePlanTellsTheFuture(t *testing.T) {
+	long(t)
 	if !full {
 		t.Skip("make measure runs it")
 	}
@@ -83,7 +85,6 @@ func TestMeasurePlanTellsTheFuture(t *testing.T) {
 }
 
 func tellTheFuture(t *testing.T, steps int) {
-	long(t)
 	repo, endpoints := newRepository(t, rand.New(rand.NewPCG(*planSeed, 0)))
 	f := &future{repo: repo, scratch: t.TempDir(), seen: map[string]int{}}
 	f.rig = start(t, map[string]string{"all.yaml": repo.text() + markers(0), "pods.yaml": endpoints}, "--replicas", "1")

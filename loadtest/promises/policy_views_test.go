@@ -21,7 +21,7 @@ spec:
 // TestCommandsShowPolicies: once wait has ended, a policy is enforced, and the commands say what it does and who
 // changed it. One with a mistyped target is a problem.
 func TestCommandsShowPolicies(t *testing.T) {
-	t.Parallel()
+	long(t)
 	r := start(t, map[string]string{"gateway.yaml": base + backend("default", "a"),
 		"route.yaml": route("default", "shop", "/", "a"), "office.yaml": rangesPolicy("office", "shop", "127.0.0.0/8")},
 		"--replicas", "1")

@@ -31,7 +31,7 @@ func raced(t *testing.T) string {
 		t.Fatalf("%s has no race detector (%v)", bin, err)
 	}
 	// Reports go to files, because the test does not see the output and exit code of every process.
-	t.Setenv("GORACE", "atexit_sleep_ms=0 log_path="+filepath.Join(dir, "race"))
+	setenv(t, "GORACE", "atexit_sleep_ms=0 log_path="+filepath.Join(dir, "race"))
 	t.Cleanup(func() {
 		reports, _ := filepath.Glob(filepath.Join(dir, "race.*")) // the pattern is valid
 		for _, file := range reports {
@@ -43,10 +43,12 @@ func raced(t *testing.T) string {
 }
 
 // TestNoDataRaces runs three replicas with the race detector. Routes change on all of them while requests flow, an
-// operator reads, and the leader is killed and comes back.
+// operator reads, plans and takes a backup, and the leader is killed and comes back. One route has a policy.
 func TestNoDataRaces(t *testing.T) {
 	long(t)
 	manifests, spaces := spread(6)
+	manifests["office.yaml"] = route("default", "shop", "/shop", "a") + "---\n" + backend("default", "a") + "---\n" +
+		rangesPolicy("office", "shop", "127.0.0.0/8")
 	r := startProgram(t, raced(t), manifests)
 	generation := int64(1)
 	changeAll := func() {
@@ -67,6 +69,17 @@ func TestNoDataRaces(t *testing.T) {
 	}
 	defer fire(r.port, 2, 50, 0).end()
 	changeAll()
+	scratch := t.TempDir()
+	saveIn(t, scratch, "passphrase", "four random words\n")
+	saveIn(t, scratch, "office.yaml", rangesPolicy("office", "shop", "192.0.2.0/24"))
+	r.says("1 object would change", "plan", "-f", filepath.Join(scratch, "office.yaml"))
+	r.says("office", "explain", fmt.Sprintf("http://127.0.0.1:%d/shop", r.port))
+	r.says("seal", "keys", "list")
+	r.until("a backup is taken", soon, func() bool {
+		_, code := r.command("backup", filepath.Join(scratch, "backup"), "--state", r.state,
+			"--passphrase-file", filepath.Join(scratch, "passphrase"))
+		return code == 0
+	})
 	changeAll()
 	var leader int
 	if _, err := fmt.Sscanf(r.awaitView().Leader, "replica-%d-", &leader); err != nil {

@@ -79,7 +79,7 @@ func (c checkout) shell(line string) *exec.Cmd {
 	cmd.Dir = c.dir
 	// Reset MAKELEVEL: a nested make, such as one below the make that runs the tests, prints the directories that it
 	// enters.
-	cmd.Env = append(os.Environ(), "MAKEFLAGS=GO="+nothing, "MAKELEVEL=0",
+	cmd.Env = append(environ(c.t), "MAKEFLAGS=GO="+nothing, "MAKELEVEL=0",
 		"PATH="+filepath.Join(c.dir, "bin")+":"+os.Getenv("PATH"))
 	return cmd
 }
@@ -199,6 +199,7 @@ func (c checkout) wrongWith(command readme.Command) string {
 // TestReadmeOnALaptop runs the session with which the README begins, and then the sections of other pages that need
 // nothing but that installation.
 func TestReadmeOnALaptop(t *testing.T) {
+	long(t)
 	c := newCheckout(t)
 	session := commandsBelow(t, "../../README.md", "# Fleetgate")
 	run := commandsBelow(t, "laptop.md", "# Run it on a laptop")

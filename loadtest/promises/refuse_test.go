@@ -86,6 +86,7 @@ func (s *serving) begin() {
 		args = append(args, "--"+name, value)
 	}
 	s.cmd = exec.Command(bin, args...)
+	s.cmd.Env = environ(s.t)
 	s.out = &lockedBuffer{}
 	s.cmd.Stdout, s.cmd.Stderr = s.out, s.out
 	if err := s.cmd.Start(); err != nil {
@@ -358,6 +359,7 @@ func certificateRefusals() []refusal {
 // TestServeRefuses: a replica that cannot work ends by itself, with an error that explains what to do, instead of
 // retrying forever.
 func TestServeRefuses(t *testing.T) {
+	long(t)
 	for _, c := range refusals() {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -381,6 +383,7 @@ func TestServeRefuses(t *testing.T) {
 // TestServeRefusesToStayAmongStrangers: a replica whose data directory belongs to another group than its peers would
 // otherwise wait forever for a leader.
 func TestServeRefusesToStayAmongStrangers(t *testing.T) {
+	long(t)
 	theirs, mine := newServing(t), newServing(t)
 	third := newServing(t)
 	peers := strings.Join([]string{theirs.flags["advertise"], mine.flags["advertise"], third.flags["advertise"]}, ",")

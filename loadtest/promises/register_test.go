@@ -29,7 +29,7 @@ func personWith(t *testing.T, clusters map[string]*apiserver.Server) {
 	if err := clientcmd.WriteToFile(*file, path); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("KUBECONFIG", path)
+	setenv(t, "KUBECONFIG", path)
 }
 
 // does runs a command that must succeed and print a text.

@@ -18,6 +18,7 @@ import (
 // TestRejectedGateway: Envoy cannot open the port of a new listener. The previous version keeps serving, and the status
 // says so until the Gateway is corrected.
 func TestRejectedGateway(t *testing.T) {
+	long(t)
 	r := start(t, map[string]string{"gateway.yaml": base, "web.yaml": backend("default", "a") + "---\n" +
 		route("default", "web", "/", "a")}, "--replicas", "1")
 	good, taken := strings.ReplaceAll(base, "PORT", strconv.Itoa(r.port)), freeport.Take(t)
@@ -31,6 +32,7 @@ func TestRejectedGateway(t *testing.T) {
 
 // TestRejectionAfterQuickEditsKeepsTheAcceptedVersion: a second bad edit arrives before any Envoy has seen the first.
 func TestRejectionAfterQuickEditsKeepsTheAcceptedVersion(t *testing.T) {
+	long(t)
 	taken := func() int {
 		port := freeport.Take(t)
 		occupy(t, fmt.Sprint("127.0.0.1:", port))

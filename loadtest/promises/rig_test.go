@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -29,12 +30,14 @@ import (
 // full is set when everything is measured, rather than a tenth of it as a test.
 var full = os.Getenv("FLEETGATE_MEASURE") == "1"
 
-// long skips a test with -short.
+// long begins every test. It skips the test with -short, and otherwise lets it run beside others, because these tests
+// spend much of their time waiting. `make measure` runs them one at a time.
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("short: make test runs it")
 	}
+	t.Parallel()
 }
 
 // times returns n, or a tenth of it if full is not set.
@@ -50,6 +53,7 @@ var binDir string
 
 // TestMain deletes the program, because the programs of ten runs fill a gibibyte.
 func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // This is a default, which the command line overrides.
 	code := m.Run()
 	if binDir != "" {
 		_ = os.RemoveAll(binDir)
@@ -158,10 +162,30 @@ func startProgram(t *testing.T, bin string, manifests map[string]string, args ..
 	for name, text := range manifests {
 		r.save(name, strings.ReplaceAll(text, "PORT", strconv.Itoa(r.port)))
 	}
-	r.run(bin, args...)
-	t.Cleanup(r.stop)
+	func() {
+		choosingPorts.Lock()
+		defer choosingPorts.Unlock()
+		r.run(bin, args...)
+		t.Cleanup(r.stop)
+		r.listening()
+	}()
 	r.programmed()
 	return r
+}
+
+// choosingPorts is held from the moment that dev looks for free ports until its replicas listen on them, so that no two
+// installations choose the same port.
+var choosingPorts sync.Mutex
+
+// listening waits until all replicas answer.
+func (r *rig) listening() {
+	r.t.Helper()
+	r.until("the replicas listen", soon, func() bool {
+		admins := r.adminAddresses()
+		return len(admins) > 0 && !slices.ContainsFunc(admins, func(a string) bool {
+			return metric(a, "go_goroutines") < 0
+		})
+	})
 }
 
 // run starts `fleetgate dev`, also after stop.
@@ -169,7 +193,7 @@ func (r *rig) run(bin string, args ...string) {
 	r.t.Helper()
 	r.cmd = exec.Command(bin, append([]string{"dev", "--dir", r.dir, "--state", r.state}, args...)...)
 	r.cmd.Stdout, r.cmd.Stderr = r.out, r.out
-	r.cmd.Env = append(os.Environ(), "CI=true")
+	r.cmd.Env = append(environ(r.t), "CI=true")
 	if err := r.cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}
@@ -223,7 +247,11 @@ func (r *rig) until(what string, limit time.Duration, ok func() bool) time.Durat
 		if ok() {
 			return time.Since(begin)
 		}
-		time.Sleep(2 * time.Millisecond)
+		pause := 2 * time.Millisecond
+		if !full { // Nobody reads the time, so the CPU is better left to other tests.
+			pause += min(time.Since(begin)/4, 100*time.Millisecond)
+		}
+		time.Sleep(pause)
 	}
 	r.t.Fatalf("not within %v: %s", limit, what)
 	return 0

@@ -117,7 +117,7 @@ spec:
 }
 
 func ordinaryRollback(i incident) {
-	i.t.Setenv("USER", "ann")
+	setenv(i.t, "USER", "ann")
 	i.to("a")
 	i.to("b")
 	i.says("ordinary.yaml   rules[0].backendRefs[0].name: a -> b\n", "history", "httproute/ordinary", "--since", "1h")

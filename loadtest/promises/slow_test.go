@@ -131,6 +131,7 @@ func dropPackets(c syscall.Conn) {
 // TestMeasureSilentCluster: the pods of the Gateway's own cluster fall silent. New requests are answered by the other
 // cluster long before the connections to these pods time out, with HTTP/1.1 and with HTTP/2.
 func TestMeasureSilentCluster(t *testing.T) {
+	long(t)
 	if !full {
 		t.Skip("its verdict depends on time: make measure runs it")
 	}

@@ -89,11 +89,11 @@ func withoutDirectories(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "envoy")
 	script := fmt.Sprintf("#!/bin/sh\nif [ -f bootstrap.json ]; then\n"+
 		"sed -e 's/%s/unused/' -e 's/%s/unused/' bootstrap.json >edited && mv edited bootstrap.json\nfi\nexec '%s' \"$@\"\n",
-		xds.DirectoryHeader, resource.DirectoryKey, os.Getenv("FLEETGATE_ENVOY"))
+		xds.DirectoryHeader, resource.DirectoryKey, getenv(t, "FLEETGATE_ENVOY"))
 	if err := os.WriteFile(file, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("FLEETGATE_ENVOY", file)
+	setenv(t, "FLEETGATE_ENVOY", file)
 }
 
 func startTenancy(t *testing.T) *tenancy {

@@ -34,11 +34,13 @@ type truth struct {
 // real Envoys must answer over HTTP, HTTPS, TLS and TCP as a model says, and explain, drift, wait and status must agree
 // with them. A command that says "live" or "served" must be right at the moment at which it ends.
 func TestCommandsTellTheTruth(t *testing.T) {
-	t.Parallel()
+	long(t)
 	tellTheTruth(t, 40)
 }
 
+// TestMeasureCommandsTellTheTruth is the long form of TestCommandsTellTheTruth.
 func TestMeasureCommandsTellTheTruth(t *testing.T) {
+	long(t)
 	if !full {
 		t.Skip("make measure runs it")
 	}
@@ -46,7 +48,6 @@ func TestMeasureCommandsTellTheTruth(t *testing.T) {
 }
 
 func tellTheTruth(t *testing.T, steps int) {
-	long(t)
 	w := newTruth(t)
 	for step := range steps {
 		c := w.clusters[w.random.IntN(len(w.clusters))]

@@ -15,6 +15,7 @@ import (
 // TestUnchangedViewIsNotSentAgain: a client that polls gets a view only if it has changed, and its view is never
 // outdated. The test polls each replica, because followers ask the leader.
 func TestUnchangedViewIsNotSentAgain(t *testing.T) {
+	long(t)
 	route := `---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
