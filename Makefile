@@ -57,11 +57,11 @@ release: $(GO) $(HELM) $(SYFT) ## Build a release into bin/release: image, chart
 lint: $(GO) $(LINT) ## Check new code with gofmt and golangci-lint, the console with tsc and Biome, and that go.mod is tidy
 	@BASE=$(BASE) LINT=$(LINT) .ci/lint
 
-check: lint $(ENVOY) ## What a change must pass: lint, go vet, unit tests; under two minutes when warm
+check: lint ## What a change must pass: lint, go vet, and the tests that start no server
 	$(GO) vet ./...
 	$(GO) test -short ./...
 
-test: $(GO) $(LINT) $(SUM) ## All that must hold, and what CI runs: lint, unit tests, a tenth of `measure`, the conformance suite and the labs (PACKAGES=./xds/... for some)
+test: $(GO) $(LINT) $(SUM) $(ENVOY) ## All that must hold, and what CI runs: lint, unit tests, a tenth of `measure`, the conformance suite and the labs (PACKAGES=./xds/... for some)
 	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test $(PACKAGES)
 
 tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) $(PROM) $(RULES) chromium ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others

@@ -15,10 +15,17 @@ import (
 	"time"
 )
 
-// Path returns the path of Envoy: $FLEETGATE_ENVOY, which the Makefile sets, or the one on PATH.
+// Path returns the path of Envoy: $FLEETGATE_ENVOY, which the Makefile sets, or the one on PATH. It skips the test
+// with -short, which is for tests that start no server.
 func Path(t testing.TB) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs Envoy: run without -short")
+	}
 	if path := os.Getenv("FLEETGATE_ENVOY"); path != "" {
+		if _, err := os.Stat(path); err != nil { // This also tells go test that its cached results depend on the file.
+			t.Fatalf("FLEETGATE_ENVOY: %v", err)
+		}
 		return path
 	}
 	path, err := exec.LookPath("envoy")

@@ -13,14 +13,37 @@ import (
 // Command builds cmd/NAME of this repository into dir, and returns the program's path. Tests use it for every build of
 // the product, so that they share the build cache with make. flags go to `go build`, for example -race or -overlay.
 func Command(ctx context.Context, name, dir string, flags ...string) (string, error) {
-	root, err := Root(ctx)
-	if err != nil {
-		return "", err
-	}
 	path := filepath.Join(dir, name)
-	args := slices.Concat([]string{"build", "-ldflags=-s -w", "-o", path}, flags, []string{"./cmd/" + name})
-	_, err = output(ctx, root, "go", args...)
+	build := func(root, to string) error {
+		args := slices.Concat([]string{"build", "-ldflags=-s -w", "-o", to}, flags, []string{"./cmd/" + name})
+		_, err := output(ctx, root, "go", args...)
+		return err
+	}
+	if len(flags) > 0 && !slices.Equal(flags, []string{"-race"}) {
+		root, err := Root(ctx)
+		if err != nil {
+			return "", err
+		}
+		return path, build(root, path)
+	}
+	// The go command leaves a program alone if it is up to date, so all tests together link it once.
+	_, err := inBin(ctx, "for-tests-"+name+strings.Join(flags, ""), func(root, kept string) error {
+		if err := build(root, kept); err != nil {
+			return err
+		}
+		return copyProgram(ctx, kept, path)
+	})
 	return path, err
+}
+
+// copyProgram lets another process write the copy. If this one did, a child that it starts meanwhile could inherit the
+// open file, and the copy could not be run (ETXTBSY).
+func copyProgram(ctx context.Context, from, to string) error {
+	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+		return err
+	}
+	_, err := output(ctx, "", "cp", "-f", from, to)
+	return err
 }
 
 // environment returns the environment of a go command with the given arguments. It has the settings of the Makefile and
