@@ -1,22 +1,17 @@
 package replica
 
 import (
-	"context"
 	"crypto/tls"
-	"errors"
 	"log/slog"
 	"net"
 	"net/http"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
-	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // serveAdmin starts the server of the admin port, which has no endpoints until openAdmin.
@@ -66,56 +61,15 @@ func (r *replica) openAdmin(port *admin.Server) {
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership)}
 	r.views = admin.Views{Compose: r.view, Following: r.membership.Following, Proxies: r.xds.Proxies,
 		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
+	r.makeOperator()
 	r.journal = admin.OpenJournal(r.role.actions, r.db, r.membership.Require, r.log)
 	port.Open(r.adminTable(), r.journal)
 }
 
-// changeTimeout limits the wait for a change of an operator.
-const changeTimeout = 5 * time.Second
-
-// committing returns change as the function of an endpoint.
-func committing[Q any](r *replica, change func(context.Context, Q) error) func(context.Context, Q) (admin.None, error) {
-	return func(ctx context.Context, q Q) (admin.None, error) {
-		return admin.None{}, r.accept(ctx, func(ctx context.Context) error { return change(ctx, q) })
-	}
-}
-
-// accept calls a function that proposes what an operator wants, and gives its error an HTTP status.
-func (r *replica) accept(ctx context.Context, change func(context.Context) error) error {
-	if _, err := r.membership.Require(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	switch err := change(ctx); {
-	case errors.As(err, new(unknownName)):
-		return admin.Errorf(http.StatusConflict, "%w", err)
-	case err != nil:
-		return admin.Errorf(http.StatusServiceUnavailable, "%s (%w)", r.membership.NoLeader(), err)
-	}
-	return nil
-}
-
-// setFleet sets which proxies count for a Gateway in a directory of manifests; `fleetgate dev` calls it. It does not
-// accept fleets that the leader provisions.
-func (r *replica) setFleet(ctx context.Context, f api.FleetRequest) (none admin.None, err error) {
-	if f.Name == "" || len(f.Name) > 1<<10 { // names of clusters, namespaces and Gateways are much shorter
-		return none, admin.Errorf(http.StatusBadRequest,
-			`the body must be {"name": "cluster/namespace/gateway", "proxies": ["..."]}`)
-	}
-	cluster, namespace, name := record.SplitName(f.Name)
-	if c := r.registry.Get(cluster); c == nil || len(c.Dirs) == 0 {
-		return none, admin.Errorf(http.StatusForbidden, "%q is not a Gateway in a directory of manifests: the proxies "+
-			"of other Gateways are determined from their pods", f.Name)
-	}
-	return none, r.accept(ctx, func(ctx context.Context) error {
-		if group.IsDryRun(ctx) {
-			return nil
-		}
-		_, err := r.group.Propose(ctx, store.Command{Fleet: &store.Fleet{Name: f.Name, Proxies: f.Proxies}})
-		if err == nil {
-			r.statuses.TouchFleet(cluster, namespace, name)
-		}
-		return err
-	})
+// makeOperator creates the parts that answer the requests of operators.
+func (r *replica) makeOperator() {
+	r.operator = &operate.Operator{Store: r.db, Pipeline: r.pipe, Registry: r.registry, Membership: r.membership,
+		TouchFleet: r.statuses.TouchFleet}
+	r.restorer = &operate.Restorer{AtHome: r.cfg.atHome(), Key: r.keys.Key, Config: r.groupConfig,
+		Marker: r.cfg.marker, Request: DataDir(r.cfg.DataDir).RequestRestore, Log: r.log}
 }

@@ -9,7 +9,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 )
 
 // adminTable returns all endpoints of the admin port. After a change, run `make docs`.
@@ -104,33 +106,34 @@ func (r *replica) readingEndpoints() []admin.Endpoint {
 // groupEndpoints operate the group.
 func (r *replica) groupEndpoints() []admin.Endpoint {
 	route := []string{"cluster", "namespace", "kind", "name"}
-	levels := admin.LogLevels{Own: r.logLevel, Pod: r.cfg.Pod, Member: r.membership.Require, Replicas: r.replicaIDs}
+	levels := admin.LogLevels{Own: r.logLevel, Pod: r.cfg.Pod, Member: r.membership.Require,
+		Replicas: r.operator.ReplicaIDs}
 	return []admin.Endpoint{
 		{Route: "POST /v1/rollback", Needs: admin.Operate, Requires: route,
 			About:   "Serves an earlier version of a route, or ends that.",
-			Handler: admin.Change(r.requestRollback, admin.RecordedByTheStore)},
+			Handler: admin.Change(r.operator.RollBack, admin.RecordedByTheStore)},
 		{Route: "POST /v1/rollback/preview", Needs: admin.Operate, Requires: route,
 			About:   "What a rollback would serve.",
-			Handler: admin.Inquiry(r.previewRollback)},
+			Handler: admin.Inquiry(r.operator.PreviewRollback)},
 		{Route: "POST /v1/deletions/release", Needs: admin.Operate, Requires: []string{"cluster", "ids"},
 			About:   "Confirms deletions that are held back.",
-			Handler: admin.Change(r.confirmDeletions, admin.Released)},
+			Handler: admin.Change(r.operator.ConfirmDeletions, admin.Released)},
 		{Route: "POST /v1/shards/place", Needs: admin.Operate, Requires: []string{"shard"},
-			Handler: admin.Change(committing(r, r.place), admin.Placed),
+			Handler: admin.Change(r.operator.Place, admin.Placed),
 			About:   "Moves a shard to a replica, or lets the leader choose."},
 		{Route: "POST /v1/replicas/drain", Needs: admin.Operate, Requires: []string{"replica", "drained"},
-			Handler: admin.Change(committing(r, r.drain), admin.Drained),
+			Handler: admin.Change(r.operator.Drain, admin.Drained),
 			About:   "Moves all shards away from a replica, or ends that."},
 		{Route: "POST /v1/replicas/transfer", Needs: admin.Operate, Requires: []string{"replica"},
 			About:   "Makes another replica the leader.",
-			Handler: admin.Change(r.requestTransfer, admin.Transferred)},
-		{Route: "GET /v1/upgrade/changes", Needs: admin.View, Serial: true, Handler: admin.Get(r.comingChanges),
+			Handler: admin.Change(r.operator.Transfer, admin.Transferred)},
+		{Route: "GET /v1/upgrade/changes", Needs: admin.View, Serial: true, Handler: admin.Get(r.operator.ComingChanges),
 			About: "The objects that are answered differently once the upgrade is [finished](upgrade.md#finish)."},
 		{Route: "POST /v1/upgrade/finish", Needs: admin.Operate, About: "Raises the [format level](formats.md).",
-			Handler: admin.Change(admin.OnLeader[api.FinishRequest, api.Format](r.membership.Require, finishCall),
+			Handler: admin.Change(operate.FinishCall.OnLeader(r.membership.Require),
 				admin.Finished)},
 		{Route: "POST /v1/fleets", Needs: admin.Operate, Requires: []string{"name"},
-			Handler: admin.Change(r.setFleet, admin.FleetSet),
+			Handler: admin.Change(r.operator.SetFleet, admin.FleetSet),
 			About:   "Names the proxies of a Gateway in a directory of manifests, for `fleetgate dev`."},
 		{Route: "GET /v1/log-level", Needs: admin.Operate, About: "The log level of each replica.",
 			Handler: admin.Get(levels.List)},
@@ -141,47 +144,48 @@ func (r *replica) groupEndpoints() []admin.Endpoint {
 			Parameters: admin.Parameters{{Name: "index", Type: admin.Integer,
 				About: "has no effect, because the leader answers"}},
 			Handler: admin.Get(func(ctx context.Context) ([]api.Key, error) {
-				return admin.OnLeader[admin.None, []api.Key](r.membership.Require, string(keys.ListCall))(ctx, admin.None{})
+				return keys.ListCall.OnLeader(r.membership.Require)(ctx, call.Empty{})
 			})},
 		{Route: "POST /v1/keys/rotate", Needs: admin.Operate, Requires: []string{"name", "fingerprint"},
 			About: "Begins the rotation of a key.",
-			Handler: admin.Change(admin.OnLeader[api.RotateKeyRequest, struct{}](r.membership.Require, string(keys.RotateCall)),
+			Handler: admin.Change(keys.RotateCall.OnLeader(r.membership.Require),
 				admin.KeyRotated)},
 		// A backup is a POST because a permission to read pages must not give the group's keys.
 		{Route: "POST /v1/backup", Needs: admin.Operate, Serial: true,
-			Handler: admin.Download(r.openBackup, admin.BackedUp),
+			Handler: admin.Download(r.role.backup, admin.BackedUp),
 			About:   "Returns the archive of a [backup](backup.md), with the group's keys."},
 		{Route: "POST /v1/restore", Needs: admin.Operate,
 			About:   "Gives a new installation the store of the archive in the body.",
-			Handler: admin.Upload(r.restorer(), admin.Restored, func() { r.stopFor(group.ErrRecover) })},
+			Handler: admin.Upload(r.restorer.Restore, admin.Restored, func() { r.stopFor(group.ErrRecover) })},
 	}
 }
 
 // clusterEndpoints are about member clusters.
 func (r *replica) clusterEndpoints() []admin.Endpoint {
+	m := r.membership.Require
 	return []admin.Endpoint{
 		{Route: "POST /v1/clusters/register", Needs: admin.Operate, Requires: []string{"cluster"},
 			About:   "Registers a member cluster, or changes its registration. Without `scope`, that stays as it is.",
-			Handler: admin.Change(r.requestRegistration, admin.Registered)},
-		clusterChange(r, "pause", "Stops applying the changes of a member cluster.", admin.OnCluster("paused")),
-		clusterChange(r, "resume", "Ends the pause of a member cluster.", admin.OnCluster("resumed")),
-		clusterChange(r, "rotate", "Replaces the token of a member cluster.", admin.OnCluster("replaced its token")),
-		clusterChange(r, "remove", "Removes a member cluster and its Envoys.", admin.OnCluster("removed")),
-		clusterChange(r, "edge", "Returns the manifests of edge replicas.", admin.EdgeRequested),
-		clusterChange(r, "voter", "Returns the manifests of a voter.", admin.VoterRequested),
-		clusterInquiry[api.ClusterRequest](r, "check", "Checks a member cluster."),
-		clusterInquiry[api.LossesRequest](r, "losses", "What a removal or a new scope would end."),
+			Handler: admin.Change(r.operator.Register, admin.Registered)},
+		clusterChange(m, "pause", "Stops applying the changes of a member cluster.", admin.OnCluster("paused")),
+		clusterChange(m, "resume", "Ends the pause of a member cluster.", admin.OnCluster("resumed")),
+		clusterChange(m, "rotate", "Replaces the token of a member cluster.", admin.OnCluster("replaced its token")),
+		clusterChange(m, "remove", "Removes a member cluster and its Envoys.", admin.OnCluster("removed")),
+		clusterChange(m, "edge", "Returns the manifests of edge replicas.", admin.EdgeRequested),
+		clusterChange(m, "voter", "Returns the manifests of a voter.", admin.VoterRequested),
+		clusterInquiry[api.ClusterRequest](m, "check", "Checks a member cluster."),
+		clusterInquiry[api.LossesRequest](m, "losses", "What a removal or a new scope would end."),
 	}
 }
 
-func clusterChange[Q any](r *replica, action, about string, describe func(Q) admin.Action) admin.Endpoint {
+func clusterChange[Q any](m admin.Membership, action, about string, describe func(Q) admin.Action) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Needs: admin.Operate, About: about,
 		Requires: []string{"cluster"},
-		Handler:  admin.Change(admin.OnLeader[Q, api.ClusterAnswer](r.membership.Require, clusterCall(action)), describe)}
+		Handler:  admin.Change(operate.ClusterCall[Q](action).OnLeader(m), describe)}
 }
 
-func clusterInquiry[Q any](r *replica, action, about string) admin.Endpoint {
+func clusterInquiry[Q any](m admin.Membership, action, about string) admin.Endpoint {
 	return admin.Endpoint{Route: "POST /v1/clusters/" + action, Needs: admin.Operate, About: about,
 		Requires: []string{"cluster"},
-		Handler:  admin.Inquiry(admin.OnLeader[Q, api.ClusterAnswer](r.membership.Require, clusterCall(action)))}
+		Handler:  admin.Inquiry(operate.ClusterCall[Q](action).OnLeader(m))}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 )
 
@@ -15,7 +16,8 @@ import (
 // port.
 func TestSetFleetIsOnlyForDirectories(t *testing.T) {
 	r := newReplica(Config{}, slog.Default())
-	r.registry = servingtest.Registry(t)
+	r.registry, r.keys = servingtest.Registry(t), &keys.Keyring{}
+	r.makeOperator()
 	port := admin.NewServer(nil, slog.Default())
 	port.Open(r.adminTable(), nil)
 	for _, c := range []struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -40,6 +41,7 @@ func (r *replica) edgeRole() role {
 		route:    func(pages *http.ServeMux, _ *enroll.Server) { e.Route(pages) },
 		readyz:   e.Readyz,
 		measure:  e.Measure,
+		backup:   operate.NoBackup,
 		describe: e.Describe,
 		start: func(_ context.Context, run loop.Starter) error {
 			run("checking for deleted pods", r.pods.Run)

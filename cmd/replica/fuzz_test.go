@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 )
@@ -21,6 +22,8 @@ func FuzzAdmin(f *testing.F) {
 	c := replicatest.NewCommitted(f)
 	r := newReplica(Config{}, slog.Default())
 	r.db, r.pipe, r.registry = c.DB, servingtest.Pipeline(f, c, nil), servingtest.Registry(f)
+	r.keys = &keys.Keyring{}
+	r.makeOperator()
 	port, table := admin.NewServer(nil, slog.Default()), r.adminTable()
 	port.Open(table, nil)
 	f.Fuzz(func(t *testing.T, body []byte) {

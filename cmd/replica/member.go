@@ -2,23 +2,23 @@ package replica
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
-	"sync"
+	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/backup"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -50,7 +50,10 @@ func (r *replica) memberRole() role {
 		readyz:   m.Readyz,
 		measure:  m.Measure,
 		describe: func(*api.View) {},
-		start:    r.join,
+		backup: func(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {
+			return operate.Backups{Store: r.db, Group: m.Group, Keys: r.cfg.keys(r.log).Shared}.Open(ctx, q)
+		},
+		start: r.join,
 	}
 }
 
@@ -83,19 +86,48 @@ func (r *replica) openState(ctx context.Context) ([]*store.Record, error) {
 	}
 }
 
-// join joins the group and starts everything that depends on it.
+// join joins the group, and starts everything that a member runs.
 func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	if r.cfg.HomeNamespace != "" {
 		run("following the address of this replica", r.cfg.address(r.log).Follow)
 	}
 	run("following changes of the keys", r.keys.Follow)
 	run("reconnecting proxies with old certificates", r.keys.ReconnectProxies)
-	config := r.groupConfig()
-	var err error
-	if config.Marker, err = r.cfg.marker(); err != nil {
+	g, err := r.openGroup(ctx)
+	if err != nil {
 		return err
 	}
-	g, err := r.membership.Open(ctx, config)
+	s, rotator := session.New(g, r.sessionParts()), keys.NewRotator(r.keys, g, r.feed)
+	r.group, r.manager, r.leader = g, s.Manager, s.Leader
+	r.registry.Join(g, s.Manager, r.pipe)
+	r.handle(s, rotator)
+	run("recording the actions of operators", r.journal.Run)
+	run("following the shard table", loop.Infallible(s.Manager.Run))
+	run("broadcasting endpoints", s.Broadcaster.Run)
+	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
+	run("checking for deleted pods", r.pods.Run)
+	run("sending heartbeats", loop.Infallible(s.SendHeartbeats))
+	run("reporting proxies", loop.Infallible(func(ctx context.Context) { r.statuses.Acks.Send(ctx, s.ID, g) }))
+	run("following the registrations of member clusters", r.registry.FollowRegistrations)
+	run("following member clusters", loop.Infallible(func(ctx context.Context) {
+		r.registry.Each(ctx, r.registry.KeepFollowing)
+	}))
+	if voter := r.cfg.voter(); voter.Cluster != "" {
+		run("serving the Envoys of this cluster", func(ctx context.Context) error { return voter.ServeOwnCluster(ctx, s) })
+	}
+	g.OnLeadership(func(ctx context.Context) { r.lead(ctx, s, rotator) })
+	r.membership.Join(s)
+	r.log.Info("replica is up", "session", s.ID, "xds", r.cfg.XDSListen, "admin", r.cfg.AdminListen)
+	return nil
+}
+
+// openGroup opens the group. If this replica's log is damaged, it returns an error once a restart can replace it.
+func (r *replica) openGroup(ctx context.Context) (g *group.Group, err error) {
+	config := r.groupConfig()
+	if config.Marker, err = r.cfg.marker(); err != nil {
+		return nil, err
+	}
+	g, err = r.membership.Open(ctx, config)
 	if errors.Is(err, group.ErrDamaged) {
 		if err = group.AwaitReplacement(ctx, config, err); err == nil {
 			err = errors.New("this replica's state is damaged: it restarts to fetch the group's state")
@@ -104,43 +136,26 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("joining the group (--data-dir, --advertise, --raft-listen): %w", err)
+		return nil, fmt.Errorf("joining the group (--data-dir, --advertise, --raft-listen): %w", err)
 	}
-	s := session.New(g, r.sessionParts())
-	r.session, r.group, r.manager, r.leader, r.versions = s, g, s.Manager, s.Leader, s.Versions
-	r.rotator = keys.NewRotator(r.keys, g, r.feed)
-	r.fleets = &fleets.Manager{Image: r.cfg.FleetImage, PullSecrets: r.cfg.ProxyPullSecrets,
-		RolloutOrder: r.cfg.RolloutOrder, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
-		Registry: r.registry, Objects: s.Manager, Statuses: r.statuses, Propose: g.Propose, Log: r.log,
-		Reports: r.membership.Reports, HasReports: func() bool { return r.statuses.State.Progress.HasReports(s.Leader) }}
-	r.registrar = &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
+	return g, nil
+}
+
+// handle registers the handlers for calls of other replicas.
+func (r *replica) handle(s *session.Session, rotator *keys.Rotator) {
+	g := s.Group
+	registrar := &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
 		InstalledIn: r.cfg.installedIn(), VoterSettings: r.cfg.voterSettings(os.LookupEnv), Store: r.db,
 		Registry: r.registry, Members: g.Members, Log: r.log}
-	r.registry.Join(g, r.manager, r.pipe)
-	r.handle()
-	run("recording the actions of operators", r.journal.Run)
-	run("following the shard table", func(ctx context.Context) error { r.manager.Run(ctx); return nil })
-	run("broadcasting endpoints", s.Broadcaster.Run)
-	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
-	run("checking for deleted pods", r.pods.Run)
-	run("sending heartbeats", func(ctx context.Context) error { s.SendHeartbeats(ctx); return nil })
-	run("reporting proxies", func(ctx context.Context) error {
-		r.statuses.Acks.Send(ctx, s.ID, g)
-		return nil
-	})
-	run("following the registrations of member clusters", r.registry.FollowRegistrations)
-	run("following member clusters", func(ctx context.Context) error {
-		r.registry.Each(ctx, r.registry.KeepFollowing)
-		return nil
-	})
-	if r.cfg.VoterIn != "" {
-		run("serving the Envoys of this cluster",
-			func(ctx context.Context) error { return r.cfg.voter().ServeOwnCluster(ctx, s) })
-	}
-	g.OnLeadership(r.lead)
-	r.membership.Join(s)
-	r.log.Info("replica is up", "session", s.ID, "xds", r.cfg.XDSListen, "admin", r.cfg.AdminListen)
-	return nil
+	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
+		Format: func() api.Format { return *r.viewGroup(r.membership.Heartbeats(), time.Now()).Format }, Log: r.log}
+	s.Handle(g)
+	r.statuses.Handle(g)
+	registrar.Handle(g)
+	rotator.Handle(g)
+	calls.Handle(g)
+	g.Handle(admin.ViewCall, r.views.Answer)
+	g.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 }
 
 // sessionParts returns what the session needs of this replica.
@@ -148,68 +163,10 @@ func (r *replica) sessionParts() session.Parts {
 	return session.Parts{Pod: r.cfg.Pod, FleetImage: r.cfg.FleetImage,
 		Addresses: store.Replica{Raft: r.cfg.Advertise, XDS: r.cfg.XDSAdvertise, Admin: r.cfg.AdminAdvertise},
 		Translate: translate.Config{ControllerNames: r.cfg.ControllerNames, Seal: r.keys.Key.Seal,
-			Version:   r.keys.Key.Version,
-			KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits, Limits: r.cfg.Limits.ofNamespaces()},
-		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.statuses.Acks, Standing: r.standing, Proxies: r.proxies,
-		Feed: r.feed, Heard: r.statuses.News.Fire, Log: r.log}
-}
-
-// handle registers the handlers for calls of other replicas.
-func (r *replica) handle() {
-	r.session.Handle(r.group)
-	r.statuses.Handle(r.group)
-	r.registrar.Handle(r.group)
-	r.handleClusters()
-	r.rotator.Handle(r.group)
-	r.group.HandleAction(finishCall, r.handleFinish)
-	r.group.HandleAction("release", func(ctx context.Context, _ string, body []byte) ([]byte, error) {
-		var q api.ReleaseRequest
-		if err := json.Unmarshal(body, &q); err != nil {
-			return nil, fmt.Errorf("decoding a request to release deletions: %w", err)
-		}
-		return json.Marshal(api.ReleaseAnswer{Released: r.session.Release(ctx, q)})
-	})
-	r.group.Handle(admin.ViewCall, r.views.Answer)
-	r.group.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
-	r.group.HandleAction(transferCall, admin.ForPeers(r.transfer))
-}
-
-// lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
-func (r *replica) lead(ctx context.Context) {
-	r.log.Info("leading the group")
-	r.session.BeginTerm() // The status writer asks which sessions are live, so this comes first.
-	r.statuses.BeginTerm(r.group.Term())
-	ctx = r.session.Fence(ctx)
-	var wg sync.WaitGroup
-	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
-	run("assigning shards", r.leader.Run)
-	run("watching the progress of replicas", func(ctx context.Context) { r.statuses.State.Progress.Watch(ctx, r.leader) })
-	run("maintaining pins and rollbacks", r.versions.Maintain)
-	run("writing statuses", r.onceAssembled(func(ctx context.Context) { r.statuses.Write(ctx, r.leader) }))
-	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) {
-		r.keys.WithFleetBundle(ctx,
-			r.fleets.Provision)
-	}))
-	run("recording crashes of Envoy", func(ctx context.Context) { r.statuses.RecordCrashes(ctx, r.group) })
-	run("rotating keys", r.rotator.Lead)
-	run("following certificates", r.followCertificates)
-	run("selecting the pods of XBackends", r.onceAssembled(r.fleets.SelectPods))
-	run("holding the installation", r.uninstall.Lead)
-	run("leading member clusters", r.registry.Lead)
-	run("removing former members", r.session.RemoveNonMembers)
-	wg.Wait()
-	r.statuses.EndTerm()
-	r.log.Info("no longer leading")
-}
-
-// onceAssembled returns a task that begins when all that is in the store has been assembled. Until then, a new leader
-// would write older statuses and fleets than its predecessor.
-func (r *replica) onceAssembled(task func(context.Context)) func(context.Context) {
-	return func(ctx context.Context) {
-		if r.pipe.Await(ctx, r.db.Applied()) == nil {
-			task(ctx)
-		}
-	}
+			Version: r.keys.Key.Version, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
+			Limits: r.cfg.Limits.ofNamespaces()},
+		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.statuses.Acks, Standing: r.standing,
+		Proxies: r.proxies, Feed: r.feed, Heard: r.statuses.News.Fire, Log: r.log}
 }
 
 func (r *replica) groupConfig() group.Config {

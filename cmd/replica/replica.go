@@ -25,13 +25,12 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
@@ -46,26 +45,20 @@ import (
 
 // replica is one running `fleetgate serve`.
 type replica struct {
-	coming coming.Finder
-
 	role       role
-	registrar  *remote.Registrar
 	cfg        Config
 	log        *slog.Logger
 	db         *store.Store
 	keys       *keys.Keyring
-	rotator    *keys.Rotator
 	pipe       *serving.Pipeline
 	issuer     *serving.Issuer // of certificates for traffic between clusters
 	xds        *xds.Server
 	standing   *standing.Monitor
 	group      *group.Group
 	membership *session.Membership
-	session    *session.Session // nil until this replica has opened its group
 	manager    *shard.Manager
 	leader     *shard.Leader
 	statuses   *statuses.Keeper
-	versions   *converge.Versions      // nil until this replica has joined
 	peers      *pki.Source             // certificates for connections between replicas
 	proxies    *pki.Source             // certificates for serving proxies
 	registry   *registry.Registry      // nil until the store is open
@@ -74,10 +67,11 @@ type replica struct {
 	metrics    *metrics.Metrics
 	queues     fleets.Queues
 	pods       *fleets.Pods
-	fleets     *fleets.Manager
 	departed   converge.Departed // proxies whose pods were deleted
 	feed       *edge.Feed        // sends edge replicas their copy; nil = this replica issues no certificates
 
+	operator  *operate.Operator
+	restorer  *operate.Restorer
 	logLevel  *admin.LogLevel
 	journal   *admin.Journal
 	inspector admin.Inspector
@@ -197,12 +191,10 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 		err = context.Cause(active)
 	}
 	r.log.Info("stopping: handing over leadership, draining streams")
-	if r.session != nil {
-		r.session.AnnounceShutdown()
-	}
-	if r.group != nil {
-		r.uninstall.Retire(r.group.Leave)
-		err = errors.Join(err, r.group.Close())
+	if s := r.membership.Session(); s != nil {
+		s.AnnounceShutdown()
+		r.uninstall.Retire(s.Group.Leave)
+		err = errors.Join(err, s.Group.Close())
 	}
 	r.uninstall.Leave()
 	stopXDS()

@@ -1,24 +1,18 @@
 package replica
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
-	"sync"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/cmd/internal/backup"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 )
 
 // Identity returns the objects that the namespace of a new installation must have before its replicas start, so that
@@ -72,63 +66,4 @@ func CheckUnused(dir string) error {
 		}
 	}
 	return nil
-}
-
-// restorer returns the function that accepts one archive on the admin port, if the installation is new. This replica
-// must then restart.
-func (r *replica) restorer() func(context.Context, io.Reader) error {
-	var restoring sync.Mutex // stays locked once a backup is accepted
-	return func(ctx context.Context, archive io.Reader) error {
-		if r.cfg.HomeNamespace == "" || r.cfg.EdgeOf != "" || r.cfg.VoterIn != "" {
-			return admin.Errorf(http.StatusConflict,
-				"only replicas in a home cluster accept a backup; elsewhere, use restore --data-dir")
-		}
-		if !restoring.TryLock() {
-			return admin.Errorf(http.StatusServiceUnavailable, "another backup is being restored")
-		}
-		if status, err := r.acceptBackup(ctx, archive); err != nil {
-			restoring.Unlock()
-			return admin.Errorf(status, "%w", err)
-		}
-		if group.IsDryRun(ctx) {
-			restoring.Unlock()
-			return nil
-		}
-		r.log.Warn("this replica restarts to restore a backup")
-		return nil
-	}
-}
-
-// acceptBackup requests the restore of an archive. With an error it returns the HTTP status, which is 503 if another
-// attempt may succeed.
-func (r *replica) acceptBackup(ctx context.Context, archive io.Reader) (status int, err error) {
-	if err := group.CheckRestore(ctx, r.groupConfig()); errors.Is(err, group.ErrHasState) {
-		return http.StatusConflict, err
-	} else if err != nil {
-		return http.StatusServiceUnavailable, err
-	}
-	b, err := backup.Open(archive)
-	if err != nil {
-		return http.StatusUnprocessableEntity, err
-	}
-	defer func() { _ = b.Close() }()
-	for _, c := range b.Summary.Clusters {
-		if _, err := registry.UnsealAccess(r.keys.Key, c); err != nil && c.Registered() {
-			return http.StatusConflict, fmt.Errorf("this replica was started with other keys than the backup's: "+
-				"delete its pod (%w)", err)
-		}
-	}
-	marker, err := r.cfg.marker()
-	if err != nil || group.IsDryRun(ctx) {
-		return http.StatusServiceUnavailable, err
-	}
-	_, existing, err := marker.Create(ctx, b.Summary.Group)
-	if err != nil {
-		return http.StatusServiceUnavailable, err
-	}
-	if of, _, _ := strings.Cut(existing, "/"); of != b.Summary.Group {
-		return http.StatusConflict, fmt.Errorf("this installation belongs to group %q, and the backup to group %q", of,
-			b.Summary.Group)
-	}
-	return http.StatusServiceUnavailable, DataDir(r.cfg.DataDir).RequestRestore(b.Store())
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/backup"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
@@ -41,6 +42,7 @@ type role struct {
 	actions  string // actions is the file of operators' actions that wait for the history, or "" if there is none.
 	readyz   http.HandlerFunc
 	measure  func(*metrics.Replica)
+	backup   func(context.Context, api.BackupRequest) (*backup.Backup, error)
 	describe func(*api.View)
 
 	// start starts the tasks of the role, and returns once the replica is up.

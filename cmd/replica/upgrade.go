@@ -1,15 +1,10 @@
 package replica
 
 import (
-	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -76,42 +71,4 @@ func laggingProxies(proxies []xds.Report, target int) (out []api.Laggard) {
 			Remedy: "wait for the new image or, if you run them yourself, repeat fleetgate gateway bootstrap"})
 	}
 	return out
-}
-
-// comingChanges returns what finishing the upgrade changes for the objects that this replica stores.
-func (r *replica) comingChanges(context.Context) ([]api.ComingChange, error) {
-	return r.coming.Find(r.db, r.pipe.Assembled())
-}
-
-const finishCall = "finish-upgrade"
-
-// handleFinish raises the format level, on the leader.
-func (r *replica) handleFinish(ctx context.Context, _ string, body []byte) ([]byte, error) {
-	var q api.FinishRequest
-	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("decoding a request to finish the upgrade: %w", err)
-	}
-	f := r.viewGroup(r.membership.Heartbeats(), time.Now()).Format
-	if f.Level >= f.Target {
-		return json.Marshal(f)
-	}
-	var holding []string
-	for _, l := range f.Behind {
-		if !q.Force || l.Kind == api.LaggingReplica {
-			holding = append(holding, l.String())
-		}
-	}
-	if len(holding) > 0 {
-		return nil, fmt.Errorf("format level %d is held back by %s", f.Target, strings.Join(holding, "; "))
-	}
-	if err := r.group.RaiseLevel(ctx); err != nil {
-		return nil, err
-	}
-	if group.IsDryRun(ctx) {
-		f.Level = f.Target
-		return json.Marshal(f)
-	}
-	f.Level = r.db.Level()
-	r.log.Info("the upgrade is finished: earlier releases can no longer join this group", "level", f.Level)
-	return json.Marshal(f)
 }

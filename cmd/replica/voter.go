@@ -119,3 +119,6 @@ func (c *Config) voterSettings(getenv func(string) (string, bool)) map[string]st
 	}
 	return settings
 }
+
+// atHome reports whether this replica runs in the cluster where Fleetgate was installed.
+func (c *Config) atHome() bool { return c.HomeNamespace != "" && c.EdgeOf == "" && c.VoterIn == "" }

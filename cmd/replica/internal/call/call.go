@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 )
 
 // A Call is the name of a call between replicas, with a request of type Q and an answer of type A in JSON. Replicas of
@@ -86,4 +87,9 @@ func decode[T any](body []byte) (v T, err error) {
 		err = json.Unmarshal(body, &v)
 	}
 	return v, err
+}
+
+// OnLeader returns the function of an admin endpoint that passes its request to the leader.
+func (c Call[Q, A]) OnLeader(member admin.Membership) func(context.Context, Q) (A, error) {
+	return admin.OnLeader[Q, A](member, string(c))
 }

@@ -1,0 +1,87 @@
+package operate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+)
+
+// currentTimeout limits the wait of a backup until this replica is current.
+const currentTimeout = 10 * time.Second
+
+// Backups takes backups of a member of the group.
+type Backups struct {
+	Store *store.Store
+	Group func() *group.Group // Group returns nil until this replica has joined.
+	// Keys returns the entries of the Secret with the group's keys, or none outside of Kubernetes.
+	Keys func(context.Context) (map[string][]byte, error)
+}
+
+// NoBackup takes the place of Backups.Open in an edge replica.
+func NoBackup(context.Context, api.BackupRequest) (*backup.Backup, error) {
+	return nil, admin.Errorf(http.StatusConflict,
+		"an edge replica has only a part of the state: ask a replica of the group")
+}
+
+// Open returns a backup for the admin port.
+func (s Backups) Open(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {
+	b, err := s.take(ctx, q)
+	if err != nil {
+		return nil, admin.Errorf(http.StatusServiceUnavailable, "%w", err)
+	}
+	return b, nil
+}
+
+func (s Backups) take(ctx context.Context, q api.BackupRequest) (*backup.Backup, error) {
+	if err := s.awaitCurrent(ctx); err != nil && !q.Stale {
+		return nil, fmt.Errorf("this replica may lack the newest changes (--stale accepts that): %w", err)
+	}
+	if s.Store.ClusterID() == "" {
+		return nil, errors.New("this replica has no state yet")
+	}
+	keys, err := s.Keys(ctx)
+	if err != nil {
+		return nil, err
+	}
+	b, err := backup.Take(s.Store)
+	if err != nil {
+		return nil, err
+	}
+	b.Header = backup.Header{Created: time.Now().UTC().Truncate(time.Second), Version: api.BuildVersion(), Keys: keys}
+	now, err := s.Keys(ctx)
+	if err == nil && !maps.EqualFunc(keys, now, bytes.Equal) {
+		err = errors.New("the keys of the group have changed during the backup: try again")
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	return b, nil
+}
+
+// awaitCurrent waits until the store has everything that the group has committed by now.
+func (s Backups) awaitCurrent(ctx context.Context) error {
+	g := s.Group()
+	if g == nil {
+		return errors.New("it is not a member of the group yet")
+	}
+	if err := g.Trouble(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, currentTimeout)
+	defer cancel()
+	index, err := g.AskCommitIndex(ctx)
+	if err != nil {
+		return err
+	}
+	return s.Store.WaitApplied(ctx, index)
+}

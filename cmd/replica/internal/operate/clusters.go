@@ -1,0 +1,52 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+)
+
+// ClusterCall returns the call for an action on a member cluster, which is the last element of its URL path.
+func ClusterCall[Q any](action string) call.Call[Q, api.ClusterAnswer] {
+	return call.Call[Q, api.ClusterAnswer](action + "-cluster")
+}
+
+// handleClusters registers the handlers for requests about member clusters. Only the leader is asked, because it knows
+// the configuration of all replicas.
+func (c *Calls) handleClusters(m call.Mux) {
+	handleCluster(m, "register", c.Registry.Register)
+	handleCluster(m, "pause", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+		return api.ClusterAnswer{}, c.Registry.Pause(ctx, q.Cluster, true)
+	})
+	handleCluster(m, "resume", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+		return api.ClusterAnswer{}, c.Registry.Pause(ctx, q.Cluster, false)
+	})
+	handleCluster(m, "rotate", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+		return api.ClusterAnswer{}, c.Registry.Renew(ctx, q.Cluster)
+	})
+	handleCluster(m, "check", c.Registry.Check)
+	handleCluster(m, "losses", c.Registry.Losses)
+	handleCluster(m, "edge", c.Registrar.EdgeManifests)
+	handleCluster(m, "voter", c.Registrar.VoterManifests)
+	handleCluster(m, "remove", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
+		notes, err := c.Registry.Remove(ctx, q.Cluster)
+		return api.ClusterAnswer{Notes: notes}, err
+	})
+}
+
+// handleCluster lets f answer the call for an action. It decodes the request itself, to tell the operator what to do if
+// that fails.
+func handleCluster[Q any](m call.Mux, action string, f func(context.Context, Q) (api.ClusterAnswer, error)) {
+	ClusterCall[json.RawMessage](action).HandleAction(m,
+		func(ctx context.Context, body json.RawMessage) (api.ClusterAnswer, error) {
+			var q Q
+			if err := json.Unmarshal(body, &q); err != nil {
+				return api.ClusterAnswer{}, errors.New("this version does not understand the request: use a fleetgate " +
+					"command of the same version as the replicas")
+			}
+			return f(ctx, q)
+		})
+}

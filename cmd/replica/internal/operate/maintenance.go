@@ -1,0 +1,90 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
+)
+
+// Place records on which replica an operator wants a shard.
+func (o *Operator) Place(ctx context.Context, q api.PlaceRequest) (admin.None, error) {
+	return admin.None{}, o.accept(ctx, func(ctx context.Context, s *session.Session) error {
+		return o.place(ctx, s.Group, q)
+	})
+}
+
+// place proposes a placement. It tries again when the leader has changed the table in the meantime.
+func (o *Operator) place(ctx context.Context, g *group.Group, q api.PlaceRequest) error {
+	if q.Replica != "" && !o.knows(q.Replica) {
+		return unknownName{fmt.Errorf("there is no replica %q", q.Replica)}
+	}
+	for {
+		version, shards := o.Store.Table()
+		i := slices.IndexFunc(shards, func(shard store.Shard) bool { return shard.ID == q.Shard })
+		if i < 0 {
+			return unknownName{fmt.Errorf("there is no shard %d, it may have been split: see fleetgate shard list", q.Shard)}
+		}
+		if group.IsDryRun(ctx) {
+			return nil
+		}
+		shards[i].Placed = q.Replica
+		res, err := g.Propose(ctx, store.Command{Table: &store.TableCommand{Expect: version,
+			Shards: shards[i : i+1]}})
+		if err != nil || res.Code == "" {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the shard table keeps changing: %w", ctx.Err())
+		case <-time.After(20 * time.Millisecond): // Let this replica apply the other change.
+		}
+	}
+}
+
+// Drain records whether a replica is drained for maintenance.
+func (o *Operator) Drain(ctx context.Context, q api.DrainRequest) (admin.None, error) {
+	return admin.None{}, o.accept(ctx, func(ctx context.Context, s *session.Session) error {
+		return o.drain(ctx, s.Group, q)
+	})
+}
+
+func (o *Operator) drain(ctx context.Context, g *group.Group, q api.DrainRequest) error {
+	if !o.knows(q.Replica) {
+		return unknownName{fmt.Errorf("there is no replica %q", q.Replica)}
+	}
+	if group.IsDryRun(ctx) {
+		return nil
+	}
+	res, err := g.Propose(ctx, store.Command{Drain: &store.DrainCommand{Replica: q.Replica, Drained: q.Drained}})
+	if err == nil && res.Code != "" {
+		err = unknownName{errors.New(res.Message)}
+	}
+	return err
+}
+
+// Transfer asks the leader to hand leadership on. Its answer is lost if the new leader is known first.
+func (o *Operator) Transfer(ctx context.Context, q api.TransferRequest) (admin.None, error) {
+	none, err := transferCall.OnLeader(o.Membership.Require)(ctx, q)
+	if err != nil && q.Replica != "" && o.Membership.LeaderID() == q.Replica {
+		return none, nil
+	}
+	return none, err
+}
+
+func (o *Operator) knows(id string) bool { return slices.Contains(o.ReplicaIDs(), id) }
+
+// ReplicaIDs returns the IDs on the list of replicas.
+func (o *Operator) ReplicaIDs() (ids []string) {
+	for _, rep := range o.Store.Replicas() {
+		ids = append(ids, rep.ID)
+	}
+	return ids
+}

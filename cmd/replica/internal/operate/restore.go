@@ -1,0 +1,85 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/seal"
+	"github.com/fleetgate/fleetgate/cmd/internal/backup"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+)
+
+// A Restorer accepts one archive on the admin port, if the installation is new. The replica must then restart.
+type Restorer struct {
+	AtHome  bool // AtHome means that this replica runs in the home cluster. No other accepts an archive.
+	Key     *seal.Key
+	Config  func() group.Config
+	Marker  func() (group.Marker, error)
+	Request func(store io.Reader) error // Request makes the replica begin with a store's file at its next start.
+	Log     *slog.Logger
+
+	restoring sync.Mutex // restoring stays locked once a backup is accepted.
+}
+
+// Restore accepts an archive.
+func (r *Restorer) Restore(ctx context.Context, archive io.Reader) error {
+	if !r.AtHome {
+		return admin.Errorf(http.StatusConflict,
+			"only replicas in a home cluster accept a backup; elsewhere, use restore --data-dir")
+	}
+	if !r.restoring.TryLock() {
+		return admin.Errorf(http.StatusServiceUnavailable, "another backup is being restored")
+	}
+	if status, err := r.acceptBackup(ctx, archive); err != nil {
+		r.restoring.Unlock()
+		return admin.Errorf(status, "%w", err)
+	}
+	if group.IsDryRun(ctx) {
+		r.restoring.Unlock()
+		return nil
+	}
+	r.Log.Warn("this replica restarts to restore a backup")
+	return nil
+}
+
+// acceptBackup requests the restore of an archive. With an error it returns the HTTP status, which is 503 if another
+// attempt may succeed.
+func (r *Restorer) acceptBackup(ctx context.Context, archive io.Reader) (status int, err error) {
+	if err := group.CheckRestore(ctx, r.Config()); errors.Is(err, group.ErrHasState) {
+		return http.StatusConflict, err
+	} else if err != nil {
+		return http.StatusServiceUnavailable, err
+	}
+	b, err := backup.Open(archive)
+	if err != nil {
+		return http.StatusUnprocessableEntity, err
+	}
+	defer func() { _ = b.Close() }()
+	for _, c := range b.Summary.Clusters {
+		if _, err := registry.UnsealAccess(r.Key, c); err != nil && c.Registered() {
+			return http.StatusConflict, fmt.Errorf("this replica was started with other keys than the backup's: "+
+				"delete its pod (%w)", err)
+		}
+	}
+	marker, err := r.Marker()
+	if err != nil || group.IsDryRun(ctx) {
+		return http.StatusServiceUnavailable, err
+	}
+	_, existing, err := marker.Create(ctx, b.Summary.Group)
+	if err != nil {
+		return http.StatusServiceUnavailable, err
+	}
+	if of, _, _ := strings.Cut(existing, "/"); of != b.Summary.Group {
+		return http.StatusConflict, fmt.Errorf("this installation belongs to group %q, and the backup to group %q", of,
+			b.Summary.Group)
+	}
+	return http.StatusServiceUnavailable, r.Request(b.Store())
+}
