@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/view"
 )
 
 // serveAdmin starts the server of the admin port, which has no endpoints until openAdmin.
@@ -59,7 +60,10 @@ func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
 func (r *replica) openAdmin(port *admin.Server) {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership)}
-	r.views = admin.Views{Compose: r.view, Following: r.membership.Following, Proxies: r.xds.Proxies,
+	r.view = &view.Builder{Pod: r.cfg.Pod, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
+		Registry: r.registry, Membership: r.membership, Statuses: r.statuses, Survey: &r.survey,
+		Rollouts: r.queues.Rollouts, Describe: r.role.describe, Log: r.log}
+	r.views = admin.Views{Compose: r.view.Compose, Following: r.membership.Following, Proxies: r.xds.Proxies,
 		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
 	r.makeOperator()
 	r.journal = admin.OpenJournal(r.role.actions, r.db, r.membership.Require, r.log)

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -98,7 +97,6 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 		return err
 	}
 	s, rotator := session.New(g, r.sessionParts()), keys.NewRotator(r.keys, g, r.feed)
-	r.group, r.manager, r.leader = g, s.Manager, s.Leader
 	r.registry.Join(g, s.Manager, r.pipe)
 	r.handle(s, rotator)
 	run("recording the actions of operators", r.journal.Run)
@@ -148,7 +146,7 @@ func (r *replica) handle(s *session.Session, rotator *keys.Rotator) {
 		InstalledIn: r.cfg.installedIn(), VoterSettings: r.cfg.voterSettings(os.LookupEnv), Store: r.db,
 		Registry: r.registry, Members: g.Members, Log: r.log}
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
-		Format: func() api.Format { return *r.viewGroup(r.membership.Heartbeats(), time.Now()).Format }, Log: r.log}
+		Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
 	s.Handle(g)
 	r.statuses.Handle(g)
 	registrar.Handle(g)

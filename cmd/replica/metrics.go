@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -34,7 +33,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 	if !r.statuses.Leading() {
 		return metrics.Group{}, false
 	}
-	v := r.viewGroup(r.membership.Heartbeats(), time.Now())
+	v := r.view.Group()
 	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks(),
 		Problems: r.survey.Count}
 	lag, rollouts := r.statuses.Tracker.Lag(), r.queues.Rollouts()

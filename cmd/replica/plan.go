@@ -20,14 +20,14 @@ func (r *replica) planEndpoint() admin.Endpoint {
 // liveState returns what a plan for a member cluster starts from.
 func (r *replica) liveState(cluster string) (live planner.Live, err error) {
 	source, read := r.registry.Source(cluster), false
-	if r.joined() && source != nil {
-		live.Objects, read = r.manager.Objects(cluster)
+	if s := r.membership.Session(); s != nil && source != nil {
+		live.Objects, read = s.Manager.Objects(cluster)
 	}
 	if !read || !r.registry.IsFollowing(cluster) || !r.pipe.IsComplete(cluster) {
 		return live, planner.Errorf(http.StatusServiceUnavailable,
 			"this replica does not have the present objects of a cluster %q: see fleetgate status", cluster)
 	}
-	live.Compiler, live.Records = r.manager.CompilerConfig(cluster), r.pipe.Assembled().Copy(cluster)
+	live.Compiler, live.Records = r.membership.Session().Manager.CompilerConfig(cluster), r.pipe.Assembled().Copy(cluster)
 	if s, ok := source.(*kube.Source); ok {
 		live.Read = s.Read
 	}

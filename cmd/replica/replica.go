@@ -1,5 +1,9 @@
-// Package replica implements `fleetgate serve`, one replica of the control plane. Run starts a replica, and participate
-// stops it.
+// Package replica implements `fleetgate serve`, one replica of the control plane. It only wires the parts below
+// cmd/replica/internal, which own their state and do not import it.
+//
+// Run opens the parts in order, and participate stops them. Three lists say what runs: participate has the tasks of
+// every replica, join those of a member of the group, and lead those of the leader. What differs in an edge replica is
+// its role.
 //
 // Changes of member clusters arrive in package registry and are compiled by package shard. Package serving passes
 // committed records to the proxies. Package converge collects their ACKs, which package status writes back to the
@@ -20,7 +24,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/edge"
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -37,49 +40,52 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/statuses"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/uninstall"
-	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/view"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// replica is one running `fleetgate serve`.
+// replica is one running `fleetgate serve`. Run sets the fields in the order of their groups, before any task starts.
+// What exists only after joining is not here, but in the session of membership.
 type replica struct {
-	role       role
 	cfg        Config
 	log        *slog.Logger
-	db         *store.Store
-	keys       *keys.Keyring
-	pipe       *serving.Pipeline
-	issuer     *serving.Issuer // of certificates for traffic between clusters
-	xds        *xds.Server
-	standing   *standing.Monitor
-	group      *group.Group
+	logLevel   *admin.LogLevel
+	role       role
 	membership *session.Membership
-	manager    *shard.Manager
-	leader     *shard.Leader
-	statuses   *statuses.Keeper
-	peers      *pki.Source             // certificates for connections between replicas
-	proxies    *pki.Source             // certificates for serving proxies
-	registry   *registry.Registry      // nil until the store is open
-	installed  *installation.Lifecycle // this installation's Kubernetes objects; nil outside of a Pod
-	uninstall  uninstall.Watcher
 	metrics    *metrics.Metrics
-	queues     fleets.Queues
-	pods       *fleets.Pods
-	departed   converge.Departed // proxies whose pods were deleted
-	feed       *edge.Feed        // sends edge replicas their copy; nil = this replica issues no certificates
+	statuses   *statuses.Keeper
+	survey     survey.Survey
+	departed   converge.Departed // departed holds the proxies whose pods were deleted.
+	ended      chan error        // ended receives the reason why the group stops this replica; see stopFor.
 
+	peers     *pki.Source             // peers has the certificates for connections between replicas.
+	proxies   *pki.Source             // proxies has the certificates for serving proxies.
+	installed *installation.Lifecycle // installed is nil outside of the home cluster.
+	uninstall uninstall.Watcher
+
+	keys     *keys.Keyring
+	db       *store.Store
+	registry *registry.Registry
+
+	// serveXDS sets these fields, and sets them again after it has served from a damaged store.
+	issuer   *serving.Issuer // issuer issues the certificates for traffic between clusters.
+	standing *standing.Monitor
+	queues   fleets.Queues
+	pipe     *serving.Pipeline
+	xds      *xds.Server
+
+	pods *fleets.Pods
+	feed *edge.Feed // feed is nil unless this replica sends edge replicas their copy.
+
+	// openAdmin sets these fields.
+	inspector admin.Inspector
+	view      *view.Builder
+	views     admin.Views
 	operator  *operate.Operator
 	restorer  *operate.Restorer
-	logLevel  *admin.LogLevel
 	journal   *admin.Journal
-	inspector admin.Inspector
-	views     admin.Views
-	survey    survey.Survey
-
-	ended     chan error // receives the reason why the group stops this replica; see stopFor
-	fileSpecs fileSpecs
 }
 
 // newReplica returns a replica with the parts that need no file.
@@ -316,6 +322,3 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 		stopMonitor()
 	}, nil
 }
-
-// joined reports whether this replica takes part in the group.
-func (r *replica) joined() bool { return r.membership.Session() != nil }

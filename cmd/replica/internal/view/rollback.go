@@ -1,4 +1,4 @@
-package replica
+package view
 
 import (
 	"slices"
@@ -40,17 +40,17 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 }
 
 // proxiesOfRoute counts the proxies that run what is served of a route. It returns nil if that has just changed.
-func (r *replica) proxiesOfRoute(route api.Route) *api.Count {
+func (b *Builder) proxiesOfRoute(route api.Route) *api.Count {
 	k := record.Key{Cluster: route.Cluster, Namespace: route.Namespace, Kind: record.KindRoute,
 		Name: record.Join(route.Kind, route.Name)}
-	s, ok := r.pipe.Route(k)
+	s, ok := b.Pipeline.Route(k)
 	if !ok || s.Index != route.Index {
 		return nil
 	}
 	out, counted := &api.Count{}, map[string]bool{"": true}
 	for _, p := range s.Parents {
 		if !counted[p.Fleet] {
-			c := r.statuses.State.Converged(p.Fleet, s.Index, k)
+			c := b.Statuses.State.Converged(p.Fleet, s.Index, k)
 			counted[p.Fleet], out.Good, out.Total = true, out.Good+c.Acked, out.Total+c.Counted
 		}
 	}

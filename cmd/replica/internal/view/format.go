@@ -1,4 +1,4 @@
-package replica
+package view
 
 import (
 	"maps"
@@ -15,10 +15,10 @@ import (
 
 // viewFormat returns the format level, and who is behind, from the replicas and proxies of a view. Only the leader
 // knows all of them.
-func (r *replica) viewFormat(v api.View, beats map[string]shard.Heartbeat, now time.Time) *api.Format {
-	f := &api.Format{Level: r.db.Level(), Target: format.Newest}
-	for _, b := range beats {
-		f.Target = max(f.Target, b.Level)
+func (b *Builder) viewFormat(v api.View, beats map[string]shard.Heartbeat, now time.Time) *api.Format {
+	f := &api.Format{Level: b.Store.Level(), Target: format.Newest}
+	for _, beat := range beats {
+		f.Target = max(f.Target, beat.Level)
 	}
 	known := session.Reports(beats, now)
 	for _, rep := range v.Replicas {
@@ -32,7 +32,7 @@ func (r *replica) viewFormat(v api.View, beats map[string]shard.Heartbeat, now t
 				Remedy: "give it the new image"})
 		}
 	}
-	f.Behind = slices.Concat(f.Behind, laggingEdges(r.db.Clusters(), known, *f), laggingProxies(v.Proxies, f.Target))
+	f.Behind = slices.Concat(f.Behind, laggingEdges(b.Store.Clusters(), known, *f), laggingProxies(v.Proxies, f.Target))
 	return f
 }
 

@@ -1,4 +1,4 @@
-package replica
+package view
 
 import (
 	"fmt"
@@ -13,14 +13,14 @@ const overdueAfter = 10 * time.Second
 
 // addLag marks the proxies of a view that are behind although their own reports do not say so. A proxy has all that
 // its replica has sent it, so only the leader can tell that this is too little.
-func (r *replica) addLag(v *api.View) {
+func (b *Builder) addLag(v *api.View) {
 	sick := map[string]string{} // by pod
 	for _, m := range v.Replicas {
 		if m.Trouble != "" && v.Leader != "" {
 			sick[m.Pod()] = m.Trouble
 		}
 	}
-	overdue := r.statuses.Tracker.Overdue(overdueAfter)
+	overdue := b.Statuses.Tracker.Overdue(overdueAfter)
 	for i, p := range v.Proxies {
 		switch index := overdue[p.Fleet]; {
 		case !p.Connected:

@@ -1,4 +1,4 @@
-package replica
+package view
 
 import (
 	"crypto/sha256"

@@ -1,4 +1,4 @@
-package replica
+package view
 
 import (
 	"context"
@@ -16,15 +16,15 @@ import (
 
 // findUnread marks the objects of a view that their clusters have changed since. Watches deliver a change only after
 // kubectl has returned, and nothing at all while their connection hangs.
-func (r *replica) findUnread(v *api.View) {
-	ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond) // less than a follower waits
+func (b *Builder) findUnread(v *api.View) {
+	ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond) // A follower waits longer.
 	defer cancel()
 	var asking sync.WaitGroup
 	ask := func(cluster, kind, namespace, name string, s *api.MemberState) {
 		if s.Newest > 0 {
 			asking.Go(func() {
 				ref := member.Ref{Kind: kind, Namespace: namespace, Name: name}
-				contain.Do(r.log, "reading "+ref.String(), func() { s.Unread = r.unread(ctx, cluster, ref, *s) })
+				contain.Do(b.Log, "reading "+ref.String(), func() { s.Unread = b.unread(ctx, cluster, ref, *s) })
 			})
 		}
 	}
@@ -44,13 +44,13 @@ func (r *replica) findUnread(v *api.View) {
 }
 
 // unread returns why a cluster may have another version of an object than the one that was seen, "" = it has not.
-func (r *replica) unread(ctx context.Context, cluster string, ref member.Ref, seen api.MemberState) string {
+func (b *Builder) unread(ctx context.Context, cluster string, ref member.Ref, seen api.MemberState) string {
 	const changed = "it has changed in its cluster, and the change has not been read yet"
-	known := r.manager.Object(cluster, ref.Kind, ref.Namespace, ref.Name)
+	known := b.Membership.Session().Manager.Object(cluster, ref.Kind, ref.Namespace, ref.Name)
 	if known == nil || known.Generation != seen.Newest {
 		return changed
 	}
-	switch source := r.registry.Source(cluster).(type) {
+	switch source := b.Registry.Source(cluster).(type) {
 	case *kube.Source:
 		switch now, err := source.ReadMetadata(ctx, ref); {
 		case errors.Is(err, member.ErrNotFound), err == nil && (now.UID != known.UID || now.Generation != seen.Newest):
@@ -60,7 +60,7 @@ func (r *replica) unread(ctx context.Context, cluster string, ref member.Ref, se
 		}
 	case *directory.Source:
 		o, err := known.Object()
-		if err != nil || r.fileSpecs.of(source.Where(ref.Kind, ref.Namespace, ref.Name), ref) != api.SpecHash(o) {
+		if err != nil || b.fileSpecs.of(source.Where(ref.Kind, ref.Namespace, ref.Name), ref) != api.SpecHash(o) {
 			return "its file has changed, and the change has not been read yet"
 		}
 	}

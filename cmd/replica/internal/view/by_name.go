@@ -1,4 +1,4 @@
-package replica
+package view
 
 import (
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -8,11 +8,11 @@ import (
 // `fleetgate wait -f` asks for each of its objects by name. The functions below answer that without listing all others.
 
 // routeKeys returns the records of the routes that a query may select, sorted. They need not exist.
-func (r *replica) routeKeys(q api.Query) (out []record.Key) {
+func (b *Builder) routeKeys(q api.Query) (out []record.Key) {
 	if q.Namespace == "" || q.Name == "" {
-		return r.pipe.Routes()
+		return b.Pipeline.Routes()
 	}
-	for _, cluster := range r.pipe.Clusters() {
+	for _, cluster := range b.Pipeline.Clusters() {
 		for _, kind := range []string{"GRPCRoute", "HTTPRoute", "TCPRoute", "TLSRoute", "UDPRoute"} {
 			out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindRoute,
 				Name: record.Join(kind, q.Name)})
@@ -22,16 +22,16 @@ func (r *replica) routeKeys(q api.Query) (out []record.Key) {
 }
 
 // attachedKeys is like routeKeys, for ListenerSets and policies.
-func (r *replica) attachedKeys(q api.Query) (out []record.Key) {
+func (b *Builder) attachedKeys(q api.Query) (out []record.Key) {
 	switch {
 	case q.Only != api.AllObjects && q.Only != api.ListenerSets && q.Only != api.Policies:
 		return nil
 	case q.Namespace == "" || q.Name == "":
-		return r.pipe.Attached()
+		return b.Pipeline.Attached()
 	}
-	for _, cluster := range r.pipe.Clusters() {
+	for _, cluster := range b.Pipeline.Clusters() {
 		out = append(out, record.Key{Cluster: cluster, Namespace: q.Namespace, Kind: record.KindListenerSet, Name: q.Name})
-		out = append(out, r.pipe.Assembled().PoliciesOf(cluster, q.Namespace)...)
+		out = append(out, b.Pipeline.Assembled().PoliciesOf(cluster, q.Namespace)...)
 	}
 	return out
 }
