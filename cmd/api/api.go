@@ -1,4 +1,4 @@
-// Package api defines the versioned types that a replica's admin port returns and `fleetgate ... -o json` prints. It
+// Package api defines the versioned types that a replica's admin port returns and commands print with `-o json`. It
 // also builds them from statuses and reports, and finds what needs attention.
 package api
 

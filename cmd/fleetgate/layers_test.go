@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
+	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -10,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/promises/readme"
 )
 
 const module = "github.com/fleetgate/fleetgate"
@@ -78,6 +82,8 @@ var forbidden = []struct{ pkg, dependency, why string }{
 	{"xds", "go.etcd.io/bbolt", "an xDS server need not know where its resources come from"},
 	{"translate/envoy", "sigs.k8s.io/gateway-api", "it only builds Envoy messages"},
 	{"translate/envoy", "k8s.io", "it only builds Envoy messages"},
+	{"cmd/replica", module + "/cmd/translation",
+		"the server does not call the offline command: move what both need below cmd/internal"},
 }
 
 // impure lists packages that pure packages must not import directly.
@@ -88,13 +94,16 @@ func isPure(name string) bool { return within(name, "translate") || name == "xds
 
 var badNames = []string{"util", "utils", "common", "helpers", "types", "models"}
 
-type goPackage struct{ imports, deps []string }
+type goPackage struct {
+	imports, deps []string
+	synopsis      string // synopsis is the first sentence of the package comment.
+}
 
 // goList returns the imports of all packages, without those of test files.
 func goList(t *testing.T) map[string]goPackage {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-e", "-f", "{{.ImportPath}}|{{join .Imports \" \"}}|{{join .Deps \" \"}}",
-		"./...")
+	cmd := exec.Command("go", "list", "-e", "-f",
+		"{{.ImportPath}}|{{join .Imports \" \"}}|{{join .Deps \" \"}}|{{.Doc}}", "./...")
 	cmd.Dir = filepath.Join("..", "..")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
@@ -103,9 +112,9 @@ func goList(t *testing.T) map[string]goPackage {
 	}
 	packages := map[string]goPackage{}
 	for _, line := range strings.Split(strings.TrimSpace(string(out)), "\n") {
-		f := strings.Split(line, "|")
+		f := strings.SplitN(line, "|", 4)
 		packages[strings.TrimPrefix(f[0], module+"/")] = goPackage{imports: strings.Fields(f[1]),
-			deps: strings.Fields(f[2])}
+			deps: strings.Fields(f[2]), synopsis: f[3]}
 	}
 	return packages
 }
@@ -180,6 +189,60 @@ func TestImportsAgainstTheRanksAreFound(t *testing.T) {
 		if got := rankProblems(c.name, []string{module + "/" + c.imports}); (len(got) == 0) != c.allowed {
 			t.Errorf("%s imports %s: got %q, want allowed = %v", c.name, c.imports, got, c.allowed)
 		}
+	}
+}
+
+// TestDocsOfPackages generates the tables of packages from their comments.
+func TestDocsOfPackages(t *testing.T) {
+	packages, sections := goList(t), ""
+	subject := regexp.MustCompile(`^(Package|Command) \w+ `)
+	for i, rank := range ranks {
+		table := [][]string{{"package", "what it does"}}
+		for _, name := range slices.Sorted(maps.Keys(packages)) {
+			if rankOf(name) != i || ofHarness(name) {
+				continue
+			}
+			synopsis := packages[name].synopsis
+			if !subject.MatchString(synopsis) {
+				t.Errorf("%s needs a package comment that begins with its name", name)
+			}
+			what := strings.TrimSuffix(subject.ReplaceAllString(synopsis, ""), ".")
+			table = append(table, []string{"`" + name + "`", what})
+		}
+		if len(table) > 1 {
+			sections += fmt.Sprintf("\n### Rank %d: %s\n\n%s", i, rank.name, readme.Table(table))
+		}
+	}
+	readme.Generated(t, "../../deploy/docs/architecture.md", "packages", sections)
+}
+
+// TestReplicaOnlyWires bounds the code that can reach all parts of a replica. A function that takes a replica counts
+// like a method, and no other type may hold one.
+func TestReplicaOnlyWires(t *testing.T) {
+	const limit = 50
+	isReplica := func(f *ast.Field) bool { return baseName(f.Type) == "replica" }
+	methods := 0
+	for _, file := range parsePackage(t, "cmd/replica") {
+		ast.Inspect(file, func(n ast.Node) bool {
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				if receiverOf(n) == "replica" || slices.ContainsFunc(n.Type.Params.List, isReplica) {
+					methods++
+				}
+			case *ast.TypeSpec:
+				s, ok := n.Type.(*ast.StructType)
+				if ok && slices.ContainsFunc(s.Fields.List, func(f *ast.Field) bool {
+					return isReplica(f) || n.Name.Name == "replica" && len(f.Names) == 0
+				}) {
+					t.Errorf("%s holds a replica, or embeds a part into it: pass in only what is needed", n.Name)
+				}
+			}
+			return true
+		})
+	}
+	if methods == 0 || methods > limit {
+		t.Errorf("replica has %d methods, want 1 to %d: move the work into a part below cmd/replica/internal", methods,
+			limit)
 	}
 }
 
