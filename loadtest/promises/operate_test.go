@@ -213,7 +213,7 @@ func (o operated) pausesHome() {
 }
 
 func (o operated) adaptsWorkloads() {
-	person, err := registration.Open("", "c")
+	person, err := registration.Open(getenv(o.t, "KUBECONFIG"), "c")
 	if err != nil {
 		o.t.Fatal(err)
 	}

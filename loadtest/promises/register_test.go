@@ -150,7 +150,7 @@ func TestEdgeReplicasOutliveTheirGroup(t *testing.T) {
 	}
 	const in = "/api/v1/namespaces/fleetgate-system"
 	east.Apply(in, `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"fleetgate-system"}}`)
-	person, err := registration.Open("", "admin@east")
+	person, err := registration.Open(getenv(t, "KUBECONFIG"), "admin@east")
 	if err != nil {
 		t.Fatal(err)
 	}

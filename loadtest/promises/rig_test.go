@@ -53,7 +53,7 @@ var binDir string
 
 // TestMain deletes the program, because the programs of ten runs fill a gibibyte.
 func TestMain(m *testing.M) {
-	_ = flag.Set("test.parallel", "4") // This is a default, which the command line overrides.
+	_ = flag.Set("test.parallel", "3") // This is a default, which the command line overrides.
 	code := m.Run()
 	if binDir != "" {
 		_ = os.RemoveAll(binDir)
