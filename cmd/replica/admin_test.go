@@ -12,7 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
 )
 
-// TestSetFleetIsOnlyForDirectories: setFleet does not know its caller, and in a cluster every pod can reach the admin
+// TestSetFleetIsOnlyForDirectories: SetFleet does not know its caller, and in a cluster every pod can reach the admin
 // port.
 func TestSetFleetIsOnlyForDirectories(t *testing.T) {
 	r := newReplica(Config{}, slog.Default())

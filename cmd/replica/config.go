@@ -53,7 +53,7 @@ type Config struct {
 	// of an edge replica: host:port at which the replicas of its group issue certificates, "" = this is not an edge
 	// replica
 	EdgeOf     string
-	VoterIn    string // member cluster whose voter this is, "" = this is not a voter; see voter.go
+	VoterIn    string // member cluster whose voter this is, "" = this is not a voter; see remote.Voter
 	GroupCA    string // of an edge replica or voter: PEM certificate of the CA of the group's xDS servers
 	GroupToken string // of an edge replica or voter: file with this pod's token
 

@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
@@ -98,7 +99,7 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	}
 	s, rotator := session.New(g, r.sessionParts()), keys.NewRotator(r.keys, g, r.feed)
 	r.registry.Join(g, s.Manager, r.pipe)
-	r.handle(s, rotator)
+	r.handle(g, s, rotator)
 	run("recording the actions of operators", r.journal.Run)
 	run("following the shard table", loop.Infallible(s.Manager.Run))
 	run("broadcasting endpoints", s.Broadcaster.Run)
@@ -140,20 +141,20 @@ func (r *replica) openGroup(ctx context.Context) (g *group.Group, err error) {
 }
 
 // handle registers the handlers for calls of other replicas.
-func (r *replica) handle(s *session.Session, rotator *keys.Rotator) {
+func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) {
 	g := s.Group
 	registrar := &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
 		InstalledIn: r.cfg.installedIn(), VoterSettings: r.cfg.voterSettings(os.LookupEnv), Store: r.db,
 		Registry: r.registry, Members: g.Members, Log: r.log}
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
 		Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
-	s.Handle(g)
-	r.statuses.Handle(g)
-	registrar.Handle(g)
-	rotator.Handle(g)
-	calls.Handle(g)
-	g.Handle(admin.ViewCall, r.views.Answer)
-	g.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
+	s.Handle(m)
+	r.statuses.Handle(m)
+	registrar.Handle(m)
+	rotator.Handle(m)
+	calls.Handle(m)
+	m.Handle(admin.ViewCall, r.views.Answer)
+	m.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 }
 
 // sessionParts returns what the session needs of this replica.

@@ -90,8 +90,7 @@ func (k *Keyring) use(set *keyset.Set) error {
 	k.Key.Replace(set.Ring)
 	k.Pipeline.UseAuthority(traffic)
 	k.Pipeline.Server().Disconnect(func(ca *x509.Certificate) bool {
-		return !set.Has(keyset.Proxies,
-			pki.Fingerprint(ca))
+		return !set.Has(keyset.Proxies, pki.Fingerprint(ca))
 	})
 	k.set.Store(set)
 	k.changed.Fire()

@@ -103,7 +103,7 @@ func resealSecret(ring *seal.Key, k store.Key, payload []byte) (out []byte, chan
 		return payload, false
 	}
 	s.Sealed, s.Version = sealed, ring.Version(plain)
-	out, _ = record.Marshal(s) // it was decoded from the same type
+	out, _ = record.Marshal(s) // It was decoded from the same type.
 	return out, true
 }
 

@@ -58,8 +58,7 @@ func (v Voter) RequestKeys(ctx context.Context) (keys map[string][]byte, err err
 	var errs []error
 	for _, peer := range v.Peers {
 		client := &enroll.Client{Address: v.Reach.CertificatesBeside(peer), ServerName: pki.ServerName,
-			Cluster:   v.Cluster,
-			Authority: v.GroupCA, Token: v.GroupToken}
+			Cluster: v.Cluster, Authority: v.GroupCA, Token: v.GroupToken}
 		answer, err := client.Post(ctx, keysPath+"?cluster="+url.QueryEscape(v.Cluster), nil, nil)
 		if err == nil {
 			err = json.Unmarshal(answer, &keys)

@@ -19,7 +19,7 @@ const heartbeatCall call.Call[shard.Heartbeat, call.Empty] = "beat"
 const heartbeatTimeout = 100 * time.Millisecond
 
 // SendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
-// state for seconds. In that case, sendHeartbeats repeats the previous heartbeat.
+// state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
 func (s *Session) SendHeartbeats(ctx context.Context) {
 	registered := false
 	state := lastKnown[shard.Heartbeat]{read: s.heartbeat, log: s.Log}
@@ -50,8 +50,8 @@ func (s *Session) heartbeat() shard.Heartbeat {
 // hanging disk blocks its collection.
 func (s *Session) withTrouble(b shard.Heartbeat) shard.Heartbeat {
 	trouble := s.Group.Unfit()
-	if s := s.Standing.Standing(); trouble == nil && s.Behind { // if nobody has a leader, that is the finding
-		trouble = s.Trouble
+	if now := s.Standing.Standing(); trouble == nil && now.Behind { // If no replica has a leader, that is the finding.
+		trouble = now.Trouble
 	}
 	if trouble != nil && b.Report != nil {
 		report := *b.Report

@@ -13,8 +13,8 @@ import (
 type lastKnown[T any] struct {
 	read    func() T
 	log     *slog.Logger
-	last    *T     // nil before the first value
-	pending chan T // result of the read in progress, nil if there is none
+	last    *T     // last is nil before the first value.
+	pending chan T // pending gets the result of the read in progress, and is nil if there is none.
 }
 
 // get returns a new value, or the previous one if reading takes longer than timeout or panics. The first call waits

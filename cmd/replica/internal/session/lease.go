@@ -18,7 +18,7 @@ const leaseTime = 100 * time.Millisecond
 type lease struct {
 	// confirm reports whether a majority still follows this replica.
 	confirm   func(context.Context) bool
-	confirmed atomic.Pointer[time.Time] // when the last successful confirmation began
+	confirmed atomic.Pointer[time.Time] // confirmed is when the last successful confirmation began.
 }
 
 // await returns nil once leadership is confirmed. Otherwise it waits until ctx ends, as it does with the term.

@@ -111,7 +111,7 @@ func (s *Session) AnnounceShutdown() {
 	if s.Group.IsLeader() {
 		err := s.Group.TransferLeadership(ctx)
 		if err == nil {
-			err = s.Group.WaitLeader(ctx) // the new leader is elected by now, but may not have announced itself yet
+			err = s.Group.WaitLeader(ctx) // The new leader is elected by now, but may not have announced itself.
 		}
 		if err != nil {
 			s.Log.Debug("leadership was not handed over", "err", err)

@@ -20,14 +20,15 @@ type fileSpecs struct {
 }
 
 type specsOfFile struct {
-	settled os.FileInfo // nil = the file was read so soon after a change that another one may have the same time
+	// settled is nil if the file was read so soon after a change that another change may have the same time.
+	settled os.FileInfo
 	sum     [sha256.Size]byte
-	byKind  map[string]map[member.Ref]string // has the kinds that were asked for
+	byKind  map[string]map[member.Ref]string // byKind has only the kinds that were asked for.
 }
 
 const (
-	fileTick     = 2 * time.Second // the coarsest resolution of times in file systems
-	maxFileSpecs = 1024            // number of files at which the cache starts anew
+	fileTick     = 2 * time.Second // fileTick is the coarsest resolution of times in file systems.
+	maxFileSpecs = 1024            // maxFileSpecs is the number of files at which the cache is emptied.
 )
 
 // of returns the hash of an object in the file of a position (file:line), "" if it is not there.

@@ -14,7 +14,7 @@ const overdueAfter = 10 * time.Second
 // addLag marks the proxies of a view that are behind although their own reports do not say so. A proxy has all that
 // its replica has sent it, so only the leader can tell that this is too little.
 func (b *Builder) addLag(v *api.View) {
-	sick := map[string]string{} // by pod
+	sick := map[string]string{} // sick holds the trouble of replicas, by pod.
 	for _, m := range v.Replicas {
 		if m.Trouble != "" && v.Leader != "" {
 			sick[m.Pod()] = m.Trouble

@@ -35,8 +35,7 @@ func (b statusView) addObjects(v *api.View, q api.Query) {
 func (b statusView) addRoutes(v *api.View, q api.Query, page *admin.Page) {
 	if q == (api.Query{OmitLive: true}) && b.Statuses.Leading() {
 		v.LiveRoutes, v.Routes = b.Statuses.RouteViews.Read(fmt.Sprint(b.Pipeline.LastRebuild(), b.detached),
-			b.Pipeline.Routes,
-			b.viewRoute)
+			b.Pipeline.Routes, b.viewRoute)
 	} else if q.Only == api.AllObjects || q.Only == api.Routes {
 		for k := range page.Keys(func() []record.Key { return b.routeKeys(q) }) {
 			if !selects(q, api.Routes, k) {
@@ -197,15 +196,12 @@ func (b statusView) viewListenerSet(k record.Key) (api.ListenerSet, bool) {
 		return api.ListenerSet{}, false
 	}
 	st := b.listenerSetStatus(k, s)
+	listeners := api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts, api.ListenersOfEntries(st.Listeners))
 	return api.ListenerSet{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
-			Gateway: s.Gateway.Namespace + "/" + s.Gateway.Name, Created: b.created(k.Cluster, s.Object.Kind,
-				k.Namespace,
-				k.Name),
-			Generation: s.Object.Generation, Index: s.Index,
-			Listeners: api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts,
-				api.ListenersOfEntries(st.Listeners)), Conditions: api.Conditions(st.Conditions),
-			Where: b.where(k.Cluster, s.Object)},
-		true
+		Gateway: s.Gateway.Namespace + "/" + s.Gateway.Name,
+		Created: b.created(k.Cluster, s.Object.Kind, k.Namespace, k.Name), Generation: s.Object.Generation,
+		Index: s.Index, Listeners: listeners, Conditions: api.Conditions(st.Conditions),
+		Where: b.where(k.Cluster, s.Object)}, true
 }
 
 func (b statusView) viewPolicy(k record.Key) (api.Policy, bool) {

@@ -16,7 +16,7 @@ func (r *replica) openInstall() error {
 			}
 			return out
 		}}
-	if r.cfg.HomeNamespace == "" || r.cfg.EdgeOf != "" || r.cfg.VoterIn != "" { // other replicas hold their finalizers
+	if !r.cfg.atHome() { // The replicas at home hold the finalizers.
 		return nil
 	}
 	home, err := r.cfg.home()
