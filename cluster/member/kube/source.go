@@ -117,23 +117,37 @@ func (s *Source) Name() string { return s.name }
 func (s *Source) Problems() []member.Problem {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return slices.Concat(s.notedProblems(), s.kindProblems(), s.unreadableProblems())
+}
+
+// notedProblems returns the operations that fail. An API server that cannot be reached is one problem, and the first.
+// The caller holds mu.
+func (s *Source) notedProblems() []member.Problem {
 	subjects := map[string][]string{}
 	for what, message := range s.problems {
 		subjects[message] = append(subjects[message], what)
 	}
+	var out []member.Problem
 	for _, whole := range []string{noteCluster, noteDiscovery, noteWatches} {
-		if message := s.problems[whole]; message != "" { // all other requests fail as a consequence
-			subjects = map[string][]string{message: {whole}}
+		if message := s.problems[whole]; isUnreachable(message) { // so other requests fail too, each in its own words
+			maps.DeleteFunc(subjects, func(other string, _ []string) bool {
+				return isUnreachable(other) || strings.HasPrefix(other, errLagging.Error())
+			})
+			out = append(out, member.Problem{File: "cluster " + s.name, Object: whole, Message: message})
 			break
 		}
 	}
-	var out []member.Problem
 	for _, message := range slices.Sorted(maps.Keys(subjects)) {
 		out = append(out, member.Problem{File: "cluster " + s.name,
 			Object: strings.Join(slices.Sorted(slices.Values(subjects[message])), ", "), Message: message})
 	}
-	return slices.Concat(out, s.kindProblems(), s.unreadableProblems())
+	return out
 }
+
+// reachedFromHere ends the description of each failure whose cause may be that the API server cannot be reached.
+const reachedFromHere = "can be reached from here"
+
+func isUnreachable(problem string) bool { return strings.HasSuffix(problem, reachedFromHere) }
 
 // Connected implements member.Prover. It reports whether the API server answers, belongs to the known cluster, and
 // keeps its watches current.
@@ -203,11 +217,11 @@ func explain(err error) string {
 	if at := (*url.Error)(nil); errors.As(err, &at) {
 		err = at.Err // without the URL, so that requests that fail alike are one problem
 	}
-	remedy := "Check that its API server is running, and can be reached from here"
+	remedy := "Check that its API server is running, and " + reachedFromHere
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return "the API server does not answer in time. The last known objects are kept. Check whether it is " +
-			"overloaded, and whether it can be reached from here"
+			"overloaded, and whether it " + reachedFromHere
 	case errors.Is(err, kubeclient.ErrSilent):
 		remedy = "Check whether a proxy or load balancer in front of its API server buffers streamed responses"
 	case errors.Is(err, errLagging):
