@@ -94,6 +94,7 @@ type GraphBackend struct {
 	ID string `json:"id"` // "Kind namespace/name:port"
 	explain.Backend
 	Problem   string        `json:"problem,omitempty"` // why requests to it fail
+	Unused    bool          `json:"unused,omitempty"`  // a policy closes the rule, so its endpoints are unknown
 	Addresses []string      `json:"addresses"`         // of the first endpoints, as host:port
 	Policies  []GraphPolicy `json:"policies,omitempty"`
 }

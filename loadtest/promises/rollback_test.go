@@ -145,7 +145,7 @@ func withdrawnGrant(i incident) {
 	i.remove("allow.yaml")
 	i.reaches("500")
 	i.says("that version has a problem: RefNotPermitted", "status")
-	i.says("still rolled back; problems: +no ReferenceGrant", "history", "httproute/grant")
+	i.says("still rolled back; new problem: no ReferenceGrant", "history", "httproute/grant")
 	i.grant()
 	i.reaches("pay")
 	i.rollback(0, "the newest version is served: 2 of 2 proxies", "a", "--undo")

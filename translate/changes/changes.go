@@ -196,6 +196,9 @@ func differingFields(path string, a, b map[string]any) (out []string) {
 
 // differingSets compares lists whose order does not matter to a reader, such as hostnames.
 func differingSets(path string, a, b []any) []string {
+	if path == "problems" {
+		return differingProblems(a, b)
+	}
 	var parts []string
 	for _, x := range a {
 		if !slices.Contains(b, x) {
@@ -214,6 +217,21 @@ func differingSets(path string, a, b []any) []string {
 		return []string{path + ": in another order"}
 	}
 	return nil
+}
+
+// differingProblems has a line for each problem that is new, and then for each that is solved.
+func differingProblems(a, b []any) (out []string) {
+	for _, y := range b {
+		if !slices.Contains(a, y) {
+			out = append(out, "new problem: "+text(y))
+		}
+	}
+	for _, x := range a {
+		if !slices.Contains(b, x) {
+			out = append(out, "solved: "+text(x))
+		}
+	}
+	return out
 }
 
 // withoutEmpty returns nil for an empty value, because an omitted field is the same as an empty one.

@@ -51,6 +51,7 @@ func TestConsole(t *testing.T) {
 	in.awaitStart(t)
 
 	t.Run("a broken route is found in three clicks", in.findBrokenRoute)
+	t.Run("lists lead to the page of each object", in.browseLists)
 	t.Run("markup stays text", in.showMarkup)
 	t.Run("commands are quoted", in.quoteCommands)
 	t.Run("the keyboard is enough", in.useKeyboard)
@@ -95,6 +96,32 @@ func (in installation) findBrokenRoute(t *testing.T) {
 	arrived()
 	p.See(".panel", "1 of 1 have this version")
 	p.Wait(`document.querySelectorAll(".diagram path").length === 3`) // listener, rule, backend, pods
+}
+
+func (in installation) browseLists(t *testing.T) {
+	p := open(t, in.browser, in.direct+"#/objects")
+	p.See("h2", "6 on this page")
+	p.See("tr:has(.badge.bad)", "BackendNotFound")
+	p.Go(in.direct + "#/objects?cluster=east&name=checkout")
+	p.See("h2", "1 on this page")
+	p.See(".badge.good", "Served")
+	p.Go(in.direct + "#/objects?cluster=east")
+	p.See("h2", "3 on this page")
+	p.Click(".links a", "Policies")
+	p.Click("td a", "shop/limits")
+	p.See("h1", "AccessPolicy shop/limits")
+	p.See("td", "Accepted: True")
+
+	save(t, in.east, "tenant.yaml", "{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, metadata: {name: acme, "+
+		"namespace: shop}, spec: {parentRef: {name: edge}, listeners: [{name: web, protocol: HTTP, port: 80}]}}")
+	p.Go(in.direct + "#/objects?list=tenants")
+	p.See(".badge.bad", "NotAllowed") // the Gateway admits no ListenerSets
+	p.Click("td a", "shop/acme")
+	p.See("h1", "ListenerSet shop/acme")
+	p.See(".links a", "Gateway shop/edge")
+	save(t, in.east, "tenant.yaml", "")
+	p.See(".callout.warn", "no such object")
+	in.awaitStart(t)
 }
 
 func (in installation) showMarkup(t *testing.T) {

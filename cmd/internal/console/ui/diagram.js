@@ -59,12 +59,16 @@ function backendsOf(rule) {
 function listenerNode(gateway, l, policies) {
   const [set, section = set] = l.name.split(/\/(?=[^/]*$)/);
   const owner = set === section ? `Gateway ${gateway}` : `ListenerSet ${set}`;
-  const tone = p.worst(l.conditions.map(p.conditionTone));
+  const certificates = l.certificates ?? [];
+  const tone = p.worst([...l.conditions.map(p.conditionTone), ...certificates.map(p.certificateTone)]);
   return node(
     tone,
     { id: `${gateway} ${l.name}` },
     h("div.line", p.mark(tone), h("b", l.name)),
     h("div", h("code", `${l.protocol} ${l.hostname ?? "*"}:${l.port}`)),
+    certificates.map((c) =>
+      h(c.problem ? "div.problem" : "div.muted", `${c.names.slice(0, 2).join(", ")} until ${c.notAfter.slice(0, 10)}`),
+    ),
     h("div.muted", `${gateway} · ${p.plural(l.attachedRoutes, "route")}`),
     chips(policies.filter(({ target }) => target === owner || target === `${owner}, listener ${section}`)),
   );
@@ -81,7 +85,7 @@ function routeNode(graph, route) {
     tone,
     { from: listenersOf(route), to: [...new Set(route.rules.flatMap(backendsOf))] },
     h("div.line", p.mark(tone), p.objectLink(route)),
-    h("div.hosts", route.hostnames.join(", ") || "any host"),
+    h("div.hosts", p.hostnamesOf(route).join(", ") || "any host"),
     failing && p.badge(p.conditionTone(failing), failing.reason),
     chips(route.policies ?? []),
   );
@@ -118,6 +122,7 @@ function ruleNode(graph, route, rule, index) {
 function backendNodes(b, detailed) {
   const idle = b.endpoints === 0 ? "plain" : "good";
   const tone = b.problem ? "bad" : idle;
+  const none = b.unused ? "Not used while the rule is closed" : "None";
   const more = b.endpoints - b.addresses.length;
   return h(
     "div.pair",
@@ -131,7 +136,7 @@ function backendNodes(b, detailed) {
     node(
       tone,
       { from: [b.id] },
-      h("b", b.endpoints > 0 ? `${p.number(b.endpoints)} ready` : "None"),
+      h("b", b.endpoints > 0 ? `${p.number(b.endpoints)} ready` : none),
       detailed &&
         h(
           "div.addresses",

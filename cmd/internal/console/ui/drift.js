@@ -23,6 +23,7 @@ export async function driftView({ params, overview, get }) {
       p.field(params, "kind", "Kind", "any"),
       p.field(params, "name", "Name", "any"),
     ),
+    p.unreadClusters(o),
     all.length > 0 ? all.slice(0, shown).map(object) : h("div.callout.good", p.mark("good"), none),
     all.length > shown && p.note(`And ${p.plural(all.length - shown, "more object")}: use a filter.`),
   ];

@@ -18,7 +18,7 @@ const requirements = {
 };
 
 /** @param {Context} context */
-export async function explainView({ params, get }) {
+export async function explainView({ params, overview, get }) {
   const head = [
     h("div.title", h("h1", "Explain a URL")),
     p.form(
@@ -46,6 +46,7 @@ export async function explainView({ params, get }) {
   const given = options.flatMap(([flag = "", value]) => (value ? [flag, value] : []));
   return [
     head,
+    p.unreadClusters(await overview, cluster),
     found.length > 0 ? group(found).map(answer) : p.note("No Gateway listens on that port."),
     command(["explain", url, ...given], "The same in a terminal"),
   ];
@@ -56,9 +57,11 @@ export async function explainView({ params, get }) {
  * @param {Explanation[]} all
  */
 function group(all) {
-  const groups = Map.groupBy(all, (e) => JSON.stringify({ ...e, cluster: "", namespace: "", gateway: "", index: 0 }));
+  const groups = Map.groupBy(all, (e) =>
+    JSON.stringify({ ...e, cluster: "", namespace: "", gateway: "", index: 0, failure: e.failure?.message }),
+  );
   /** @type {(gateways: Explanation[]) => number} */
-  const fails = ([e]) => Number(e?.outcomes?.some((o) => outcomeTone(o) === "bad"));
+  const fails = ([e]) => Number(e?.failure !== undefined || e?.outcomes?.some((o) => outcomeTone(o) === "bad"));
   return [...groups.values()].sort((a, b) => fails(b) - fails(a));
 }
 
@@ -92,6 +95,11 @@ function outcome(o) {
   );
 }
 
+/** @param {Explanation} e */
+function refusal({ failure }) {
+  return failure && [h("div.line", p.mark("bad"), h("b", failure.reason)), h("p.message", p.describe(failure))];
+}
+
 /** @param {Explanation[]} gateways that answer alike */
 function answer(gateways) {
   const [e] = gateways;
@@ -119,7 +127,12 @@ function answer(gateways) {
       step("Gateway", names.join(", "), h("div.muted", e.listener && `listener ${e.listener}`)),
       step("Hostname", h("code", e.hostname || "none matches")),
       step("Route", kind ? [p.link(graph(e), `${kind} ${namespace}/${name}`), h("div.muted", rule)] : "none matches"),
-      step("Answer", e.outcomes?.map(outcome), provided.length > 0 && h("p", `Only if ${provided.join(", and ")}.`)),
+      step(
+        "Answer",
+        refusal(e),
+        e.outcomes?.map(outcome),
+        provided.length > 0 && h("p", `Only if ${provided.join(", and ")}.`),
+      ),
     ),
     e.notes?.map((text) => p.note(text)),
     e.others && p.note(`These match too, with a lower precedence: ${e.others.join("; ")}`),

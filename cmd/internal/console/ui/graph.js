@@ -65,7 +65,8 @@ export async function graphView({ params, get }) {
  * @param {Route | undefined} route
  */
 function facts({ gateways: [g] }, route) {
-  if (route) return [route.hostnames.join(", "), `generation ${route.generation}`, `index ${route.index}`, route.where];
+  if (route)
+    return [p.hostnamesOf(route).join(", "), `generation ${route.generation}`, `index ${route.index}`, route.where];
   return [g?.addresses.join(", "), `class ${g?.class}`, `generation ${g?.generation}`, g?.where];
 }
 
@@ -112,6 +113,10 @@ function conditionsOf(graph, route) {
  */
 function problemsOf(graph, route) {
   const all = conditionsOf(graph, route).map(([, c]) => ({ tone: p.conditionTone(c), what: c.reason, why: c.message }));
+  const failure = (route ?? graph.gateways[0])?.failure;
+  if (failure && !all.some(({ what }) => what === failure.reason)) {
+    all.unshift({ tone: "bad", what: failure.reason, why: p.describe(failure) });
+  }
   for (const b of route && all.every(({ tone }) => tone !== "bad") ? graph.backends : []) {
     if (b.problem) all.push({ tone: "bad", what: "Backend", why: b.problem });
   }

@@ -109,7 +109,7 @@ function differences({ action, differences: lines = [] }, shown) {
 /** @param {Change} c */
 function rollback(c) {
   if (!p.isRoute(c.kind) || c.action === "Created" || c.operation) return null;
-  const byOthers = /^(problems|AccessPolicy|TrafficPolicy)\b/; // a rollback serves the route with today's objects
+  const byOthers = /^(new problem|solved|AccessPolicy|TrafficPolicy)\b/; // a rollback serves the route with today's objects
   if (c.differences?.every((line) => byOthers.test(line))) return null;
   const words = ["rollback", ...named(c), "--to", String(c.index - 1)];
   return h("details", h("summary", "Take it back"), command(words, "Serve the version before this change"));

@@ -11,6 +11,7 @@ import { clusterView, fleetView } from "./fleet.js";
 import { failed, showFreshness, updated } from "./freshness.js";
 import { graphView } from "./graph.js";
 import { historyView } from "./history.js";
+import { objectsView, objectView } from "./objects.js";
 import { mark } from "./parts.js";
 import { replicasView } from "./replicas.js";
 import { searchView } from "./search.js";
@@ -26,6 +27,8 @@ const views = new Map(
     history: historyView,
     drift: driftView,
     replicas: replicasView,
+    objects: objectsView,
+    object: objectView,
   }),
 );
 

@@ -1,6 +1,7 @@
 // Small parts that several views share.
 
 /** @import { Child, Condition, Parameters, Policy, Ref, Tally, Tone } from "./types.d.ts" */
+/** @import { Certificate, Finding, ListedRoute, Overview } from "./types.d.ts" */
 import { query } from "./api.js";
 import { element, h } from "./dom.js";
 
@@ -46,13 +47,15 @@ export function entry(to, ...children) {
 }
 
 /**
- * Returns the kind and the name of an object, as a link if it has a graph.
+ * Returns the kind and the name of an object, as a link if it has a page.
  * @param {Ref} ref
  */
 export function objectLink(ref) {
   const text = [h("span.kind", ref.kind), " ", nameOf(ref)];
   const hasGraph = ref.kind === "Gateway" || isRoute(ref.kind);
-  return hasGraph ? entry(href("graph", refParameters(ref)), text) : h("span.object", text);
+  if (hasGraph) return entry(href("graph", refParameters(ref)), text);
+  const hasPage = ref.cluster && (ref.kind === "ListenerSet" || ref.kind.endsWith("Policy"));
+  return hasPage ? entry(href("object", refParameters(ref)), text) : h("span.object", text);
 }
 
 /** @param {string | undefined} cluster */
@@ -241,6 +244,8 @@ export function policyTable(policies) {
  * @param {string} line
  */
 export function difference(line) {
+  if (line.startsWith("new problem: ")) return h("div.difference.problem", line);
+  if (line.startsWith("solved: ")) return h("div.difference.muted", line);
   const [, path, change = ""] = /^(\S+): (.*)$/s.exec(line) ?? [];
   if (!path) return h("div.difference", line);
   const [, verb, value] = /^(added|removed)\b ?(.*)$/s.exec(change) ?? [];
@@ -255,4 +260,43 @@ export function difference(line) {
     shown = [h("del", values[0]), " → ", h("ins", values[1])];
   }
   return h("div.difference", h("code.path", path), " ", shown);
+}
+
+/**
+ * Returns the hostnames of a route, or else those of its listeners.
+ * @param {ListedRoute} route
+ */
+export function hostnamesOf({ hostnames, parents }) {
+  return [...new Set([...hostnames, ...parents.flatMap((parent) => parent.hostnames ?? [])])];
+}
+
+/**
+ * Returns the message of a finding, after its subject.
+ * @param {Finding} finding
+ */
+export function describe({ subject, message }) {
+  return `${subject.kind} ${nameOf(subject)}: ${message}`;
+}
+
+/**
+ * @param {Certificate} certificate
+ * @returns {Tone}
+ */
+export function certificateTone({ problem }) {
+  if (!problem) return "good";
+  return problem === "CertificateExpiresSoon" ? "warn" : "bad";
+}
+
+/**
+ * Returns a warning about the clusters whose changes do not arrive, since answers about them may be out of date.
+ * @param {Overview} overview
+ * @param {string} [only] the cluster that the view is limited to
+ */
+export function unreadClusters({ clusters }, only) {
+  const unread = clusters.filter(
+    ({ name, state }) => !["Synced", "Unknown"].includes(state) && (only || name) === name,
+  );
+  const names = unread.map(({ name, state }) => `${name} (${state})`).join(", ");
+  const text = `The changes of these clusters are not applied, so their objects may differ from what is shown: ${names}`;
+  return unread.length > 0 && h("div.callout.warn", mark("warn"), text);
 }

@@ -55,6 +55,15 @@ export type Listener = {
   hostname?: string;
   attachedRoutes: number;
   conditions: Condition[];
+  certificates?: Certificate[];
+};
+export type Certificate = { secret: string; names: string[]; issuer: string; notAfter: string; problem?: string };
+export type Parent = {
+  parent: string;
+  conditions: Condition[];
+  controller?: string;
+  requests?: string;
+  hostnames?: string[];
 };
 export type ListenerRef = { gateway: string; listener: string };
 export type ProxyVersion = {
@@ -76,6 +85,7 @@ export type Gateway = {
   conditions: Condition[];
   listeners: Listener[];
   moreListeners?: number;
+  failure?: Finding;
   policies?: Policy[];
   versions: ProxyVersion[];
 };
@@ -93,7 +103,8 @@ export type Route = Ref & {
   index: number;
   where?: string;
   rolledBack?: string;
-  parents: { parent: string; conditions: Condition[] }[];
+  parents: Parent[];
+  failure?: Finding;
   listeners: ListenerRef[];
   rules: Rule[];
   policies?: Policy[];
@@ -103,6 +114,7 @@ export type Backend = Ref & {
   port?: number;
   endpoints: number;
   problem?: string;
+  unused?: boolean;
   addresses: string[];
   policies?: Policy[];
 };
@@ -139,6 +151,7 @@ export type Explanation = {
   outcomes?: Outcome[];
   requires?: string[];
   notes?: string[];
+  failure?: Finding;
   policies?: Policy[];
 };
 
@@ -187,8 +200,25 @@ export type Shard = {
   placed?: string;
   loadPercent: number;
 };
+export type ListenerOwner = {
+  cluster: string;
+  namespace: string;
+  name: string;
+  gateway?: string;
+  where?: string;
+  conditions: Condition[];
+  listeners: Listener[];
+  failure?: Finding;
+};
+export type ListedRoute = Pick<Route, keyof Ref | "hostnames" | "parents" | "failure">;
+export type ListedPolicy = Ref & { where?: string; ancestors: Parent[] };
 export type View = {
   index: number;
+  gateways: ListenerOwner[];
+  listenerSets: ListenerOwner[];
+  routes: ListedRoute[];
+  policies: ListedPolicy[];
+  continue?: string;
   replicas: Replica[];
   shards: Shard[];
   format?: { level: number; target: number; behind?: { kind: string; name: string; remedy: string }[] };
