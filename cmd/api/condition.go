@@ -2,6 +2,7 @@ package api
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -53,4 +54,18 @@ func FirstBad(list []Condition) *Condition {
 		}
 	}
 	return nil
+}
+
+// Cause is like FirstBad. If the message of that condition only refers to ResolvedRefs, it returns a copy that ends
+// with the message of the latter.
+func Cause(list []Condition) *Condition {
+	bad := FirstBad(list)
+	if bad == nil {
+		return nil
+	}
+	out, refs := *bad, FindCondition(list, "ResolvedRefs")
+	if text, refers := strings.CutSuffix(out.Message, "; see ResolvedRefs"); refers && refs.Status == "False" {
+		out.Message = text + ": " + refs.Message
+	}
+	return &out
 }

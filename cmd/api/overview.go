@@ -136,8 +136,13 @@ func (v View) Findings() []Finding {
 		out = append(out, v.clusterFindings(c)...)
 	}
 	for _, p := range v.otherProblems() {
-		out = append(out, Finding{Severity: SeverityError, Subject: clusterRef(p.Cluster), Reason: "Problem",
-			Message: p.Where() + ": " + p.Message})
+		f := Finding{Severity: SeverityError, Subject: clusterRef(p.Cluster), Reason: "Problem",
+			Message: p.Where() + ": " + p.Message}
+		if p.isMissingClass() {
+			f.Reason, f.Subject.Kind = "ClassNotFound", "Gateway"
+			f.Subject.Namespace, f.Subject.Name, _ = strings.Cut(strings.TrimPrefix(p.Object, "Gateway "), "/")
+		}
+		out = append(out, f)
 	}
 	for _, h := range v.Held {
 		out = append(out, Finding{Severity: SeverityWarning, Subject: clusterRef(h.Cluster), Reason: "DeletionsHeld",

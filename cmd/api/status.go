@@ -127,6 +127,11 @@ func (s *summary) failures(v View) {
 			s.Findings = append(s.Findings, line)
 		}
 	}
+	for _, p := range v.Problems {
+		if p.isMissingClass() {
+			s.problem(p)
+		}
+	}
 	for _, f := range v.Failures {
 		if !v.Repeats(f) {
 			add(f.Severity, s.line(f.Subject.Cluster, "%s", f))
@@ -141,9 +146,13 @@ func (s *summary) failures(v View) {
 // itself, with the file and the line.
 func (v *View) Repeats(f Finding) bool {
 	return f.Reason == "ClassNotFound" && slices.ContainsFunc(v.Problems, func(p Problem) bool {
-		return p.Cluster == f.Subject.Cluster && p.Field == "spec.gatewayClassName" &&
+		return p.Cluster == f.Subject.Cluster && p.isMissingClass() &&
 			p.Object == "Gateway "+f.Subject.Namespace+"/"+f.Subject.Name
 	})
+}
+
+func (p Problem) isMissingClass() bool {
+	return p.Field == "spec.gatewayClassName" && strings.HasPrefix(p.Message, "GatewayClass ")
 }
 
 // gateways checks Gateways and ListenerSets. It reports no unprogrammed Gateway of a cluster that is no longer
@@ -228,7 +237,7 @@ func (s *summary) parents(cluster, what string, parents []Parent) {
 	var problems []Condition
 	at := map[Condition][]string{}
 	for _, p := range parents {
-		if bad := FirstBad(p.Conditions); bad != nil {
+		if bad := Cause(p.Conditions); bad != nil {
 			if at[*bad] == nil {
 				problems = append(problems, *bad)
 			}
@@ -267,12 +276,18 @@ func (s *summary) members(v View) {
 		s.member(c)
 	}
 	for _, p := range v.otherProblems() {
-		cluster := p.Cluster
-		if strings.HasPrefix(p.File, "cluster ") { // the file already names the cluster
-			cluster = ""
+		if !p.isMissingClass() { // it is among the failures
+			s.problem(p)
 		}
-		s.find(cluster, "%s: %s%s", p.Where(), p.Message, inParentheses(since(p.Since)))
 	}
+}
+
+func (s *summary) problem(p Problem) {
+	cluster := p.Cluster
+	if strings.HasPrefix(p.File, "cluster ") { // the file already names the cluster
+		cluster = ""
+	}
+	s.find(cluster, "%s: %s%s", p.Where(), p.Message, inParentheses(since(p.Since)))
 }
 
 // otherProblems returns the problems of a view, except the reasons for which clusters are not read. The finding about

@@ -28,6 +28,7 @@ func (r *replica) liveState(cluster string) (live planner.Live, err error) {
 			"this replica does not have the present objects of a cluster %q: see fleetgate status", cluster)
 	}
 	live.Compiler, live.Records = r.membership.Session().Manager.CompilerConfig(cluster), r.pipe.Assembled().Copy(cluster)
+	live.Open = r.keys.Key.Open
 	if s, ok := source.(*kube.Source); ok {
 		live.Read = s.Read
 	}

@@ -15,8 +15,11 @@ type Skipped struct {
 	Charts int            `json:"charts,omitempty"` // that the manifests install; they may contain routes
 }
 
-// Notes returns the lines that follow the table: what was skipped, and hints.
+// Notes returns the lines that follow the table: findings, what was skipped, and hints.
 func (t *Translation) Notes() (notes []string) {
+	for _, f := range t.Findings {
+		notes = append(notes, f.String())
+	}
 	if summary := t.Skipped.summary(); summary != "" {
 		notes = append(notes, summary)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -35,6 +36,9 @@ type Translation struct {
 	Policies     []Policy      `json:"policies"`
 	Exports      []Export      `json:"exports,omitempty"`
 	Fleets       []Fleet       `json:"fleets"`
+
+	// Findings are about the certificates in the manifests, at the time of the translation.
+	Findings []api.Finding `json:"findings,omitempty"`
 
 	Unchecked    []Unchecked `json:"unchecked,omitempty"`
 	Skipped      Skipped     `json:"skipped,omitzero"`
@@ -144,6 +148,7 @@ func Of(files gitops.Files, c Config) (*Translation, error) {
 	out.Exports = slices.DeleteFunc(out.Exports, func(e Export) bool {
 		return in.standIns[member.Ref{Kind: "ServiceExport", Namespace: e.Namespace, Name: e.Name}] != nil
 	})
+	out.Findings = certificateFindings(state, in, time.Now())
 	for _, p := range out.audit(in) {
 		out.Problems = append(out.Problems, api.Problem{Cluster: c.Cluster, File: p.File, Document: p.Document,
 			Line: p.Line, Object: p.Object, Field: p.Field, Message: p.Message})

@@ -9,6 +9,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -30,6 +33,12 @@ const healthySite = `  - {name: https, protocol: HTTPS, port: %d, hostname: shop
 {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, addressType: IPv4, ports: [{name: "", port: %d}],
   metadata: {name: web, namespace: default, labels: {kubernetes.io/service-name: web}},
   endpoints: [{addresses: [127.0.0.1]}]}
+`
+
+// closingPolicy closes the route of healthySite, since its Secret does not exist.
+const closingPolicy = `---
+{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: shop, namespace: default}, spec: {
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop}], ` + needsPassword + `}}
 `
 
 // secretBetween returns the Secret tls, whose certificate is valid between two days that count from today.
@@ -66,6 +75,8 @@ func ordinaryMistakes(ca *signer, secret string) []mistake {
 		{"Secret without a grant", ref, "certificateRefs: [{name: tls, namespace: pki}]", 0, "RefNotPermitted"},
 		{"opaque Secret", "kubernetes.io/tls", "Opaque", 0, "InvalidCertificateRef"},
 		{"damaged key", "BEGIN PRIVATE", "BEGIN PRIVAT", 0, "InvalidCertificateRef"},
+		{"misspelt class", "gatewayClassName: envoy", "gatewayClassName: envyo", 0, `GatewayClass "envyo" does not exist`},
+		{"policy without its Secret", secret, secret + closingPolicy, 500, "Secret users does not exist"},
 		{"pod not ready", pod, pod + ", conditions: {ready: false}", 503, "NoEndpoints"},
 		{"no pods", "[{addresses: " + pod + "}]", "[]", 503, "NoEndpoints"},
 		{"pods of another Service", "service-name: web", "service-name: other", 503, "NoEndpoints"},
@@ -83,6 +94,45 @@ func ordinaryMistakes(ca *signer, secret string) []mistake {
 			"hostname: shop.example, allowedRoutes: {kinds: [{kind: GRPCRoute}]},", 404, "NotAllowedByListeners"},
 		{"namespace not admitted", "hostname: shop.example,", "hostname: shop.example, allowedRoutes: {namespaces: " +
 			"{from: Selector, selector: {matchLabels: {team: a}}}},", 404, "NotAllowedByListeners"},
+	}
+}
+
+// echoes lists for some mistakes what route list shows, and the commands that must repeat the console's first finding.
+var echoes = map[string]struct {
+	requests string
+	commands []string
+}{
+	"expired certificate": {"Failed:CertificateExpired", []string{"wait httproute/shop --timeout 0", "route show shop",
+		"gateway show gw", "explain https://shop.example:PORT", "translate -f DIR", "plan -f RENAMED"}},
+	"deleted Secret":            {"Failed:InvalidCertificateRef", []string{"wait httproute/shop --timeout 0"}},
+	"no pods":                   {"503:NoEndpoints", []string{"wait httproute/shop --timeout 0", "route show shop"}},
+	"misspelt Service":          {"500:BackendNotFound", []string{"wait httproute/shop --timeout 0", "route show shop"}},
+	"policy without its Secret": {"500:InvalidPolicy", nil},
+}
+
+// checkEchoes checks the echoes of a mistake, which manifests have. finding is the console's first, and port is that
+// of the HTTPS listener.
+func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
+	want, ok := echoes[m.name]
+	if !ok {
+		return
+	}
+	r.says(want.requests, "route", "list")
+	_, finding, _ = strings.Cut(finding, ": ") // without its reason
+	renamed := filepath.Join(r.t.TempDir(), "site.yaml") // a change of the listener, which keeps its certificate
+	if err := os.WriteFile(renamed, []byte(strings.ReplaceAll(manifests, ": https", ": web")), 0o600); err != nil {
+		r.t.Fatal(err)
+	}
+	for _, line := range want.commands {
+		args := strings.Fields(strings.NewReplacer("PORT", fmt.Sprint(port), "DIR", r.dir, "RENAMED", renamed).Replace(line))
+		if args[0] != "translate" {
+			r.says(finding, args...)
+			continue
+		}
+		program, _ := build() // the rig runs it
+		if out, _ := exec.Command(program, args...).CombinedOutput(); !strings.Contains(string(out), finding) {
+			r.t.Errorf("%s: translate does not say %q:\n%s", m.name, finding, out)
+		}
 	}
 }
 
@@ -115,7 +165,8 @@ func (r *rig) firstCauses() (status, console string, err error) {
 }
 
 // TestTheCauseComesFirst breaks an installation in one ordinary way after another. Once requests fail, the cause must
-// be the first finding of status and of the console. After the repair, neither may have any.
+// be the first finding of status and of the console, and other commands must use the same words. After the repair,
+// neither may have any.
 func TestTheCauseComesFirst(t *testing.T) {
 	long(t)
 	pod := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -142,7 +193,7 @@ func TestTheCauseComesFirst(t *testing.T) {
 	}
 	last := ""
 	defer func() { t.Log("last seen:", last) }()
-	apply := func(what, manifests string, want int, cause string) {
+	apply := func(what, manifests string, want int, cause string) (finding string) {
 		r.save("site.yaml", manifests)
 		r.until(what, soon, func() bool {
 			if got := answer(); got != want {
@@ -150,14 +201,16 @@ func TestTheCauseComesFirst(t *testing.T) {
 				return false
 			}
 			status, console, err := r.firstCauses()
-			last = fmt.Sprintf("%q, %q, %v", status, console, err)
+			finding, last = console, fmt.Sprintf("%q, %q, %v", status, console, err)
 			return err == nil && strings.Contains(status, cause) && strings.Contains(console, cause) &&
 				(cause != "" || status+console == "")
 		})
+		return finding
 	}
 	apply("all is well", healthy, http.StatusOK, "")
 	for _, m := range ordinaryMistakes(ca, secret) {
-		apply(m.name, strings.Replace(healthy, m.old, m.new, 1), m.answer, m.cause)
+		broken := strings.Replace(healthy, m.old, m.new, 1)
+		r.checkEchoes(m, broken, apply(m.name, broken, m.answer, m.cause), port)
 		apply("repaired: "+m.name, healthy, http.StatusOK, "")
 	}
 }

@@ -46,6 +46,21 @@ func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listen
 	return out
 }
 
+// OfCertificates returns the findings about the certificates of some Gateways and ListenerSets, each of them once.
+func OfCertificates(state *assemble.State, owners []record.Key, read Reader, now time.Time) (out []api.Finding) {
+	known := map[string]bool{}
+	for _, k := range owners {
+		for _, l := range ListenersOf(state, k, read) {
+			for _, f := range l.Findings(l.Hostname, now) {
+				if line := f.String(); !known[line] {
+					known[line], out = true, append(out, f)
+				}
+			}
+		}
+	}
+	return out
+}
+
 func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener, _ []gatewayv1.ListenerStatus) {
 	served, _ := state.InEffect("", k)
 	switch owner := served.Value.(type) {

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sync"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
@@ -26,6 +27,8 @@ type change struct {
 	places  map[event.Ref]string       // of the objects in the manifests
 	applied map[event.Ref]event.Object // the same objects
 	result  plan.Result
+	// certificates has the problems.Certificate of each Secret that was compiled, by translate.SecretContext.
+	certificates sync.Map
 }
 
 func newChange(live Live, p plan.Proposal) (*change, error) {

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/kinds"
@@ -32,7 +33,12 @@ func (c *change) compile(ctx context.Context) (map[record.Key]*record.Content, e
 	cfg.Owns = func(string) bool { return true }
 	cfg.MayGoOn = func() bool { runtime.Gosched(); return ctx.Err() == nil }
 	// No key or credential gets into a record of a plan.
-	cfg.Seal = func(_, _ []byte) ([]byte, error) { return []byte("planned"), nil }
+	cfg.Seal = func(plain, additional []byte) ([]byte, error) {
+		if certificate, ok := problems.Parse(plain); ok {
+			c.certificates.Store(string(additional), certificate)
+		}
+		return []byte("planned"), nil
+	}
 	cfg.Version = func([]byte) string { return "planned" }
 	compiler, visited := translate.New(cfg), map[record.Key]bool{}
 	namespaces, everywhere := c.reach()
@@ -101,7 +107,7 @@ func (c *change) readMissing(ctx context.Context, compiler *translate.Compiler, 
 		}
 		if total += len(needed); total > maxReads {
 			return Errorf(http.StatusUnprocessableEntity, "the change needs more than %d Secrets and ConfigMaps of "+
-				"the cluster: name a part of the manifests", maxReads)
+				"the cluster: pass fewer files with -f", maxReads)
 		}
 		events, err := c.read(ctx, needed)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/translate"
@@ -23,6 +24,8 @@ type Live struct {
 	Records  assemble.Records
 	// Read reads an object of a kind that is read by name, nil = Objects has all of them.
 	Read func(context.Context, event.Ref) (event.Object, error)
+	// Open decrypts a live Secret, of which a plan looks only at the certificate.
+	Open func(sealed, additional []byte) ([]byte, error)
 }
 
 // maxRecords limits the memory that a plan takes from the replica.
@@ -80,6 +83,7 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	}
 	c.rewritten = routesAmong(newer, live.Records)
 	c.findRefusals()
+	c.noteCertificates(newer, time.Now())
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {
 			return nil, fmt.Errorf("%s: %w", gateway, err)

@@ -73,6 +73,7 @@ func newSite(t testing.TB, clusters map[string]string) *site {
 
 func (s *site) live(cluster string) (Live, error) {
 	return Live{Objects: s.objects[cluster], Compiler: configOf(cluster), Records: s.state.Copy(cluster),
+		Open: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Read: func(_ context.Context, ref event.Ref) (event.Object, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()

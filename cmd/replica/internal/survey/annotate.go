@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -43,15 +44,37 @@ func (s *Survey) Annotate(v *api.View, q api.Query) {
 	}
 }
 
+// annotateGraph is Annotate for a graph.
+func (s *Survey) annotateGraph(g *api.Graph) {
+	s.examining.Lock()
+	defer s.examining.Unlock()
+	s.examine()
+	now := time.Now()
+	for i, gateway := range g.Gateways {
+		for j, l := range gateway.Listeners {
+			k := record.Key{Cluster: gateway.Cluster, Namespace: gateway.Namespace, Kind: record.KindGateway,
+				Name: gateway.Name}
+			if parts := strings.Split(l.Name, "/"); len(parts) == 3 {
+				k.Kind, k.Namespace, k.Name = record.KindListenerSet, parts[0], parts[1]
+			}
+			one := []api.Listener{{Name: shortName(l.Name)}}
+			g.Gateways[i].Failure = cmp.Or(g.Gateways[i].Failure, s.annotateListeners(k, one, now))
+			gateway.Listeners[j].Certificates = one[0].Certificates
+		}
+	}
+	for i := range g.Routes {
+		s.annotateRoute(&g.Routes[i].Route, now)
+	}
+}
+
 // annotateListeners adds their certificates to the listeners of a Gateway or a ListenerSet, and returns their first
 // failure. The caller holds s.examining.
 func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now time.Time) (failure *api.Finding) {
 	s.refresh(k)
 	for _, l := range s.listening[k].listeners {
 		if i := slices.IndexFunc(listeners, func(o api.Listener) bool { return o.Name == l.Name }); i >= 0 {
-			listeners[i].Certificates = l.Describe(now)
+			listeners[i].Certificates, failure = l.Describe(now), cmp.Or(failure, l.Failure(l.Hostname, now))
 		}
-		failure = cmp.Or(failure, l.Failure(l.Hostname, now))
 	}
 	return failure
 }

@@ -169,6 +169,24 @@ func TestRoutesSayWhatTheirRequestsGet(t *testing.T) {
 	}
 }
 
+func TestGraphOfAClosedRouteBlamesOnlyTheRule(t *testing.T) {
+	w := newWorld(t)
+	w.put("a", gateway("envoy", "a.example"), certificate(t, "a.example", -9, -1), web,
+		object(v1, "HTTPRoute", "shop", "parentRefs: [{name: secure}], rules: [{backendRefs: [{name: web, port: 80}]}]"),
+		object("fleetgate.io/v1alpha1", "AccessPolicy", "admin", "authentication: {basic: {secretRef: {name: users}}}, "+
+			"targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop}]"))
+	g, err := w.Graph(t.Context(), api.GraphQuery{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"})
+	if err != nil || len(g.Backends) != 1 {
+		t.Fatalf("%+v, %v", g, err)
+	}
+	if b, rule := g.Backends[0], g.Routes[0].Rules[0]; b.Problem != "" || !b.Unused || len(rule.Problems) != 1 {
+		t.Errorf("the backend is %#v, and the rule has the problems %q", b, rule.Problems)
+	}
+	if c := g.Gateways[0].Listeners[0].Certificates; len(c) != 1 || c[0].Problem != "CertificateExpired" {
+		t.Errorf("the listener has the certificates %+v", c)
+	}
+}
+
 // mailbox is a member cluster that collects events.
 type mailbox struct {
 	member.Source

@@ -55,11 +55,13 @@ func (s *Survey) Graph(ctx context.Context, q api.GraphQuery) (api.Graph, error)
 	if k.Kind == record.KindGateway {
 		troubles, _ := s.current()
 		d.drawGateway(k, troubles)
+		s.annotateGraph(&d.Graph)
 		return d.Graph, nil
 	}
 	routes, err := s.View(ctx, api.Query{Only: api.Routes, Cluster: q.Cluster, Namespace: q.Namespace, Name: q.Name})
 	if i := slices.IndexFunc(routes.Routes, func(r api.Route) bool { return r.Kind == q.Kind }); i >= 0 {
 		d.drawRoute(k, routes.Routes[i])
+		s.annotateGraph(&d.Graph)
 	}
 	return d.Graph, err
 }

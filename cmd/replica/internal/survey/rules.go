@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -65,12 +66,14 @@ func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bi
 			written = spec.Rules[i]
 		}
 		rule := api.GraphRule{Name: compiled.Name, Matches: written.matches(), Filters: written.filters()}
+		closed := false
 		for _, p := range record.WithoutNotices(served.Problems) {
-			if p.Rule == i {
+			closes := problems.IsClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
+			if closed = closed || closes; closes || p.Rule == i {
 				rule.Problems = append(rule.Problems, clip(p.Message))
 			}
 		}
-		rule.Backends = d.shares(k, gateway, written.BackendRefs, backendsOf(compiled))
+		rule.Backends = d.shares(k, gateway, written.BackendRefs, backendsOf(compiled), closed)
 		if refOf(k) == d.Subject {
 			rule.Effective = d.effective(k, i, bindings, backendsOf(compiled))
 		}
@@ -83,8 +86,10 @@ func listenerOf(b assemble.Binding) api.ListenerRef {
 	return api.ListenerRef{Gateway: nameOf(b.Gateway), Listener: b.Listener}
 }
 
-// shares returns the shares of a rule's backendRefs, and adds their backends. resolved are the records of the rule.
-func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved []record.Key) (out []api.GraphShare) {
+// shares returns the shares of a rule's backendRefs, and adds their backends. resolved are the records of the rule,
+// which has none if a policy has closed it.
+func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved []record.Key,
+	closed bool) (out []api.GraphShare) {
 	total := 0.0
 	for _, ref := range refs {
 		total += ref.weight()
@@ -98,7 +103,9 @@ func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved 
 			return o.Kind == b.Kind && o.Namespace == b.Namespace && o.Name == b.Name &&
 				cmp.Or(o.Port, b.Port) == b.Port
 		})
-		if i < 0 { // another route may resolve the same reference
+		if node.Unused = closed; closed {
+			node.ID += " (closed)"
+		} else if i < 0 { // another route may resolve the same reference
 			node.ID += " (not used)"
 		}
 		out = append(out, api.GraphShare{Backend: node.ID, Percent: 100 * ref.weight() / max(total, 1)})
@@ -107,7 +114,7 @@ func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved 
 			continue
 		case i >= 0:
 			d.describeBackend(&node, gateway, resolved[i])
-		case ref.weight() > 0:
+		case ref.weight() > 0 && !closed:
 			node.Problem = "it cannot be used by this route"
 		}
 		d.Backends = append(d.Backends, node)

@@ -109,10 +109,11 @@ func troubleOf(state *assemble.State, k record.Key) *trouble {
 
 // worst returns the trouble that the worst of an object's conditions shows, nil = none.
 func worst(k record.Key, conditions []api.Condition) (t *trouble) {
-	for _, c := range conditions {
+	for i, c := range conditions {
 		if !c.Bad() {
 			continue
 		}
+		c = *api.Cause(conditions[i:])
 		f := api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason, Message: clip(c.Message)}
 		if f.Severity == api.SeverityError {
 			return &trouble{Finding: f, key: k}
