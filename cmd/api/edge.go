@@ -37,6 +37,9 @@ func summarizeEdge(v View) Status {
 		}
 	}
 	s.crashes(v)
+	for _, f := range v.Failures { // they are no faults of this replica
+		s.Notices = append(s.Notices, f.String())
+	}
 	s.Healthy = len(s.Findings) == 0
 	return s.Status
 }

@@ -225,8 +225,7 @@ func (v View) clusterFindings(c MemberCluster) (out []Finding) {
 func (g Gateway) findings() (out []Finding) {
 	ref := Ref{Cluster: g.Cluster, Kind: "Gateway", Namespace: g.Namespace, Name: g.Name}
 	add := func(c Condition, prefix string) {
-		lags := c.Reason == "Pending" && g.Acked > 0
-		out = append(out, Finding{Severity: errorIf(!lags), Subject: ref, Graph: &ref,
+		out = append(out, Finding{Severity: g.severity(c), Subject: ref, Graph: &ref,
 			Reason: cmp.Or(c.Reason, "Unknown"), Message: prefix + cmp.Or(c.Message, "it has no status yet")})
 	}
 	for _, c := range g.problems() {

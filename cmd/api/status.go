@@ -44,8 +44,12 @@ type summary struct {
 
 // condition adds the finding that a condition of an object shows.
 func (s *summary) condition(cluster, what string, c Condition) {
+	s.withSeverity(cluster, what, c, c.Severity())
+}
+
+func (s *summary) withSeverity(cluster, what string, c Condition, severity string) {
 	line := s.line(cluster, "%s: %s: %s", what, cmp.Or(c.Reason, "<none>"), c.Message)
-	if c.Severity() == SeverityError {
+	if severity == SeverityError {
 		s.Findings = append(s.Findings, line)
 	} else {
 		s.later = append(s.later, line)
@@ -163,7 +167,7 @@ func (s *summary) gateways(v View) {
 		s.Gateways.add(g.Programmed == "True")
 		if v.IsConfigured(g.Cluster) {
 			for _, c := range g.problems() {
-				s.condition(g.Cluster, what, c)
+				s.withSeverity(g.Cluster, what, c, g.severity(c))
 			}
 		}
 		s.notice(g.Cluster, what, g.Conditions)
@@ -177,6 +181,9 @@ func (s *summary) gateways(v View) {
 		s.listeners(l.Cluster, what, l.Listeners)
 	}
 }
+
+// severity returns the severity of a problem of a Gateway. Proxies that lag are harmless only if some are current.
+func (g Gateway) severity(c Condition) string { return errorIf(c.Reason != "Pending" || g.Acked == 0) }
 
 // anyFails reports whether a condition of a listener says why it is not served.
 func anyFails(listeners []Listener) bool {

@@ -28,5 +28,8 @@ func printEdgeStatus(w io.Writer, r api.Status) error {
 	for _, f := range r.Findings {
 		_, _ = fmt.Fprintln(w, "- "+f)
 	}
+	for _, n := range r.Notices {
+		_, _ = fmt.Fprintln(w, "notice: "+n)
+	}
 	return nil
 }

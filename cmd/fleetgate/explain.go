@@ -137,6 +137,9 @@ func (a *replicaClient) qualify(e *api.Explanation, v api.View) {
 func explanationTable(items []api.Explanation, s scope) *table.Table {
 	t := &table.Table{Head: s.head("GATEWAY", "HOSTNAME", "ROUTE", "ANSWER"), WideHead: []string{"ALSO MATCHES"}}
 	for _, e := range items {
+		if e.Failure != nil {
+			e.Answer += "; but " + e.Failure.String()
+		}
 		t.Add(s.row(e.Cluster, "", e.Namespace+"/"+e.Gateway, orNone(e.Hostname), orNone(e.Route), e.Answer),
 			orNone(strings.Join(e.Others, "; ")))
 	}

@@ -104,7 +104,13 @@ func describeRoute(a *replicaClient, g api.Graph) {
 	a.line(0, "%s %s/%s in cluster %s, generation %d", r.Kind, r.Namespace, r.Name, r.Cluster, r.Generation)
 	hostnames := slices.Clone(r.Hostnames)
 	for _, p := range r.Parents {
+		if len(r.Hostnames)+len(p.Hostnames) == 0 && api.FindCondition(p.Conditions, "Accepted").Status == "True" {
+			hostnames = append(hostnames, "*")
+		}
 		hostnames = append(hostnames, p.Hostnames...)
+	}
+	if len(r.Hostnames) == 0 {
+		slices.Sort(hostnames)
 	}
 	a.line(1, "hostnames %s", orAny(strings.Join(slices.Compact(hostnames), ", ")))
 	if r.Failure != nil {

@@ -139,6 +139,14 @@ func (s *State) RoutesTo(backend record.Key) (first record.Key, n int) {
 	return first, n
 }
 
+// AllRoutesTo returns the routes that refer to a backend, sorted.
+func (s *State) AllRoutesTo(backend record.Key) []record.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return filter(slices.SortedFunc(s.referrers[backend].All(), record.Key.Compare),
+		func(k record.Key) bool { return k.Kind == record.KindRoute })
+}
+
 // BackendsOf returns the records of the backends that the served content of a route refers to.
 func (s *State) BackendsOf(route record.Key) []record.Key {
 	s.mu.RLock()

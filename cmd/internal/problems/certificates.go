@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
+	"slices"
+	"strings"
 	"time"
 
 	tlsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/transport_sockets/tls/v3"
@@ -79,8 +81,11 @@ func Parse(plain []byte) (Certificate, bool) {
 	chain := secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()
 	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
 		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
-			return Certificate{Names: leaf.DNSNames, Issuer: cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String()),
-				From: leaf.NotBefore, Until: leaf.NotAfter}, true
+			const longest = 253 // of a DNS name
+			issuer := cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String())
+			return Certificate{Names: slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > longest }),
+				Issuer: strings.ToValidUTF8(issuer[:min(len(issuer), longest)], ""), From: leaf.NotBefore,
+				Until: leaf.NotAfter}, true
 		}
 	}
 	return Certificate{}, false

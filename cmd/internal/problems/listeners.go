@@ -13,6 +13,9 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
+// maxNames bounds the names of a certificate that are shown.
+const maxNames = 100
+
 // Listener is a listener that has certificates, or that does not forward requests.
 type Listener struct {
 	Owner          api.Ref // a Gateway or a ListenerSet
@@ -88,15 +91,21 @@ func readAll(secrets []record.Key, read Reader) (out []Certificate) {
 // Findings returns what is wrong with the certificates of a listener at a time, for the clients of a host. The host may
 // be a wildcard, or "" for any.
 func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
+	offered := slices.DeleteFunc(slices.Clone(l.Certificates), func(c Certificate) bool { // Envoy chooses by the host
+		return host != "" && !slices.ContainsFunc(c.Names, func(name string) bool { return covers(name, host) })
+	})
+	covered := len(offered) > 0
+	if !covered {
+		offered = l.Certificates
+	}
 	var names []string
-	for _, c := range l.Certificates {
+	for _, c := range offered {
 		if f := c.At(now); f != nil {
 			out = append(out, *f)
 		}
-		names = append(names, c.Names...)
+		names = append(names, c.Names[:min(len(c.Names), maxNames)]...)
 	}
-	if host == "" || len(l.Certificates) == 0 ||
-		slices.ContainsFunc(names, func(name string) bool { return covers(name, host) }) {
+	if covered || len(offered) == 0 {
 		return out
 	}
 	return append(out, *failure(l.Owner, "HostnameNotCovered", fmt.Sprintf(
@@ -119,7 +128,7 @@ func (l Listener) Describe(now time.Time) (out []api.Certificate) {
 	failure := l.Failure(l.Hostname, now)
 	for _, c := range l.Certificates {
 		next := api.Certificate{Secret: c.Secret.Namespace + "/" + c.Secret.Name, Issuer: c.Issuer,
-			Names: append([]string{}, c.Names...), NotAfter: c.Until.UTC()}
+			Names: append([]string{}, c.Names[:min(len(c.Names), maxNames)]...), NotAfter: c.Until.UTC()}
 		if failure != nil && failure.Subject == l.Owner {
 			next.Problem = failure.Reason
 		} else if f := c.At(now); f != nil {

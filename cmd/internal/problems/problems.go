@@ -46,7 +46,7 @@ func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
 // ForRollout returns a view in which all failures are warnings. Those who wait for an installation or a rollout must
 // not wait for a backend that its tenant has scaled to zero.
 func ForRollout(v api.View) api.View {
-	v.Failures = slices.Clone(v.Failures)
+	v.Failures, v.Unexamined = slices.Clone(v.Failures), 0
 	for i := range v.Failures {
 		v.Failures[i].Severity = api.SeverityWarning
 	}

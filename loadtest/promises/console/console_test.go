@@ -112,8 +112,9 @@ func (in installation) browseLists(t *testing.T) {
 	p.See("h1", "AccessPolicy shop/limits")
 	p.See("td", "Accepted: True")
 
-	save(t, in.east, "tenant.yaml", "{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, metadata: {name: acme, "+
-		"namespace: shop}, spec: {parentRef: {name: edge}, listeners: [{name: web, protocol: HTTP, port: 80}]}}")
+	save(t, in.east, "tenant.yaml", "{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, "+
+		"metadata: {name: acme, namespace: shop}, spec: {parentRef: {name: edge}, "+
+		"listeners: [{name: web, protocol: HTTP, port: 80}]}}")
 	p.Go(in.direct + "#/objects?list=tenants")
 	p.See(".badge.bad", "NotAllowed") // the Gateway admits no ListenerSets
 	p.Click("td a", "shop/acme")

@@ -118,17 +118,18 @@ func (s *Survey) entrance(route record.Key, p assemble.ParentStatus, bindings []
 		return (p.Ref.SectionName == nil || string(*p.Ref.SectionName) == name) &&
 			(p.Ref.Port == nil || *p.Ref.Port == port)
 	}
-	var bound []string
+	bound := map[string][]string{} // the hostnames of the route, by listener
 	for _, b := range bindings {
 		if name := shortName(b.Listener); *cmp.Or(b.Set, &b.Gateway) == owner && named(name, b.Port) {
-			bound, hostnames = append(bound, name), append(hostnames, b.Hostname)
+			bound[name], hostnames = append(bound[name], b.Hostname), append(hostnames, b.Hostname)
 		}
 	}
 	s.refresh(owner)
 	for _, l := range s.listening[owner].listeners {
-		if slices.Contains(bound, l.Name) {
-			failure = cmp.Or(failure, l.Invalid, l.Failure(l.Hostname, now))
-		} else if len(bound) == 0 && l.Invalid != nil && named(l.Name, l.Port) { // it is not served, so nothing is bound
+		for _, host := range bound[l.Name] {
+			failure = cmp.Or(failure, l.Invalid, l.Failure(host, now))
+		}
+		if len(bound) == 0 && l.Invalid != nil && named(l.Name, l.Port) { // it is not served, so nothing is bound
 			failure, hostnames = cmp.Or(failure, l.Invalid), append(hostnames, l.Hostname)
 		}
 	}
@@ -142,7 +143,7 @@ func (s *Survey) entrance(route record.Key, p assemble.ParentStatus, bindings []
 func (s *Survey) backendFailure(route record.Key) *api.Finding {
 	for _, k := range s.state.BackendsOf(route) {
 		s.refresh(k)
-		if _, empty := s.empty[k]; empty {
+		if _, empty := s.empty[k]; empty && s.needs(route, k) {
 			return problems.OfEmptyBackend(k, refOf(route), 1)
 		}
 	}

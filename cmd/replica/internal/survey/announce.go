@@ -52,11 +52,15 @@ func (s *Survey) announce(a *announcer, now time.Time) {
 			a.sent[id] = n
 		}
 	}
+	failing := map[api.Ref]bool{} // with another reason or on another object, a failure is not resolved
+	for id := range current {
+		failing[id.subject] = true
+	}
 	maps.DeleteFunc(a.sent, func(id news, n member.Notice) bool {
 		if _, lasts := current[id]; lasts {
 			return false
 		}
-		if _, exists := s.State().InEffect("", id.to); !exists {
+		if _, exists := s.State().InEffect("", id.to); !exists || failing[id.subject] {
 			return true
 		}
 		n.Warning, n.Reason, n.Text = false, "Resolved", id.reason+" no longer applies"
@@ -93,7 +97,7 @@ func (s *Survey) notices(now time.Time) map[news]member.Notice {
 		}
 	}
 	for k := range s.empty {
-		if t := emptyBackend(s.state, k); t != nil {
+		if t := s.emptyBackend(k); t != nil {
 			add(keyOf(*t.Graph), t.Finding)
 		}
 	}

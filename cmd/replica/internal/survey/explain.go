@@ -34,9 +34,7 @@ func (s *Survey) Explaining(next Explainer) Explainer {
 		defer s.examining.Unlock()
 		s.examine()
 		for i, e := range all {
-			if f := s.listenerFor(e, port, host).Failure(host, time.Now()); f != nil {
-				all[i].Failure, all[i].Answer = f, e.Answer+"; but "+f.String()
-			}
+			all[i].Failure = s.listenerFor(e, port, host).Failure(host, time.Now())
 		}
 		return all, nil
 	}

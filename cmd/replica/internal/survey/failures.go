@@ -108,7 +108,7 @@ func (s *Survey) failures(now time.Time) (all []*trouble) {
 		}
 	}
 	for k := range s.empty {
-		if t := s.guarded(k, func() *trouble { return emptyBackend(s.state, k) }); t != nil {
+		if t := s.guarded(k, func() *trouble { return s.emptyBackend(k) }); t != nil {
 			all = append(all, t)
 		}
 	}
@@ -135,8 +135,11 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	for n := 1; n < batchesPerView && left > 0; n++ {
 		left = s.examine()
 	}
+	if s.complete = s.complete || left == 0 && s.Leads(); !s.complete { // a later backlog is only a short delay
+		v.Unexamined = left
+	}
 	all := s.failures(now)
-	v.Failures, v.Unexamined = mostUrgent(all), left
+	v.Failures = mostUrgent(all)
 	for _, t := range all {
 		if t.Severity == api.SeverityError {
 			v.MoreFailures++

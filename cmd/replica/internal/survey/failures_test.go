@@ -142,6 +142,11 @@ func TestRoutesSayWhatTheirRequestsGet(t *testing.T) {
 		{tenant + valid + to(ofSet, "web") + web, "Served [b.shop.example]", ""},
 		{tenant + valid + to(ofSet, "wbe"), "500:BackendNotFound [b.shop.example]", ""},
 		{tenant + valid + to(ofSet, "web") + unready, "503:NoEndpoints [b.shop.example]", "Service default/web"},
+		{tenant + valid + to(ofSet, "web, port: 80, weight: 0}, {name: green") + unready +
+			strings.ReplaceAll(web, "web", "green"), "Served [b.shop.example]", ""},
+		{gateway("envoy", "*.shop.example") + certificate(t, "a.shop.example", -1, 9) + web + strings.Replace(
+			to("name: secure", "web"), "rules:", "hostnames: [b.shop.example], rules:", 1),
+			"Failed:HostnameNotCovered [b.shop.example]", "clients of b.shop.example"},
 		{tenant + to(ofSet, "web") + web, "Failed:InvalidCertificateRef [b.shop.example]", "Secret default/tls"},
 		{tenant + certificate(t, "*.shop.example", -9, -1) + to("name: secure, port: 443", "web") + unready,
 			"Failed:CertificateExpired [a.shop.example]", "Secret default/tls"},
@@ -187,6 +192,17 @@ func TestGraphOfAClosedRouteBlamesOnlyTheRule(t *testing.T) {
 	}
 }
 
+func TestAnEmptyMirrorIsNoFailure(t *testing.T) {
+	unready := object("v1", "Service", "copy", "ports: [{port: 80}]")
+	mirroring := route("a", "a.example", toWeb+", "+
+		"filters: [{type: RequestMirror, requestMirror: {backendRef: {name: copy, port: 80}}}]")
+	w := newWorld(t)
+	w.put("a", web, unready, mirroring)
+	w.expect("while it is only a mirror")
+	w.put("a", web, unready, mirroring, route("b", "b.example", "backendRefs: [{name: copy, port: 80}]"))
+	w.expect("once a later route forwards to it", "Error Service copy NoEndpoints")
+}
+
 // mailbox is a member cluster that collects events.
 type mailbox struct {
 	member.Source
@@ -219,6 +235,8 @@ func TestALastingFailureGetsOneEvent(t *testing.T) {
 	if !slices.Equal(counted, []string{"a", "Error", "CertificateExpired"}) {
 		t.Errorf("the metric has %q", counted)
 	}
+	w.put("a", secure, certificate(t, "a.example", 1, 9))
+	rounds("for another reason", 3, "Gateway secure CertificateNotYetValid")
 	w.put("a", secure, certificate(t, "a.example", -1, 9))
 	rounds("after the renewal", 3, "Gateway secure Resolved")
 	w.put("a", secure, certificate(t, "a.example", -9, -1))
@@ -229,7 +247,7 @@ func TestALastingFailureGetsOneEvent(t *testing.T) {
 // BenchmarkFailures measures what each call of status adds with 10,000 tenants, whose certificates have been examined.
 func BenchmarkFailures(b *testing.B) {
 	state := assemble.New(assemble.Config{})
-	s := &Survey{Source: Source{State: func() *assemble.State { return state }}}
+	s := &Survey{Source: Source{State: func() *assemble.State { return state }, Leads: func() bool { return true }}}
 	s.examineBatch()
 	for i := range 10000 {
 		k := record.Key{Namespace: fmt.Sprint("tenant-", i), Kind: record.KindListenerSet}

@@ -106,7 +106,7 @@ func (s *Survey) Search(ctx context.Context, q api.SearchQuery) (api.SearchResul
 			for _, g := range gatewaysOf(h.key, route) {
 				next.Gateways = append(next.Gateways, nameOf(g))
 			}
-			next.Finding = routeFinding(state, h.key)
+			next.Finding = s.routeFinding(h.key)
 		}
 		out.Hits = append(out.Hits, next)
 	}

@@ -51,11 +51,13 @@ type Survey struct {
 	state     *assemble.State
 	troubles  map[record.Key]*trouble
 	empty     map[record.Key]struct{} // backends without a ready endpoint
+	idle      map[record.Key]idleOf   // by route; only for those with a backend in empty
 	listening map[record.Key]listening
 	suspect   map[record.Key]struct{} // the entries of listening that have a finding which no condition shows
 	invalid   map[record.Key]struct{} // the Gateways in listening that have an invalid listener
 	due       time.Time               // when the finding about a certificate changes next, zero = never
 	revision  uint64                  // counts the changes of empty and listening, and those that come with time
+	complete  bool                    // a view of this replica as the leader has had no record left to examine
 }
 
 // Observe notes what a change of the state may have affected.

@@ -33,6 +33,7 @@ func (s *Survey) examine() (left int) {
 	state := s.State() // after take: the state has all changes that marked these records
 	if s.state == nil {
 		s.troubles, s.empty = map[record.Key]*trouble{}, map[record.Key]struct{}{}
+		s.idle = map[record.Key]idleOf{}
 		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key]struct{}{},
 			map[record.Key]struct{}{}
 	}
@@ -52,6 +53,7 @@ func (s *Survey) examineOne(k record.Key) {
 	_, wasEmpty := s.empty[k]
 	delete(s.troubles, k)
 	delete(s.empty, k)
+	delete(s.idle, k)
 	t := s.guarded(k, func() *trouble {
 		if k.Kind == record.KindBackend && explain.LacksEndpoints(s.state, k) {
 			s.empty[k] = struct{}{}
@@ -215,28 +217,29 @@ func policyTrouble(state *assemble.State, k record.Key) *trouble {
 	return t
 }
 
-// emptyBackend returns the trouble of a backend without a ready endpoint, nil = no route leads to it.
-func emptyBackend(state *assemble.State, k record.Key) *trouble {
-	route, n := state.RoutesTo(k)
+// emptyBackend returns the trouble of a backend without a ready endpoint, nil = no route needs it. The caller
+// holds s.examining.
+func (s *Survey) emptyBackend(k record.Key) *trouble {
+	route, n := s.firstInNeed(k)
 	if n == 0 {
 		return nil
 	}
-	s, _ := state.RouteStatus(route)
-	t := &trouble{key: k, gateways: gatewaysOf(route, s), Finding: *problems.OfEmptyBackend(k, refOf(route), n)}
-	t.Hostnames, _ = head(s.Hostnames, 3)
+	st, _ := s.state.RouteStatus(route)
+	t := &trouble{key: k, gateways: gatewaysOf(route, st), Finding: *problems.OfEmptyBackend(k, refOf(route), n)}
+	t.Hostnames, _ = head(st.Hostnames, 3)
 	return t
 }
 
 // routeFinding returns what is wrong with a route or with one of its backends, nil = nothing.
-func routeFinding(state *assemble.State, k record.Key) *api.Finding {
-	t := routeTrouble(state, k)
+func (s *Survey) routeFinding(k record.Key) *api.Finding {
+	s.examining.Lock()
+	defer s.examining.Unlock()
+	t := routeTrouble(s.state, k)
 	if t != nil && t.Severity == api.SeverityError {
 		return &t.Finding
 	}
-	for _, b := range state.BackendsOf(k) {
-		if explain.LacksEndpoints(state, b) {
-			t = cmp.Or(emptyBackend(state, b), t)
-		}
+	if f := s.backendFailure(k); f != nil {
+		return f
 	}
 	if t == nil {
 		return nil
