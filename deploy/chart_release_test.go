@@ -4,6 +4,7 @@ package deploy_test
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,6 +44,7 @@ func TestReleases(t *testing.T) {
 		{"an uninstall keeps EnvoyFleets", operator.keepsEnvoyFleets},
 		{"a release of the earlier chart stays where it is", operator.upgradesEarlierChart},
 		{"a namespace that exists is used and left alone", operator.usesExistingNamespace},
+		{"an account that is being deleted stops an install", operator.refusesDeletedAccount},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.do(operator{t, kubeconfig}) }) {
 			return
@@ -91,6 +93,9 @@ func (o operator) keeps(objects string) {
 
 const crd = "crd/envoyfleets.fleetgate.io crd/accesspolicies.fleetgate.io crd/trafficpolicies.fleetgate.io " +
 	"crd/routefilters.fleetgate.io"
+
+// binding is deleted by the replicas as they stop, and none runs here.
+const binding = "clusterrolebinding/fleetgate-release"
 
 func (o operator) installsInOwnNamespace() {
 	o.run("helm install fleetgate chart -n gateways --create-namespace --set xdsService.enabled=true")
@@ -145,8 +150,9 @@ func (o operator) keepsEnvoyFleets() {
 	output(o.T, create)
 	o.run("helm uninstall fleetgate -n gateways")
 	o.isIn("")
-	o.keeps(crd + " envoyfleet/a namespace/gateways")
-	o.run("kubectl delete " + crd)
+	o.keeps(crd + " envoyfleet/a namespace/gateways " + binding)
+	o.keeps("serviceaccount/fleetgate -n gateways")
+	o.run("kubectl delete " + crd + " " + binding)
 }
 
 func (o operator) upgradesEarlierChart() {
@@ -165,7 +171,7 @@ func (o operator) upgradesEarlierChart() {
 	o.run("helm install fleetgate chart -n other")
 	o.isIn("fleetgate-system")
 	o.run("helm uninstall fleetgate -n other")
-	o.run("kubectl delete " + crd)
+	o.run("kubectl delete -n fleetgate-system serviceaccount/fleetgate " + crd + " " + binding)
 }
 
 func (o operator) usesExistingNamespace() {
@@ -174,4 +180,11 @@ func (o operator) usesExistingNamespace() {
 	o.isIn("fleetgate-system")
 	o.run("helm uninstall fleetgate")
 	o.keeps("namespace/fleetgate-system")
+}
+
+func (o operator) refusesDeletedAccount() {
+	const account = "kubectl -n fleetgate-system %s serviceaccount fleetgate"
+	o.run(fmt.Sprintf(account, "patch") + ` -p {"metadata":{"finalizers":["fleetgate.io/holds-gatewayclasses"]}}`)
+	o.run(fmt.Sprintf(account, "delete --wait=false"))
+	o.fails("helm install fleetgate chart --take-ownership", "fleetgate check prints")
 }

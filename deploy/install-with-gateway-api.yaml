@@ -486,6 +486,15 @@ rules:
   resources: [statefulsets]
   resourceNames: [fleetgate]
   verbs: [get]
+# Helm keeps the binding fleetgate-release in an uninstall, and the last replica deletes it.
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [fleetgate-hold]
+  verbs: [get]
+- apiGroups: [rbac.authorization.k8s.io]
+  resources: [clusterrolebindings]
+  resourceNames: [fleetgate-release]
+  verbs: [delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

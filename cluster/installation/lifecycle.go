@@ -3,6 +3,7 @@ package installation
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -33,6 +34,9 @@ import (
 // creates it with the binding as its owner, so that the garbage collector removes it after the binding. A replica that
 // notices that the install is being deleted (Stays), at the latest when it is stopped, releases first the classes and
 // then these two objects (Release). If no class is held, these objects have no finalizers either.
+//
+// Those finalizers make the deletion wait for a replica, even if none runs. The chart avoids that: it tells Helm to
+// keep the two objects, so they need no finalizers, and Release deletes the binding.
 type Lifecycle struct {
 	client    dynamic.Interface
 	namespace string
@@ -41,13 +45,20 @@ type Lifecycle struct {
 	replicas atomic.Int64 // desired by our StatefulSet when last read, 0 = not read yet
 
 	mu      sync.Mutex
-	granted types.UID // of the binding whose role was created
+	granted grantedRole // the last one that was created
+}
+
+// grantedRole is what the role of the binding depends on.
+type grantedRole struct {
+	owner types.UID // of the binding
+	kept  bool      // see keptByHelm
 }
 
 // Names in deploy/release-rbac.yaml and deploy/namespace.yaml.
 const (
 	accountName      = "fleetgate"
 	releaseName      = "fleetgate-release"
+	holdName         = "fleetgate-hold"
 	releaseFinalizer = "fleetgate.io/holds-gatewayclasses"
 )
 
@@ -143,10 +154,14 @@ func (l *Lifecycle) Keep(ctx context.Context, holding bool) (stays bool, err err
 	if err != nil || !stays {
 		return false, err
 	}
+	role := grantedRole{binding.GetUID(), keptByHelm(binding)}
+	if role.kept { // An earlier release may have added finalizers.
+		return true, errors.Join(l.release(ctx, account, binding), l.grantOnce(ctx, role))
+	}
 	if !holding {
 		return true, l.release(ctx, account, binding)
 	}
-	if err := l.grantOnce(ctx, binding.GetUID()); err != nil {
+	if err := l.grantOnce(ctx, role); err != nil {
 		return false, err
 	}
 	for _, o := range []struct {
@@ -160,26 +175,26 @@ func (l *Lifecycle) Keep(ctx context.Context, holding bool) (stays bool, err err
 	return true, nil
 }
 
-func (l *Lifecycle) grantOnce(ctx context.Context, owner types.UID) error {
+func (l *Lifecycle) grantOnce(ctx context.Context, role grantedRole) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.granted == owner {
+	if l.granted == role {
 		return nil
 	}
-	err := l.grant(ctx, owner)
+	err := l.grant(ctx, role)
 	if err == nil {
-		l.granted = owner
+		l.granted = role
 	}
 	return err
 }
 
 // grant creates the role that the binding refers to, with the binding as its owner.
-func (l *Lifecycle) grant(ctx context.Context, owner types.UID) error {
+func (l *Lifecycle) grant(ctx context.Context, role grantedRole) error {
 	raw, err := json.Marshal(map[string]any{
-		"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "rules": l.releaseRules(),
+		"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "rules": l.releaseRules(role.kept),
 		"metadata": map[string]any{"name": releaseName, "ownerReferences": []any{map[string]any{
 			"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRoleBinding", "name": releaseName,
-			"uid": owner}}},
+			"uid": role.owner}}},
 	})
 	if err != nil {
 		return fmt.Errorf("ClusterRole %s: %w", releaseName, err)
@@ -204,9 +219,9 @@ type rule struct {
 }
 
 // releaseRules returns the rights that a release needs: to see that the install is being deleted, and to remove our
-// finalizers.
-func (l *Lifecycle) releaseRules() []rule {
-	return []rule{
+// finalizers. If Helm keeps the binding, they include the rights to delete it.
+func (l *Lifecycle) releaseRules(kept bool) []rule {
+	rules := []rule{
 		{[]string{gatewayv1.GroupName}, []string{"gatewayclasses"}, nil, []string{"list", "patch"}},
 		{[]string{releaseBindings.Group}, []string{releaseBindings.Resource}, []string{releaseName},
 			[]string{"get", "patch"}},
@@ -214,16 +229,25 @@ func (l *Lifecycle) releaseRules() []rule {
 		{[]string{""}, []string{namespaces.Resource}, []string{l.namespace}, []string{"get"}},
 		{[]string{statefulSets.Group}, []string{statefulSets.Resource}, []string{l.workload}, []string{"get"}},
 	}
+	if kept {
+		group, bindings := []string{releaseBindings.Group}, []string{releaseBindings.Resource}
+		rules = append(rules, rule{group, bindings, []string{holdName}, []string{"get"}},
+			rule{group, bindings, []string{releaseName}, []string{"delete"}})
+	}
+	return rules
 }
 
-// Release removes the finalizers that Hold added. Call it only when no class is held any more, because our rights may
-// end with it.
+// Release removes the finalizers that Hold added, and deletes the binding if an uninstall has left it behind. Call it
+// only when no class is held any more, because our rights may end with it.
 func (l *Lifecycle) Release(ctx context.Context) error {
 	account, binding, _, err := l.inspect(ctx)
 	if err != nil {
 		return err
 	}
-	return l.release(ctx, account, binding)
+	if err := l.release(ctx, account, binding); err != nil || !keptByHelm(binding) {
+		return err
+	}
+	return l.revokeIfUninstalled(ctx, binding)
 }
 
 func (l *Lifecycle) release(ctx context.Context, account, binding *unstructured.Unstructured) error {

@@ -1,10 +1,12 @@
 package installation
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -64,6 +66,35 @@ func installIsHeldNoLongerThanItsClasses(t *testing.T, s *apiserver.Server) {
 	}
 	t.Run("what stays", func(t *testing.T) { stays(t, s, install) })
 	t.Run("rights outlive the order to delete them", func(t *testing.T) { outlive(t, s, src, install) })
+	t.Run("what Helm keeps has no finalizers", func(t *testing.T) { keptWithoutFinalizers(t, s, install) })
+}
+
+func keptWithoutFinalizers(t *testing.T, s *apiserver.Server, install *Lifecycle) {
+	installed(t, s)
+	holds := func() bool { may, _ := install.Hold(t.Context()); return may }
+	s.WaitFor("finalizers, as an earlier chart has them", holds)
+	if err := s.Do("PATCH", bindingPath, "application/merge-patch+json",
+		`{"metadata":{"annotations":{"helm.sh/resource-policy":"keep"}}}`, nil); err != nil {
+		t.Fatal(err)
+	}
+	if !holds() || strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) {
+		t.Fatalf("the finalizers remain:\n%s\n%s", s.Read(accountPath), s.Read(bindingPath))
+	}
+	scale(s, 0)
+	if err := install.Release(t.Context()); err != nil || s.Do("GET", bindingPath, "", "", nil) != nil {
+		t.Fatalf("scaling to zero has deleted the binding, or failed: %v", err)
+	}
+	s.Remove(replicasAt)
+	soon, cancel := context.WithTimeout(t.Context(), time.Second/2)
+	defer cancel()
+	if _ = install.Release(soon); s.Do("GET", bindingPath, "", "", nil) != nil {
+		t.Fatal("replacing the StatefulSet has deleted the binding")
+	}
+	s.Remove("/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/" + holdName)
+	s.WaitFor("the uninstall to delete the binding", func() bool {
+		_ = install.Release(t.Context())
+		return s.Do("GET", bindingPath, "", "", nil) != nil
+	})
 }
 
 func stays(t *testing.T, s *apiserver.Server, install *Lifecycle) {
@@ -112,7 +143,7 @@ func outlive(t *testing.T, s *apiserver.Server, src *kube.Source, install *Lifec
 		}
 	}
 	s.Remove(accountPath)
-	s.WaitFor("the other rights to be gone", func() bool { return install.grant(t.Context(), "u") != nil })
+	s.WaitFor("the other rights to be gone", func() bool { return install.grant(t.Context(), grantedRole{owner: "u"}) != nil })
 	if stays, err := install.Stays(t.Context()); stays || err != nil {
 		t.Errorf("stays is %t (%v) although it is being deleted", stays, err)
 	}
@@ -142,7 +173,7 @@ func outlive(t *testing.T, s *apiserver.Server, src *kube.Source, install *Lifec
 func TestRightsOfLettingGo(t *testing.T) {
 	want := append([]rule{{[]string{releaseRoles.Group}, []string{releaseRoles.Resource}, []string{releaseName},
 		[]string{"create", "patch"}}},
-		(&Lifecycle{namespace: "fleetgate-system", workload: "fleetgate"}).releaseRules()...)
+		(&Lifecycle{namespace: "fleetgate-system", workload: "fleetgate"}).releaseRules(true)...)
 	for _, m := range apiserver.Manifests(t, "release-rbac.yaml") {
 		if m.Kind != "ClusterRole" {
 			continue

@@ -51,6 +51,7 @@ func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) 
 	default:
 		points = append(points, unreadable("installation", err))
 	}
+	points = append(points, p.leftovers(ctx, namespace, installed)...)
 	for _, right := range installerRights(namespace) {
 		point := checkRight(ctx, p.client, right)
 		point.Remedy = askAdministrator

@@ -44,6 +44,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("a newer CRD stays", func(t *testing.T) { upgraded{t, s, p}.keepsNewerDefinition() })
 	t.Run("edge replicas", func(t *testing.T) { upgraded{t, s, p}.edge() })
 	t.Run("the account of another tool", func(t *testing.T) { upgraded{t, s, p}.anotherAccount() })
+	t.Run("what an uninstall leaves", func(t *testing.T) { upgraded{t, s, p}.findsLeftovers() })
 }
 
 func (c upgraded) must(err error) {

@@ -34,6 +34,8 @@ func newCheckCommand(a *replicaClient) *cobra.Command {
 			"of this program can begin. Nothing is changed. The default is the cluster of the current context.\n" +
 			"With --server, or beside fleetgate dev, only the replicas are checked. Once they run this release,\n" +
 			"it also names the objects that are answered differently after fleetgate upgrade finish.\n\n" +
+			"After an uninstall, it finds the finalizers and permissions that remain in a home or member cluster,\n" +
+			"and prints the commands that remove them.\n\n" +
 			"Exit code 2 means that a check failed.",
 		Example: "  fleetgate --context home check\n  fleetgate --context home check --storage-class fast -o json",
 		Args:    cobra.NoArgs}

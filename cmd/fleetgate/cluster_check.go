@@ -75,8 +75,12 @@ func checkTable(all []api.CheckPoint) *table.Table {
 	return t
 }
 
-// wrapped breaks a text into lines of at most width bytes. A longer word has a line of its own.
+// wrapped breaks a text into lines of at most width bytes. A longer word has a line of its own, and so has a
+// kubectl command that ends the text and does not fit, so that it can be copied.
 func wrapped(text string, width int) []string {
+	if before, command, found := strings.Cut(text, ": kubectl "); found && len(text) > width {
+		return append(wrapped(before+":", width), "kubectl "+command)
+	}
 	lines := []string{""}
 	for word := range strings.FieldsSeq(text) {
 		if last := &lines[len(lines)-1]; *last == "" || len(*last)+1+len(word) <= width {

@@ -1,11 +1,19 @@
 {{- /* The objects are those of deploy/install.yaml, the same that kubectl and kustomize apply. Values change some of their fields.
 Values that earlier charts lacked may be missing, because helm upgrade --reuse-values ignores their defaults. */ -}}
 {{- $namespace := include "fleetgate.namespace" . }}
+{{- $account := dig "metadata" (dict) (lookup "v1" "ServiceAccount" $namespace "fleetgate") }}
+{{- if $account.deletionTimestamp }}
+{{- fail (printf "ServiceAccount %s/fleetgate of an earlier installation is still being deleted, so no replica could start: fleetgate check prints the commands that remove it" $namespace) }}
+{{- end }}
 {{- range regexSplit "(?m)^---$" (.Files.Get "install.yaml") -1 }}
 {{- $object := fromYaml . | toJson | replace "fleetgate-system" $namespace | fromJson }}
 {{- if $object.kind }}
 {{- if has $object.kind (list "CustomResourceDefinition" "Namespace") }}
 {{- /* They contain the users' data. */}}
+{{- include "fleetgate.metadata" (list $object.metadata nil (dict "helm.sh/resource-policy" "keep")) }}
+{{- end }}
+{{- if has (printf "%s/%s" $object.kind $object.metadata.name) (list "ServiceAccount/fleetgate" "ClusterRoleBinding/fleetgate-release") }}
+{{- /* With them, the replicas remove their finalizer from GatewayClasses as they stop. Then they delete the binding. */}}
 {{- include "fleetgate.metadata" (list $object.metadata nil (dict "helm.sh/resource-policy" "keep")) }}
 {{- end }}
 {{- include "fleetgate.metadata" (list $object.metadata $.Values.commonLabels $.Values.commonAnnotations) }}

@@ -39,7 +39,49 @@ func TestUninstall(t *testing.T) {
 			t.Fatal(out)
 		}
 	}
+	t.Run("Helm, with crashed replicas and then with healthy ones", func(t *testing.T) {
+		if out, err := (bench{t, b.r, b.c}).shell(readmePrelude + operatorPrelude + uninstallsWithHelm); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	})
 }
+
+// uninstallsWithHelm: neither uninstall waits for a replica. After the first, check names what remains, and the next
+// installation starts. The second leaves no finalizer and no permission.
+const uninstallsWithHelm = `
+set -ex
+soon() { for _ in $(seq 240); do "$@" && return; sleep 1; done; return 1; }
+says() { local out; out=$("${@:2}" 2>&1) || true; echo "$out"; grep -qE "$1" <<<"$out"; }
+silent() { local out; out=$("$@") && [ -z "$out" ]; }
+home() { kubectl --context c1 -n fleetgate-system "$@"; }
+release() { helm --kube-context c1 -n fleetgate-system "$@"; }
+install() {
+	release install fleetgate deploy/chart --create-namespace --set replicas=1
+	home rollout status statefulset/fleetgate --timeout 4m
+}
+finalizers() { home get "$@" -o 'jsonpath={..finalizers}'; }
+revoked() { local all; all=$(home get clusterrolebindings,rolebindings -A -o name) && ! grep fleetgate <<<"$all"; }
+
+home apply --server-side -f 'deploy/crds/gateway.networking.k8s.io_*.yaml'
+install
+soon kubectl --context c1 apply -f deploy/examples/kubernetes/class.yaml -f deploy/examples/kubernetes/gateway.yaml
+soon says gateway-exists finalizers gatewayclass/fleetgate
+silent finalizers serviceaccount/fleetgate clusterrolebinding/fleetgate-release
+
+release upgrade fleetgate deploy/chart --reuse-values --set 'extraArgs={--no-such-flag}'
+soon says 'unknown flag' home logs fleetgate-0
+release uninstall fleetgate --wait --timeout 4m
+says 'patch gatewayclass fleetgate' fleetgate --context c1 check
+says 'delete clusterrolebindings fleetgate-release$' fleetgate --context c1 check
+soon silent home get pods -o name
+
+install
+soon home get clusterrole fleetgate-release
+soon fleetgate --context c1 wait gateway/nginx-gateway
+release uninstall fleetgate --wait --timeout 4m
+soon silent finalizers gatewayclass/fleetgate
+soon revoked
+`
 
 // inUse installs Fleetgate, and creates a GatewayClass and a Gateway.
 func inUse(b bench) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package uninstall removes Fleetgate's finalizers when its installation is deleted, and takes a replica out of the
-// group when its pod is scaled away.
+// group when its pod is scaled away. What no replica could remove, fleetgate check finds.
 package uninstall
 
 import (
@@ -128,6 +128,8 @@ func (w Watcher) Retire(leaveGroup func(context.Context) error) {
 	w.Log.Info("the StatefulSet was scaled down: this replica has left the group")
 }
 
+const findLeftovers = "fleetgate --context NAME check lists what remains in a cluster"
+
 // Leave removes all finalizers if the installation is being deleted. It does not depend on leadership: all replicas
 // stop at once, and each finds the work of the others done. Call it after this replica has left the group, so that no
 // finalizer is added again.
@@ -143,7 +145,8 @@ func (w Watcher) Leave() {
 			return
 		}
 		if err = w.release(ctx); err == nil {
-			w.Log.Info("the installation is being deleted: removed all finalizers")
+			w.Log.Info("the installation is being deleted: removed all finalizers. Member clusters that were " +
+				"not removed still grant it permissions: " + findLeftovers)
 			return
 		}
 		w.Log.Warn("the installation is being deleted: removing finalizers failed, retrying", "err", err)
@@ -155,7 +158,6 @@ func (w Watcher) Leave() {
 	last, done := context.WithTimeout(context.Background(), stopCheckTimeout)
 	defer done()
 	if err := w.Installation.Release(last); err != nil { // An unreachable cluster must not block the deletion.
-		w.Log.Warn("cannot release the installation: remove the finalizer from its service account and its binding "+
-			"fleetgate-release by hand", "err", err)
+		w.Log.Warn("cannot release the installation: "+findLeftovers, "err", err)
 	}
 }

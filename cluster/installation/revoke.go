@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package installation
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+)
+
+// uninstallLag is how long after the StatefulSet an uninstall may delete the bindings.
+const uninstallLag = 10 * time.Second
+
+// keptByHelm reports whether an object outlives an uninstall by Helm, Flux or Argo CD. A nil object does not exist.
+func keptByHelm(o *unstructured.Unstructured) bool {
+	return o != nil && o.GetAnnotations()["helm.sh/resource-policy"] == "keep"
+}
+
+// revokeIfUninstalled deletes the binding once the StatefulSet and the other bindings are deleted. The binding stays if
+// the StatefulSet was only scaled to zero or is being replaced, because nothing would create it again.
+func (l *Lifecycle) revokeIfUninstalled(ctx context.Context, binding *unstructured.Unstructured) error {
+	ctx, cancel := context.WithTimeout(ctx, uninstallLag+kubeclient.RequestTimeout)
+	defer cancel()
+	for end := time.Now().Add(uninstallLag); time.Now().Before(end); {
+		if gone, err := deleted(ctx, l.client.Resource(statefulSets).Namespace(l.namespace), l.workload); !gone {
+			return err
+		}
+		gone, err := deleted(ctx, l.binding(), holdName)
+		if err != nil {
+			return err
+		}
+		if gone {
+			return l.revoke(ctx, binding)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second / 2):
+		}
+	}
+	return nil
+}
+
+func (l *Lifecycle) revoke(ctx context.Context, binding *unstructured.Unstructured) error {
+	err := l.binding().Delete(ctx, releaseName,
+		metav1.DeleteOptions{Preconditions: metav1.NewUIDPreconditions(string(binding.GetUID()))})
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("deleting ClusterRoleBinding %s: %w", releaseName, err)
+	}
+	return nil
+}
+
+// deleted reports whether an object is missing or being deleted.
+func deleted(ctx context.Context, client dynamic.ResourceInterface, name string) (bool, error) {
+	o, err := client.Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return true, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("checking whether %s is deleted: %w", name, err)
+	}
+	return o.GetDeletionTimestamp() != nil, nil
+}
