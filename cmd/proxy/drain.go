@@ -20,6 +20,7 @@ import (
 
 // watch serves the health endpoints of an Envoy, and drains it.
 type watch struct {
+	cluster  string // the member cluster of this pod
 	admin    *http.Client
 	ready    readiness
 	draining atomic.Bool
@@ -41,7 +42,7 @@ func (w *watch) handler() http.Handler {
 		r *http.Request) {
 		w.pass(out, r, "/stats/prometheus")
 	})
-	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy"))
+	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster))
 	return mux
 }
 

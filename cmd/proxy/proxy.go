@@ -73,7 +73,7 @@ func (p *pod) run(ctx context.Context) error {
 	defer stop()
 	context.AfterFunc(stopping, stop) // a second signal then has its default effect
 	socket := filepath.Join(p.StateDir, adminSocket)
-	w := &watch{admin: adminClient(socket), ready: readiness{socket: socket}}
+	w := &watch{cluster: p.Cluster, admin: adminClient(socket), ready: readiness{socket: socket}}
 	server := &http.Server{Handler: w.handler(), ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second,
 		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10}
 	go func() { _ = server.Serve(lis) }()

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alerting rules for Prometheus, as a file for rule_files. The chart makes a PrometheusRule of it.
 # Each rule has a section in deploy/docs/alerts.md, and tests in loadtest/promises/alerts/testdata.
+# The label member names a cluster. Earlier releases lack it, and Thanos replaces the label cluster with its own.
 groups:
 - name: fleetgate-replicas
   rules:
@@ -89,29 +90,29 @@ groups:
 - name: fleetgate-clusters
   rules:
   - alert: FleetgateClusterUnreadable
-    expr: max by (namespace, cluster) (fleetgate_member_cluster_problems) > 0
+    expr: max by (namespace, cluster, member) (fleetgate_member_cluster_problems) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: A replica has problems with reading cluster {{ $labels.cluster }}.
+      summary: A replica has problems with reading cluster {{ or $labels.member $labels.cluster }}.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterunreadable
   - alert: FleetgateDeletionsHeld
-    expr: max by (namespace, cluster) (fleetgate_member_cluster_held_deletions) > 0
+    expr: max by (namespace, cluster, member) (fleetgate_member_cluster_held_deletions) > 0
     for: 1m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $value }} deleted objects of cluster {{ $labels.cluster }} are still served.'
+      summary: '{{ $value }} deleted objects of cluster {{ or $labels.member $labels.cluster }} are still served.'
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatedeletionsheld
   - alert: FleetgateClusterPaused
-    expr: max by (namespace, cluster) (max_over_time(fleetgate_member_cluster_paused[5m])) > 0
+    expr: max by (namespace, cluster, member) (max_over_time(fleetgate_member_cluster_paused[5m])) > 0
     for: 4h
     labels: {severity: warning}
     annotations:
-      summary: Cluster {{ $labels.cluster }} has been paused for four hours.
+      summary: Cluster {{ or $labels.member $labels.cluster }} has been paused for four hours.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterpaused
   - alert: FleetgateCredentialsExpiring
     expr: |-
-      max by (namespace, cluster) (
+      max by (namespace, cluster, member) (
         (fleetgate_member_cluster_credentials_expiry_timestamp_seconds - time())
         /
         (fleetgate_member_cluster_credentials_expiry_timestamp_seconds
@@ -120,17 +121,17 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: The credentials of cluster {{ $labels.cluster }} expire soon.
+      summary: The credentials of cluster {{ or $labels.member $labels.cluster }} expire soon.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatecredentialsexpiring
 - name: fleetgate-changes
   rules:
   # A listener with thousands of tenants is sent only about twice a minute.
   - alert: FleetgateProxiesLagging
-    expr: max by (namespace, cluster) (fleetgate_proxy_lag_seconds) > 60
+    expr: max by (namespace, cluster, member) (fleetgate_proxy_lag_seconds) > 60
     for: 2m
     labels: {severity: critical}
     annotations:
-      summary: A proxy in cluster {{ $labels.cluster }} does not acknowledge changes.
+      summary: A proxy in cluster {{ or $labels.member $labels.cluster }} does not acknowledge changes.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxieslagging
   - alert: FleetgatePropagationSlow
     expr: histogram_quantile(0.9, sum by (namespace, le) (rate(fleetgate_change_propagation_seconds_bucket[10m]))) > 30
@@ -140,27 +141,28 @@ groups:
       summary: More than a tenth of all changes take over 30 seconds to be live.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatepropagationslow
   - alert: FleetgateChangeRejected
-    expr: max by (namespace, cluster, object) (fleetgate_object_not_live_seconds{state="rejected"})
+    expr: max by (namespace, cluster, member, object) (fleetgate_object_not_live_seconds{state="rejected"})
     for: 1m
     labels: {severity: warning}
     annotations:
-      summary: Envoy rejects {{ $labels.object }} in cluster {{ $labels.cluster }}.
+      summary: Envoy rejects {{ $labels.object }} in cluster {{ or $labels.member $labels.cluster }}.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatechangerejected
   - alert: FleetgateProxyRejects
-    expr: max by (namespace, cluster) (fleetgate_proxies{state="rejected"}) > 0
+    expr: max by (namespace, cluster, member) (fleetgate_proxies{state="rejected"}) > 0
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $value }} proxies in cluster {{ $labels.cluster }} reject a part of their configuration.'
+      summary: >-
+        {{ $value }} proxies in cluster {{ or $labels.member $labels.cluster }} reject a part of their configuration.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxyrejects
   - alert: FleetgateEnvoyCrashed
-    expr: max by (namespace, cluster, gateway_namespace, gateway) (fleetgate_proxy_recent_crashes) > 0
+    expr: max by (namespace, cluster, member, gateway_namespace, gateway) (fleetgate_proxy_recent_crashes) > 0
     labels: {severity: warning}
     annotations:
       summary: An Envoy of Gateway {{ $labels.gateway_namespace }}/{{ $labels.gateway }} has crashed or hung.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateenvoycrashed
   - alert: FleetgateEnvoysKeepCrashing
-    expr: max by (namespace, cluster, gateway_namespace, gateway) (fleetgate_proxy_recent_crashes) >= 4
+    expr: max by (namespace, cluster, member, gateway_namespace, gateway) (fleetgate_proxy_recent_crashes) >= 4
     labels: {severity: critical}
     annotations:
       summary: The Envoys of Gateway {{ $labels.gateway_namespace }}/{{ $labels.gateway }} keep crashing.
@@ -168,58 +170,58 @@ groups:
   # An object that changes often is pending in many scrapes, but never for long.
   - alert: FleetgateGatewayNotLive
     expr: |-
-      max by (namespace, cluster, object, state) (
+      max by (namespace, cluster, member, object, state) (
         fleetgate_object_not_live_seconds{kind="Gateway", state=~"pending|invalid"}
       ) > 30
     for: 10m
     labels: {severity: critical}
     annotations:
-      summary: '{{ $labels.object }} in cluster {{ $labels.cluster }} is {{ $labels.state }}.'
+      summary: '{{ $labels.object }} in cluster {{ or $labels.member $labels.cluster }} is {{ $labels.state }}.'
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgategatewaynotlive
   - alert: FleetgateRouteNotLive
     expr: |-
-      max by (namespace, cluster, object, state) (
+      max by (namespace, cluster, member, object, state) (
         fleetgate_object_not_live_seconds{kind=~"Route|ListenerSet", state=~"pending|invalid"}
       ) > 30
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $labels.object }} in cluster {{ $labels.cluster }} is {{ $labels.state }}.'
+      summary: '{{ $labels.object }} in cluster {{ or $labels.member $labels.cluster }} is {{ $labels.state }}.'
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateroutenotlive
   - alert: FleetgatePolicyNotLive
     expr: |-
-      max by (namespace, cluster, object, state) (
+      max by (namespace, cluster, member, object, state) (
         fleetgate_object_not_live_seconds{kind="Policy", state=~"pending|invalid"}
       ) > 30
     for: 10m
     labels: {severity: warning}
     annotations:
-      summary: '{{ $labels.object }} in cluster {{ $labels.cluster }} is {{ $labels.state }}.'
+      summary: '{{ $labels.object }} in cluster {{ or $labels.member $labels.cluster }} is {{ $labels.state }}.'
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatepolicynotlive
   - alert: FleetgateRollbackForgotten
-    expr: max by (namespace, cluster) (max_over_time(fleetgate_rollbacks[5m])) > 0
+    expr: max by (namespace, cluster, member) (max_over_time(fleetgate_rollbacks[5m])) > 0
     for: 12h
     labels: {severity: warning}
     annotations:
-      summary: Routes in cluster {{ $labels.cluster }} have been rolled back for twelve hours.
+      summary: Routes in cluster {{ or $labels.member $labels.cluster }} have been rolled back for twelve hours.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgaterollbackforgotten
 - name: fleetgate-certificates
   rules:
   - alert: FleetgateCertExpiring
     expr: |-
-      min by (namespace, cluster, object) (fleetgate_listener_certificate_expiry_timestamp_seconds)
+      min by (namespace, cluster, member, object) (fleetgate_listener_certificate_expiry_timestamp_seconds)
         < time() + 14 * 86400
     for: 1h
     labels: {severity: warning}
     annotations:
-      summary: '{{ $labels.object }} in cluster {{ $labels.cluster }} expires within two weeks.'
+      summary: '{{ $labels.object }} in cluster {{ or $labels.member $labels.cluster }} expires within two weeks.'
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatecertexpiring
   - alert: FleetgateCertExpired
-    expr: min by (namespace, cluster, object) (fleetgate_listener_certificate_expiry_timestamp_seconds) < time()
+    expr: min by (namespace, cluster, member, object) (fleetgate_listener_certificate_expiry_timestamp_seconds) < time()
     for: 1m
     labels: {severity: critical}
     annotations:
-      summary: '{{ $labels.object }} in cluster {{ $labels.cluster }} has expired.'
+      summary: '{{ $labels.object }} in cluster {{ or $labels.member $labels.cluster }} has expired.'
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatecertexpired
   - alert: FleetgateOwnCertExpiring
     expr: |-
@@ -264,78 +266,90 @@ groups:
   # Each rule about errors needs more than 5 % of all requests, and more than 0.1 errors a second.
   - alert: FleetgateGatewayErrors
     expr: |-
-      sum by (namespace, gateway) (
+      sum by (member, namespace, gateway) (
         rate(fleetgate_gateway_requests_total{code_class="5xx"}[5m])
-      ) > 0.05 * sum by (namespace, gateway) (
+      ) > 0.05 * sum by (member, namespace, gateway) (
         rate(fleetgate_gateway_requests_total[5m])
       )
       and
-      sum by (namespace, gateway) (
+      sum by (member, namespace, gateway) (
         rate(fleetgate_gateway_requests_total{code_class="5xx"}[5m])
       ) > 0.1
     for: 5m
     labels: {severity: critical}
     annotations:
-      summary: Gateway {{ $labels.namespace }}/{{ $labels.gateway }} answers more than 5 % of requests with 5xx.
+      summary: >-
+        Gateway {{ $labels.namespace }}/{{ $labels.gateway }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
+        answers more than 5 % of requests with 5xx.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgategatewayerrors
   - alert: FleetgateGatewaySlow
     expr: |-
-      histogram_quantile(0.9, sum by (namespace, gateway, le) (
+      histogram_quantile(0.9, sum by (member, namespace, gateway, le) (
         rate(fleetgate_gateway_request_duration_seconds_bucket[5m])
       )) > 5
       and
-      sum by (namespace, gateway) (rate(fleetgate_gateway_request_duration_seconds_bucket{le="+Inf"}[5m])) > 1
+      sum by (member, namespace, gateway) (rate(fleetgate_gateway_request_duration_seconds_bucket{le="+Inf"}[5m])) > 1
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: More than a tenth of the requests to Gateway {{ $labels.namespace }}/{{ $labels.gateway }} take over 5 s.
+      summary: >-
+        More than a tenth of the requests to Gateway {{ $labels.namespace }}/{{ $labels.gateway }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
+        take over 5 s.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgategatewayslow
   - alert: FleetgateBackendErrors
     expr: |-
-      sum by (namespace, gateway, backend_namespace, backend) (
+      sum by (member, namespace, gateway, backend_namespace, backend) (
         rate(fleetgate_backend_requests_total{code_class="5xx"}[5m])
-      ) > 0.05 * sum by (namespace, gateway, backend_namespace, backend) (
+      ) > 0.05 * sum by (member, namespace, gateway, backend_namespace, backend) (
         rate(fleetgate_backend_requests_total[5m])
       )
       and
-      sum by (namespace, gateway, backend_namespace, backend) (
+      sum by (member, namespace, gateway, backend_namespace, backend) (
         rate(fleetgate_backend_requests_total{code_class="5xx"}[5m])
       ) > 0.1
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: Backend {{ $labels.backend_namespace }}/{{ $labels.backend }} fails more than 5 % of its requests.
+      summary: >-
+        Backend {{ $labels.backend_namespace }}/{{ $labels.backend }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
+        fails more than 5 % of its requests.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatebackenderrors
   - alert: FleetgateBackendUnavailable
     expr: |-
-      max by (namespace, gateway, backend_namespace, backend) (fleetgate_backend_healthy_endpoints) == 0
+      max by (member, namespace, gateway, backend_namespace, backend) (fleetgate_backend_healthy_endpoints) == 0
       and
-      sum by (namespace, gateway, backend_namespace, backend) (rate(fleetgate_backend_requests_total[5m])) > 0
+      sum by (member, namespace, gateway, backend_namespace, backend) (rate(fleetgate_backend_requests_total[5m])) > 0
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: Backend {{ $labels.backend_namespace }}/{{ $labels.backend }} gets requests, but has no healthy endpoint.
+      summary: >-
+        Backend {{ $labels.backend_namespace }}/{{ $labels.backend }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
+        gets requests, but has no healthy endpoint.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatebackendunavailable
   - alert: FleetgateRouteErrors
     expr: |-
-      sum by (namespace, gateway, route_namespace, route) (
+      sum by (member, namespace, gateway, route_namespace, route) (
         rate(fleetgate_route_requests_total{code=~"5.."}[5m])
-      ) > 0.05 * sum by (namespace, gateway, route_namespace, route) (
+      ) > 0.05 * sum by (member, namespace, gateway, route_namespace, route) (
         rate(fleetgate_route_requests_total[5m])
       )
       and
-      sum by (namespace, gateway, route_namespace, route) (
+      sum by (member, namespace, gateway, route_namespace, route) (
         rate(fleetgate_route_requests_total{code=~"5.."}[5m])
       ) > 0.1
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: Route {{ $labels.route_namespace }}/{{ $labels.route }} answers more than 5 % of requests with 5xx.
+      summary: >-
+        Route {{ $labels.route_namespace }}/{{ $labels.route }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
+        answers more than 5 % of requests with 5xx.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgaterouteerrors
   - alert: FleetgateProxyDisconnected
     expr: fleetgate_proxy_connected == 0
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: Envoy {{ $labels.namespace }}/{{ $labels.pod }} is not connected to a replica.
+      summary: >-
+        Envoy {{ $labels.namespace }}/{{ $labels.pod }}{{ with $labels.member }} in cluster {{ . }}{{ end }}
+        is not connected to a replica.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxydisconnected

@@ -5,6 +5,8 @@ package policytest
 import (
 	"bufio"
 	"bytes"
+	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -30,7 +32,7 @@ import (
 func (r *rig) scrape(query string) string {
 	r.t.Helper()
 	w := httptest.NewRecorder()
-	traffic.Handler(transport, fmt.Sprint("http://127.0.0.1:", r.admin)).ServeHTTP(w,
+	traffic.Handler(transport, fmt.Sprint("http://127.0.0.1:", r.admin), r.cluster).ServeHTTP(w,
 		httptest.NewRequest(http.MethodGet, "/metrics?"+query, nil))
 	if w.Code != http.StatusOK {
 		r.t.Fatalf("%d %s", w.Code, w.Body)
@@ -136,9 +138,66 @@ func TestMetricsTellRoutesApart(t *testing.T) {
 	if s, _ := sumOf(metrics, "route_request_duration_seconds_sum route=slow"); s < 0.025 || s > patience.Seconds() {
 		t.Errorf("a request of 30 ms or more took %v s", s)
 	}
+	_, secret := selfSigned(t, "a")
+	r.apply(secret + edgeWith(fmt.Sprintf("%s, %s", httpListener,
+		strings.Replace(httpsListener, "$PORT", strconv.Itoa(freeport.Take(t)), 1)), ""))
+	metrics = r.measures(map[string]float64{"gateway_tls_failures_total member=" + r.cluster: 0})
 	checkTable(t, metrics)
 	if problems, err := promlint.New(strings.NewReader(metrics)).Lint(); err != nil || len(problems) > 0 {
 		t.Errorf("%v, %v", problems, err)
+	}
+}
+
+// TestMetricsTellWhyRequestsFail holds the names of Envoy's counters. Each failure counts under its own cause only.
+func TestMetricsTellWhyRequestsFail(t *testing.T) {
+	t.Parallel()
+	r, arrived := start(t, route("a")), make(chan struct{}, 1)
+	hangs := http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		if req.Host == "overflow.example" {
+			arrived <- struct{}{}
+		}
+		<-req.Context().Done()
+	})
+	resets := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	r.apply(strings.Replace(serviceAt("no-endpoint", 1), "[{addresses: [127.0.0.1]}]", "[]", 1) +
+		serviceAt("connect", freeport.Take(t)) + r.service("reset", resets) + r.service("timeout", hangs) +
+		r.service("overflow", hangs) + routeTo("no-endpoint", "no-endpoint") + routeTo("connect", "connect") +
+		routeTo("reset", "reset") + routeTo("overflow", "overflow") +
+		strings.Replace(routeTo("timeout", "timeout"), "rules: [{", "rules: [{timeouts: {request: 50ms}, ", 1) +
+		policy("TrafficPolicy", "one", "HTTPRoute/overflow", "circuitBreaker: {maxRequests: 1}"))
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go send(r.request("GET overflow.example/", "").WithContext(ctx))
+	r.until("the one request that is allowed has arrived", func() bool { return len(arrived) > 0 })
+	for host, status := range map[string]string{"no-endpoint": "503", "connect": "503", "reset": "503",
+		"timeout": "504", "overflow": "503"} {
+		r.answers(status, "GET "+host+".example/")
+		r.until("only the failure "+host+" is counted", func() bool {
+			metrics, selector := r.scrape(""), "backend_failures_total backend="+host
+			all, _ := sumOf(metrics, selector)
+			n, _ := sumOf(metrics, selector+" cause="+strings.ReplaceAll(host, "-", "_"))
+			return n > 0 && n == all
+		})
+	}
+}
+
+func TestMetricsCountFailedHandshakes(t *testing.T) {
+	t.Parallel()
+	_, secret := selfSigned(t, "a")
+	r := start(t, secret+route("a")+fleetWith("")+
+		edgeWith(strings.Replace(httpsListener, "protocol", "hostname: a.example, protocol", 1), ""))
+	r.becomesBy(&http.Transport{TLSClientConfig: clientOf("a")}, "200", "GET a.example/")
+	count := func(cause string) float64 {
+		n, _ := sumOf(r.scrape(""), fmt.Sprintf("gateway_tls_failures_total port=%d cause=%s", r.port, cause))
+		return n
+	}
+	for name, cause := range map[string]string{"a.example": "handshake", "other.example": "unknown_name"} {
+		before := count(cause)
+		if conn, err := tls.Dial("tcp", r.edgeAddress(), &tls.Config{ServerName: name}); err == nil {
+			_ = conn.Close()
+			t.Fatalf("a client that trusts no certificate of the test is connected to %s", name)
+		}
+		r.until("the failure "+cause+" is counted", func() bool { return count(cause) > before })
 	}
 }
 

@@ -18,6 +18,7 @@ type family struct{ count, duration, gauge *prometheus.Desc }
 
 var (
 	classLabel = []string{"code_class"}
+	causeLabel = []string{"cause"}
 
 	ofPorts = family{
 		describe("gateway_requests_total", "Responses to clients, including Envoy's own.", portLabels, classLabel),
@@ -32,6 +33,10 @@ var (
 			"response.", backendLabels),
 		describe("backend_healthy_endpoints", "Endpoints of a backend that can take requests.", backendLabels),
 	}
+	backendFailures = describe("backend_failures_total", "Attempts that got no response from a backend.",
+		backendLabels, causeLabel)
+	handshakeFailures = describe("gateway_tls_failures_total", "Connections of clients that ended before or in their "+
+		"TLS handshake, or with an error of TLS.", []string{"port"}, causeLabel)
 	omittedBackends = describe("backends_omitted", "Backends that have had requests, but exceed the limit of a scrape.")
 
 	routeRequests = describe("route_requests_total", "Requests of a route, including those that Envoy answered itself.",
@@ -55,6 +60,12 @@ func (s *snapshot) Collect(out chan<- prometheus.Metric) {
 	}
 	for b, r := range s.backends {
 		ofBackends.collect(out, r, b.labels())
+		r.failures.collect(out, backendFailures, b.labels()...)
+	}
+	for port, f := range s.handshakes {
+		if _, hasTLS := (*f)["handshake"]; hasTLS || (*f)["unknown_name"] > 0 {
+			f.collect(out, handshakeFailures, port)
+		}
 	}
 	for o, n := range s.outcomes {
 		labels := slices.Concat(o.match.labels(), o.backend.labels(), []string{o.code, o.grpcStatus})
@@ -79,6 +90,12 @@ func (f family) collect(out chan<- prometheus.Metric, r *requests, labels []stri
 	}
 	out <- r.duration.metric(f.duration, labels)
 	out <- gauge(f.gauge, r.gauge, labels...)
+}
+
+func (f failures) collect(out chan<- prometheus.Metric, d *prometheus.Desc, labels ...string) {
+	for cause, n := range f {
+		out <- counter(d, n, append(labels, cause)...)
+	}
 }
 
 func counter(d *prometheus.Desc, n uint64, labels ...string) prometheus.Metric {

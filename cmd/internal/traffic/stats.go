@@ -22,16 +22,17 @@ var (
 )
 
 // wanted is the filter for Envoy that selects all statistics of a snapshot.
-var wanted = portStat.String() + "|" + backendStat.String() + `|^routes\.|` +
-	`^server\.memory_allocated$|^control_plane\.connected_state$`
+var wanted = portStat.String() + "|" + backendStat.String() + "|" + backendFailureStat.String() + "|" +
+	handshakeStat.String() + `|^routes\.|` + `^server\.memory_allocated$|^control_plane\.connected_state$`
 
 // snapshot holds the statistics of an Envoy at one time.
 type snapshot struct {
-	ports     map[port]*requests
-	backends  map[backend]*requests
-	outcomes  map[outcome]uint64
-	durations map[match]*histogram
-	others    map[string]uint64 // by Envoy's name
+	ports      map[port]*requests
+	backends   map[backend]*requests
+	outcomes   map[outcome]uint64
+	durations  map[match]*histogram
+	handshakes map[string]*failures // by port
+	others     map[string]uint64    // by Envoy's name
 	// overflows counts how often the limit kept Envoy from creating a "counter" or a "histogram" of a route. It is nil
 	// if routes have no statistics.
 	overflows map[string]uint64
@@ -43,7 +44,8 @@ type snapshot struct {
 type requests struct {
 	classes  [5]uint64 // responses with the status 1xx to 5xx
 	duration histogram
-	gauge    uint64 // the connections of a port, or the healthy endpoints of a backend
+	gauge    uint64   // the connections of a port, or the healthy endpoints of a backend
+	failures failures // of a backend
 }
 
 // value is the value of a statistic: a number, or the bins of a histogram.
@@ -54,7 +56,7 @@ type value struct {
 
 func newSnapshot() *snapshot {
 	return &snapshot{ports: map[port]*requests{}, backends: map[backend]*requests{}, outcomes: map[outcome]uint64{},
-		durations: map[match]*histogram{}, others: map[string]uint64{}}
+		durations: map[match]*histogram{}, handshakes: map[string]*failures{}, others: map[string]uint64{}}
 }
 
 // addOverflow adds a line in the format of Prometheus.
@@ -95,7 +97,7 @@ func (s *snapshot) add(name string, v value) {
 		entry(s.durations, matchOf(m[1])).add(v.bins)
 	} else if m := portStat.FindStringSubmatch(name); m != nil {
 		entry(s.ports, port{m[1], m[2]}).add(m[3], v)
-	} else {
+	} else if !s.addFailure(name, v.number) {
 		s.others[name] = v.number
 	}
 }

@@ -16,7 +16,7 @@ func scrape(t *testing.T, stats, query string) (int, string) {
 	envoy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, stats) }))
 	t.Cleanup(envoy.Close)
 	w, req := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics"+query, nil)
-	Handler(envoy.Client().Transport, envoy.URL).ServeHTTP(w, req)
+	Handler(envoy.Client().Transport, envoy.URL, "eu").ServeHTTP(w, req)
 	return w.Code, w.Body.String()
 }
 
@@ -31,24 +31,28 @@ routes.duration.route.fleetgate/no-route:
   intervals=4,0.1:1
   summary=P0(nan,4)
 http.HTTP_80.downstream_rq_time: No recorded values
+listener.[__]_443.ssl.connection_error: 2
+listener.0.0.0.0_443.ssl.connection_error: 1
+listener.0.0.0.0_80.no_filter_chain_match: 0
 `, "")
-	const noRoute = `{match="",route="fleetgate/no-route",route_kind="",route_namespace="",rule=""`
+	const noRoute = `{match="",member="eu",route="fleetgate/no-route",route_kind="",route_namespace="",rule=""`
 	for _, want := range []string{
 		`{backend="api.example.com",backend_kind="XBackend",backend_namespace="shop",backend_port="0",` +
-			`code_class="2xx",variant="h2"} 7`,
+			`code_class="2xx",member="eu",variant="h2"} 7`,
 		`{backend="a",backend_kind="ServiceImport",backend_namespace="shop",backend_port="80",code="200",` +
-			`grpc_status="14",match="0",route="a.code.1",route_kind="GRPCRoute",route_namespace="shop",rule="2",` +
-			`variant="h2"} 5`,
-		`code="404",grpc_status="",match="",route="",route_kind="",route_namespace="",rule="",variant=""} 3`,
+			`grpc_status="14",match="0",member="eu",route="a.code.1",route_kind="GRPCRoute",` +
+			`route_namespace="shop",rule="2",variant="h2"} 5`,
+		`code="404",grpc_status="",match="",member="eu",route="",` +
+			`route_kind="",route_namespace="",rule="",variant=""} 3`,
 		noRoute + `,le="0.005"} 1`, noRoute + `,le="0.01"} 3`, noRoute + `,le="10"} 3`, noRoute + `,le="+Inf"} 4`,
-		noRoute + `} 20.5155`,
+		noRoute + `} 20.5155`, `{cause="handshake",member="eu",port="443"} 3`,
 	} {
 		if !strings.Contains(got, want+"\n") {
 			t.Errorf("no %s in\n%s", want, got)
 		}
 	}
-	if strings.Contains(got, `"idle"`) {
-		t.Errorf("a backend without requests has series:\n%s", got)
+	if strings.Contains(got, `"idle"`) || strings.Contains(got, `,port="80"} `) {
+		t.Errorf("a backend without requests, or a port without TLS, has series:\n%s", got)
 	}
 }
 

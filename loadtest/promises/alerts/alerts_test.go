@@ -156,7 +156,7 @@ func TestAlertsUseMetricsThatExist(t *testing.T) {
 			}
 		}
 	}
-	ofTargets := []string{"job", "namespace", "pod", "gateway"}
+	ofTargets := []string{"job", "namespace", "pod", "gateway", "member"} // Each series of an Envoy has the last.
 	for _, test := range unitTests(t) {
 		for _, s := range test.Series {
 			name, _, _ := strings.Cut(s.Series, "{")

@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +18,14 @@ type family[T any] struct {
 	series func(T, emit)
 }
 
+// gauge repeats a first label "cluster" as "member". Thanos replaces the former with the external label that most
+// Prometheus servers have, and a label of the target renames it.
 func gauge[T any](name, help string, series func(T, emit), labels ...string) family[T] {
+	if len(labels) > 0 && labels[0] == "cluster" {
+		return gauge(name, help, func(from T, emit emit) {
+			series(from, func(value float64, labels ...string) { emit(value, slices.Concat(labels[:1], labels)...) })
+		}, slices.Concat([]string{"member"}, labels)...)
+	}
 	return family[T]{prometheus.NewDesc(name, help, labels, nil), prometheus.GaugeValue, series}
 }
 

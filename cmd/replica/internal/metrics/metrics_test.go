@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -48,10 +49,11 @@ func scrape(m *Metrics) string {
 	return w.Body.String()
 }
 
-// has checks a scrape for texts that begin a line, or with a leading "!" for those that are nowhere.
+// has checks a scrape for texts that begin a line, or with a leading "!" for those that are nowhere. It ignores
+// the label "member".
 func has(t *testing.T, m *Metrics, texts ...string) {
 	t.Helper()
-	page := scrape(m)
+	page := regexp.MustCompile(`,member="\w+"`).ReplaceAllString(scrape(m), "")
 	for _, text := range texts {
 		if absent, ok := strings.CutPrefix(text, "!"); ok && strings.Contains(page, absent) ||
 			!ok && !strings.Contains(page, "\n"+text) {
@@ -165,6 +167,14 @@ func filled(routes int) *Metrics {
 		}
 	}
 	return m
+}
+
+func TestMemberRepeatsCluster(t *testing.T) {
+	page := scrape(filled(100))
+	if clusters, members := strings.Count(page, `cluster="eu"`), strings.Count(page, `member="eu"`); members == 0 ||
+		members != clusters {
+		t.Errorf("%d series have the label cluster, and %d the label member:\n%s", clusters, members, page)
+	}
 }
 
 // TestSeriesOfAClusterAreBounded holds the figure in metrics.md.

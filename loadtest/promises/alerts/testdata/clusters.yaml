@@ -51,3 +51,18 @@ tests:
       exp_annotations:
         summary: The credentials of cluster eu expire soon.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatecredentialsexpiring
+- name: the member is named although Thanos has replaced the label cluster
+  interval: 1m
+  input_series:
+  - series: fleetgate_member_cluster_problems{namespace="fleetgate-system", cluster="home", member="eu"}
+    values: 1+0x10
+  - series: fleetgate_member_cluster_problems{namespace="fleetgate-system", cluster="home", member="home"}
+    values: 0+0x10
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: FleetgateClusterUnreadable
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, cluster: home, member: eu, severity: warning}
+      exp_annotations:
+        summary: A replica has problems with reading cluster eu.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterunreadable

@@ -131,3 +131,30 @@ tests:
       exp_annotations:
         summary: Envoy shop/web-0 is not connected to a replica.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateproxydisconnected
+- name: a healthy backend in one cluster does not hide a dead one in another
+  interval: 1m
+  input_series:
+  - series: >-
+      fleetgate_backend_healthy_endpoints{member="eu", namespace="shop", gateway="web", pod="web-0",
+      backend_namespace="shop", backend="cart"}
+    values: 0+0x10
+  - series: >-
+      fleetgate_backend_healthy_endpoints{member="us", namespace="shop", gateway="web", pod="web-0",
+      backend_namespace="shop", backend="cart"}
+    values: 3+0x10
+  - series: >-
+      fleetgate_backend_requests_total{member="eu", namespace="shop", gateway="web", pod="web-0",
+      backend_namespace="shop", backend="cart", code_class="5xx"}
+    values: 0+1x10
+  - series: >-
+      fleetgate_backend_requests_total{member="us", namespace="shop", gateway="web", pod="web-0",
+      backend_namespace="shop", backend="cart", code_class="2xx"}
+    values: 0+1x10
+  alert_rule_test:
+  - eval_time: 10m
+    alertname: FleetgateBackendUnavailable
+    exp_alerts:
+    - exp_labels: {member: eu, namespace: shop, gateway: web, backend_namespace: shop, backend: cart, severity: warning}
+      exp_annotations:
+        summary: Backend shop/cart in cluster eu gets requests, but has no healthy endpoint.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatebackendunavailable

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package traffic
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// causes maps the names of Envoy's counters to the values of the label "cause".
+type causes map[string]string
+
+// Envoy keeps these counters anyway, so they cost a request nothing.
+var (
+	backendCauses = causes{
+		"upstream_cx_none_healthy":                  "no_endpoint",
+		"upstream_rq_pending_failure_eject":         "connect",
+		"upstream_rq_timeout":                       "timeout",
+		"upstream_rq_per_try_timeout":               "timeout",
+		"upstream_rq_rx_reset":                      "reset",
+		"upstream_cx_destroy_remote_with_active_rq": "reset",
+		"upstream_rq_pending_overflow":              "overflow",
+		"upstream_rq_active_overflow":               "overflow",
+	}
+	handshakeCauses = causes{"ssl.connection_error": "handshake", "no_filter_chain_match": "unknown_name"}
+
+	backendFailureStat = regexp.MustCompile(`^cluster\.(.*/[^./]+)\.(` + backendCauses.pattern() + `)$`)
+	// A listener's statistics are named after its address, such as 0.0.0.0_443 or [__]_443.
+	handshakeStat = regexp.MustCompile(`^listener\.[^_]*(?:\[.*\])?_(\d+)\.(` + handshakeCauses.pattern() + `)$`)
+)
+
+// pattern returns a regular expression for the names of the counters.
+func (c causes) pattern() string {
+	return strings.ReplaceAll(strings.Join(slices.Sorted(maps.Keys(c)), "|"), ".", `\.`)
+}
+
+// failures counts by cause.
+type failures map[string]uint64
+
+func (f *failures) add(cause string, n uint64) {
+	if *f == nil {
+		*f = failures{}
+	}
+	(*f)[cause] += n
+}
+
+// addFailure adds a statistic if it counts failures, and reports whether it does.
+func (s *snapshot) addFailure(name string, n uint64) bool {
+	if m := backendFailureStat.FindStringSubmatch(name); m != nil {
+		if b := backendOf(m[1]); b.kind != "" {
+			entry(s.backends, b).failures.add(backendCauses[m[2]], n)
+		}
+		return true
+	}
+	m := handshakeStat.FindStringSubmatch(name)
+	if m != nil {
+		entry(s.handshakes, m[1]).add(handshakeCauses[m[2]], n)
+	}
+	return m != nil
+}
