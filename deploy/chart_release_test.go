@@ -45,6 +45,7 @@ func TestReleases(t *testing.T) {
 		{"a release of the earlier chart stays where it is", operator.upgradesEarlierChart},
 		{"a namespace that exists is used and left alone", operator.usesExistingNamespace},
 		{"an account that is being deleted stops an install", operator.refusesDeletedAccount},
+		{"the example for cert-manager keeps tenants out", func(o operator) { o.admitsOnlySolvers(server) }},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.do(operator{t, kubeconfig}) }) {
 			return
