@@ -77,3 +77,14 @@ func (c upgraded) findsLeftovers() {
 		c.Errorf("after the remedies: %+v, and the account is %s", left, c.s.Read(accountPath))
 	}
 }
+
+// findsClass needs the class "theirs" of findsLeftovers.
+func (c upgraded) findsClass() {
+	for controller, want := range map[string]string{"example.com/other": "theirs",
+		"fleetgate.io/gatewayclass-controller": "none has the controllerName fleetgate.io/"} {
+		got := CheckClass(c.Context(), c.p.config, []string{controller})
+		if got.OK != (want == "theirs") || !strings.HasPrefix(got.Detail, want) {
+			c.Errorf("for %s: %+v", controller, got)
+		}
+	}
+}

@@ -45,6 +45,7 @@ func TestUpgrade(t *testing.T) {
 	t.Run("edge replicas", func(t *testing.T) { upgraded{t, s, p}.edge() })
 	t.Run("the account of another tool", func(t *testing.T) { upgraded{t, s, p}.anotherAccount() })
 	t.Run("what an uninstall leaves", func(t *testing.T) { upgraded{t, s, p}.findsLeftovers() })
+	t.Run("a missing GatewayClass", func(t *testing.T) { upgraded{t, s, p}.findsClass() })
 }
 
 func (c upgraded) must(err error) {

@@ -340,12 +340,13 @@ func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 		return fmt.Errorf("%s is registered, but not every replica has read it: %w; see fleetgate cluster check "+
 			"%s", name, err, name)
 	}
-	next := fmt.Sprintf("Next: create a Gateway there, and see it with fleetgate gateway list --cluster %s", name)
+	next := fmt.Sprintf("Next: it needs a GatewayClass of Fleetgate, such as deploy/examples/kubernetes/class.yaml; "+
+		"fleetgate cluster check %s looks for one. Then create a Gateway there", name)
 	if f.present.Server != "" {
 		next = "Next: fleetgate cluster check " + name
 	}
 	if f.facts.GatewayAPI == "" {
-		next = "Next: install the Gateway API there; Fleetgate detects it at once"
+		next = "Next: install the Gateway API there; Fleetgate detects it at once. Then create a GatewayClass"
 	}
 	_, err = fmt.Fprintf(a.out, "%s is a member cluster. %s\n", name, next)
 	return err

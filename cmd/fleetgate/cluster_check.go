@@ -16,9 +16,9 @@ func newClusterCheck(a *replicaClient) *cobra.Command {
 	var format string
 	cmd := &cobra.Command{Use: "check NAME", Short: "Check everything that Fleetgate needs of a member cluster",
 		Long: "Check everything that Fleetgate needs of a member cluster: the connection to its API\n" +
-			"server, the server's certificate and clock, the CRDs, each permission, and whether its Envoys reach\n" +
-			"the replicas. The leader runs the checks with the credentials that it always uses. For each failed\n" +
-			"check, the output says how to fix it.\n\n" +
+			"server, the server's certificate and clock, the CRDs, a GatewayClass, each permission, and whether\n" +
+			"its Envoys reach the replicas. The leader runs the checks with the credentials that it always uses.\n" +
+			"For each failed check, the output says how to fix it.\n\n" +
 			"Exit code 2 means that a check failed.",
 		Example: "  fleetgate cluster check prod-eu",
 		Args:    cobra.ExactArgs(1)}

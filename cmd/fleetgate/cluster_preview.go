@@ -18,14 +18,9 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 	if err != nil {
 		return err
 	}
-	rights, err := registration.Rights(f.request.Scope)
-	if err != nil {
+	_, _ = fmt.Fprintln(a.out, f.describe(answer))
+	if err := a.printRights(ctx, f); err != nil {
 		return err
-	}
-	_, _ = fmt.Fprintf(a.out, "%s\nService account %s/fleetgate is created or updated there. It may\n", f.describe(answer),
-		registration.Namespace)
-	for _, r := range rights {
-		_, _ = fmt.Fprintf(a.out, "  %s%s\n      %s\n", r, r.Where(), r.Why)
 	}
 	_, _ = fmt.Fprintln(a.out)
 	if f.present.Server != "" && !f.present.Scope.Equal(f.request.Scope) {
@@ -36,6 +31,26 @@ func (a *replicaClient) previewAddition(ctx context.Context, f *addition) error 
 	}
 	a.printNotes(answer.Notes)
 	return err
+}
+
+// printRights prints the permissions that the service account gets, unless it has them already.
+func (a *replicaClient) printRights(ctx context.Context, f *addition) error {
+	var planned registration.Upgrade
+	if f.present.Server != "" && f.present.Scope.Equal(f.request.Scope) &&
+		f.person.PlanManifests(ctx, &planned, f.request.Scope) == nil && len(planned.Changes)+len(planned.Notes) == 0 {
+		_, _ = fmt.Fprintf(a.out, "Service account %s/fleetgate keeps its permissions.\n", registration.Namespace)
+		return nil
+	}
+	rights, err := registration.Rights(f.request.Scope)
+	if err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintf(a.out, "Service account %s/fleetgate is created or updated there. It may\n",
+		registration.Namespace)
+	for _, r := range rights {
+		_, _ = fmt.Fprintf(a.out, "  %s%s\n      %s\n", r, r.Where(), r.Why)
+	}
+	return nil
 }
 
 // describe returns the settings of an addition, with the former value of each one that changes.

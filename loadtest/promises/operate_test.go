@@ -128,13 +128,13 @@ func (o operated) addsBehindProxy() {
 	o.prints(1, "cluster add c --name east --yes", "name the API server itself with --api-server")
 	o.prints(0, "cluster add c --name east --yes --api-server "+o.east.Host+" --certificates 127.0.0.1:2 --xds "+
 		o.flags["xds-listen"], "its token is valid for 24 hours", "shortened to 86400 seconds", "!no replica answers",
-		"its token has all permissions", "east is a member cluster")
+		"It may", "its token has all permissions", "east is a member cluster", "it needs a GatewayClass")
 }
 
 func (o operated) keepsSettings() {
 	xds := o.flags["xds-listen"]
 	o.prints(0, "cluster add c --yes", "east is a member cluster", "server "+o.east.Host, "xDS "+xds,
-		"certificates 127.0.0.1:2", "!changes;", "!are replaced")
+		"certificates 127.0.0.1:2", "!changes;", "!are replaced", "keeps its permissions", "!It may")
 	o.prints(0, "cluster add c --dry-run --xds 127.0.0.1:1", "xDS 127.0.0.1:1 (changes; was: "+xds+")",
 		"certificates 127.0.0.1:2 token", "Its Envoys are replaced", "no replica answers at 127.0.0.1:1")
 	o.prints(1, "cluster add c --yes --namespaces shop,wbe", "has no namespace wbe")

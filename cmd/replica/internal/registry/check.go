@@ -28,7 +28,12 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 	if err != nil {
 		return answer, err
 	}
-	answer.Checks = checkPoints(q.Cluster, registration.Check(ctx, access.Config(r.cfg.Pod), entry.UID, entry.Scope))
+	to := access.Config(r.cfg.Pod)
+	points := registration.Check(ctx, to, entry.UID, entry.Scope)
+	if len(points) > 1 { // The API server answers.
+		points = append(points, registration.CheckClass(ctx, to, r.cfg.ControllerNames))
+	}
+	answer.Checks = checkPoints(q.Cluster, points)
 	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
 	proxies := r.Acks.All()
 	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry.Name, proxies)...)
