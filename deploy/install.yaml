@@ -37,6 +37,24 @@ rules:
 - nonResourceURLs: [/v1/*]
   verbs: [post]
 ---
+# What fleetgate --context needs of the API server to reach that port. Bind it in addition to one of the roles above.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: fleetgate-connect
+  namespace: fleetgate-system
+rules:
+- apiGroups: [""]
+  resources: [configmaps]
+  resourceNames: [fleetgate-ca]
+  verbs: [get]
+- apiGroups: [""]
+  resources: [pods]
+  verbs: [list]
+- apiGroups: [""]
+  resources: [pods/portforward]
+  verbs: [get, create]
+---
 # For people whose kubeconfig holds a client certificate and no token: who may create tokens for it is asked by the cluster.
 # Those who may exec into a replica ask as the replica itself.
 apiVersion: v1

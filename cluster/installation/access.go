@@ -40,12 +40,13 @@ var (
 
 // Authorizer authorizes requests to the admin port against the users and the RBAC of the home cluster: a TokenReview
 // identifies the owner of a bearer token, and a SubjectAccessReview decides whether that user may apply a verb to a
-// path, as for the API server's own /metrics.
+// path, as for the API server's own /metrics. While the API server does not answer, outage decides.
 type Authorizer struct {
 	client    dynamic.Interface
 	decisions *cache.Expiring
 	names     *cache.Expiring // of the owners of tokens; each outlives the decisions about its token
 	reviews   chan struct{}
+	outage    outage
 }
 
 // NewAuthorizer returns an Authorizer that sends its reviews to the cluster that c connects to.
@@ -55,24 +56,47 @@ func NewAuthorizer(c *rest.Config, replica string) (*Authorizer, error) {
 		return nil, fmt.Errorf("creating the client that authorizes users of the admin port: %w", err)
 	}
 	return &Authorizer{client: client, decisions: cache.NewExpiring(), names: cache.NewExpiring(),
-		reviews: make(chan struct{}, maxReviews)}, nil
+		reviews: make(chan struct{}, maxReviews),
+		outage:  outage{ownToken: c.BearerTokenFile, scrapers: cache.NewExpiring(), refused: cache.NewExpiring()}}, nil
 }
 
 // Check returns nil if the owner of the token may apply method to path. Any error other than ErrUnauthenticated and
 // ErrForbidden means that the cluster did not answer.
 func (a *Authorizer) Check(ctx context.Context, token, method, path string) error {
 	verb := strings.ToLower(method)
-	id := sha256.Sum256([]byte(verb + "\n" + path + "\n" + token))
+	id := idOf(token, verb, path)
 	if decision, known := a.decisions.Get(id); known {
 		err, _ := decision.(error)
 		return err
 	}
-	select {
-	case a.reviews <- struct{}{}:
-		defer func() { <-a.reviews }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if !a.outage.admits(ctx, id, token) {
+		select {
+		case a.reviews <- struct{}{}:
+			defer func() { <-a.reviews }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		err := a.review(ctx, id, token, verb, path)
+		a.outage.note(id, token, err)
+		return err
 	}
+	// Neither a client that hangs up nor a queue of other reviews may look like an outage.
+	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), outageTimeout)
+	defer cancel()
+	err := a.review(limited, id, token, verb, path)
+	a.outage.note(id, token, err)
+	if !unanswered(err) || !a.outage.admits(ctx, id, token) { // Another request may have got a refusal meanwhile.
+		return err
+	}
+	a.outage.noteAdmitted(id)
+	if namespace, name := (kubeclient.Access{Token: token}).Account(); name != "" {
+		a.names.Set(sha256.Sum256([]byte(token)), "system:serviceaccount:"+namespace+":"+name, 2*decisionLife)
+	}
+	return nil
+}
+
+// review asks the API server about a request, and caches its decision.
+func (a *Authorizer) review(ctx context.Context, id requestID, token, verb, path string) error {
 	user, err := a.user(ctx, token)
 	if err != nil {
 		return err

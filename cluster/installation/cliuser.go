@@ -21,9 +21,10 @@ import (
 
 // Names of objects in an installation's namespace that command-line users need to connect to it.
 const (
-	AuthorityMap = "fleetgate-ca"  // ConfigMap with the CA certificate of the replicas
-	AuthorityKey = "ca.crt"        // key of the certificate in the ConfigMap
-	cliAccount   = "fleetgate-cli" // ServiceAccount for people whose kubeconfig has no token
+	AuthorityMap = "fleetgate-ca"      // ConfigMap with the CA certificate of the replicas
+	AuthorityKey = "ca.crt"            // key of the certificate in the ConfigMap
+	cliAccount   = "fleetgate-cli"     // ServiceAccount for people whose kubeconfig has no token
+	connectRole  = "fleetgate-connect" // Role with the rights that Transport needs
 )
 
 // The same for a member cluster with edge replicas; see deploy/edge/edge.yaml.
@@ -132,8 +133,15 @@ func withToken(c *rest.Config, base http.RoundTripper) (http.RoundTripper, error
 
 func (p CLIUser) authority(ctx context.Context, client dynamic.Interface, name string) (*x509.CertPool, error) {
 	m, err := client.Resource(configMaps).Namespace(p.Namespace).Get(ctx, name, metav1.GetOptions{})
-	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsUnauthorized(err) {
-		err = fmt.Errorf("%w: %w", ErrNotFound, err)
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil, fmt.Errorf("%w in namespace %s: %w", ErrNotFound, p.Namespace, err)
+	case apierrors.IsForbidden(err):
+		err = fmt.Errorf("%w; ask to be bound to the Role %s/%s", err, p.Namespace, connectRole)
+	case unanswered(err) && !errors.As(err, new(*tls.CertificateVerificationError)):
+		return nil, fmt.Errorf("%w: %w", ErrNoAnswer, err)
+	case err != nil && !apierrors.IsUnauthorized(err):
+		err = unreached{err}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the replicas' CA certificate: %w", err)
@@ -155,6 +163,9 @@ func (p CLIUser) token(ctx context.Context, client dynamic.Interface, account st
 	}}
 	out, err := client.Resource(serviceAccounts).Namespace(p.Namespace).Create(ctx, request, metav1.CreateOptions{},
 		"token")
+	if apierrors.IsNotFound(err) { // An uninstall keeps the ConfigMap with the CA certificate.
+		return "", fmt.Errorf("%w in namespace %s: %w", ErrNotFound, p.Namespace, err)
+	}
 	if err != nil {
 		return "", fmt.Errorf("your kubeconfig has no token that the replicas know, and none was issued for "+
 			"ServiceAccount %s: %w", account, err)
@@ -184,3 +195,15 @@ func (p CLIUser) connect() (*rest.Config, *dynamic.DynamicClient, error) {
 
 // ErrNotFound means that Fleetgate is not installed in a user's cluster, or that its API server does not answer.
 var ErrNotFound = errors.New("no installation was found")
+
+// ErrNoAnswer means that the API server of a user's cluster does not answer. It matches ErrNotFound too.
+var ErrNoAnswer error = unreached{errors.New("the API server does not answer")}
+
+// unreached is an error that matches ErrNotFound, but does not claim that there is no installation.
+type unreached struct{ error }
+
+// Is implements the comparison of errors.Is.
+func (unreached) Is(target error) bool { return target == ErrNotFound }
+
+// Unwrap returns the cause.
+func (u unreached) Unwrap() error { return u.error }

@@ -37,6 +37,15 @@ func ContextNames(kubeconfig string) []string {
 	return slices.Sorted(maps.Keys(file.Contexts))
 }
 
+// CurrentContext returns the current context of the kubeconfig that kubectl uses, "" = none.
+func CurrentContext() string {
+	file, err := clientcmd.NewDefaultClientConfigLoadingRules().Load()
+	if err != nil {
+		return ""
+	}
+	return file.CurrentContext
+}
+
 // identifyTimeout bounds how long a context is tried: kubeconfigs tend to keep clusters that are gone.
 const identifyTimeout = 15 * time.Second
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/client"
@@ -72,12 +74,15 @@ func (a *replicaClient) servers() []string {
 }
 
 // remote reports whether the replicas run in a cluster, where they authenticate clients. As a plugin of kubectl,
-// fleetgate assumes so unless it knows of other replicas.
+// fleetgate assumes so unless it knows of other replicas. Otherwise the current context is the last resort.
 func (a *replicaClient) remote() bool {
-	if (a.plugin || a.prefersCluster) && a.server == "" && len(dev.AdminAddresses(dev.DefaultState)) == 0 {
+	if a.person != (installation.CLIUser{Namespace: a.person.Namespace}) || a.tokenFile != "" {
 		return true
 	}
-	return a.person != (installation.CLIUser{Namespace: a.person.Namespace}) || a.tokenFile != ""
+	if a.server != "" || len(dev.AdminAddresses(dev.DefaultState)) > 0 {
+		return false
+	}
+	return a.plugin || a.prefersCluster || a.fallsBack()
 }
 
 // hasKubeconfig reports whether the user's kubeconfig leads to the cluster of the replicas.
@@ -117,6 +122,11 @@ func (a *replicaClient) explain(err error) error {
 	switch {
 	case errors.As(err, &usage): // the flags or the kubeconfig are wrong, so no replica was tried
 		return usage
+	case errors.Is(err, installation.ErrNoAnswer):
+		return fmt.Errorf("%w; if this is the home cluster, run the command in a replica's container, from its node: "+
+			"see \"Without the API server\" in security.md", err)
+	case errors.Is(err, installation.ErrNotFound) && apierrors.IsNotFound(err):
+		return fmt.Errorf("%w; for a member cluster, use the --context of the cluster where Fleetgate is installed", err)
 	case !errors.Is(err, client.ErrNotReached):
 		return err
 	}
@@ -131,7 +141,7 @@ func lacksCommand(err error) bool {
 // howToReach returns a hint for users who reached no replica.
 func (a *replicaClient) howToReach() string {
 	if !a.hasKubeconfig() {
-		return "is it running? start one with fleetgate dev, or name one with --server"
+		return "is it running? start one with fleetgate dev, or name one with --server, or its cluster with --context"
 	}
 	kubectl := "kubectl"
 	if a.person.Context != "" {

@@ -4,9 +4,13 @@ package main
 
 import (
 	"context"
+	"net"
+	"os"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/registration"
+	"github.com/fleetgate/fleetgate/cmd/dev"
 )
 
 // locate asks the user's cluster for the namespace of the installation, unless the user named one, and returns how to
@@ -23,4 +27,46 @@ func (a *replicaClient) locate(ctx context.Context) installation.CLIUser {
 		a.person.Namespace = namespace
 	}
 	return a.person
+}
+
+// fallbackTimeout limits the search in the current context, whose cluster may be long gone.
+const fallbackTimeout = 5 * time.Second
+
+// fallsBack reports whether a command that names no replicas uses the current context of the kubeconfig. It does if
+// there is no sign of a replica on this machine, and Fleetgate is installed there. Only the first call looks.
+func (a *replicaClient) fallsBack() bool {
+	if a.currentContext == nil {
+		return false
+	}
+	current := a.currentContext()
+	a.currentContext = nil
+	if current == "" || runsLocally() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), fallbackTimeout)
+	defer cancel()
+	return a.tryContext(ctx, current)
+}
+
+// tryContext chooses the current context if Fleetgate is installed there, and tells the user in either case.
+func (a *replicaClient) tryContext(ctx context.Context, current string) bool {
+	if _, err := a.locate(ctx).Transport(ctx, true); err != nil {
+		a.notice("the current context, %s, is not used: %v", current, err)
+		return false
+	}
+	a.notice("using the current context, %s", current)
+	a.person.Context = current
+	return true
+}
+
+// runsLocally reports whether fleetgate dev has run in this directory, or something listens at the default address.
+func runsLocally() bool {
+	if _, err := os.Stat(dev.DefaultState); err == nil {
+		return true
+	}
+	conn, err := net.DialTimeout("tcp", defaultAdmin, time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err == nil
 }

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
+	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 )
@@ -47,7 +48,8 @@ var errSilent = errors.New("failed")
 
 func main() {
 	os.Exit(run(context.Background(), os.Args[1:], terminal{in: os.Stdin, out: os.Stdout, err: os.Stderr, now: time.Now,
-		getenv: os.Getenv, plugin: filepath.Base(os.Args[0]) == "kubectl-fleetgate"}))
+		getenv: os.Getenv, plugin: filepath.Base(os.Args[0]) == "kubectl-fleetgate",
+		currentContext: registration.CurrentContext}))
 }
 
 // terminal is the environment of a command.
@@ -57,6 +59,8 @@ type terminal struct {
 	now      func() time.Time
 	getenv   func(string) string
 	plugin   bool // it runs as `kubectl fleetgate`
+	// currentContext returns the current context of the kubeconfig, "" = none. It may be nil.
+	currentContext func() string
 }
 
 // confirm asks a question, and returns an error unless the answer is yes. It does not ask if yes is already set.

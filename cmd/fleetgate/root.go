@@ -36,7 +36,8 @@ func newRootCommand(t terminal) *cobra.Command {
 	pf := root.PersistentFlags()
 	pf.StringVar(&a.server, "server", t.getenv("FLEETGATE_SERVER"), "comma-separated admin addresses of replicas, "+
 		"tried in order (default: those in the cluster of --context, else those that fleetgate dev started in this "+
-		"directory, else 127.0.0.1:9901, or for kubectl fleetgate those of the current context)")
+		"directory, else 127.0.0.1:9901 if it listens, else those of the current context, which kubectl fleetgate "+
+		"prefers to 127.0.0.1)")
 	pf.StringVar(&a.person.Context, "context", "",
 		"kubeconfig context of the cluster where the replicas run; requests are authenticated as its user")
 	pf.StringVar(&a.person.Kubeconfig, "kubeconfig", "", "kubeconfig for --context (default: the one that kubectl uses)")
@@ -55,22 +56,34 @@ func newRootCommand(t terminal) *cobra.Command {
 		}
 		return checkDurations(cmd.Flags())
 	}
-	root.AddCommand(
-		newPlanCommand(a),
-		newDevCommand(t), newServeCommand(),
-		newStatusCommand(a), newWaitCommand(a), newHealthCommand(a),
-		newCheckCommand(a), newBundleCommand(a),
-		newExplainCommand(a), newDriftCommand(a), newHistoryCommand(a), newRollbackCommand(a),
-		newConsoleCommand(a),
-		newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a), newProxyCommand(a),
-		newReplicaCommand(a), newShardCommand(a), newLogLevelCommand(a),
-		newDeletionsCommand(a), newClusterCommand(a),
-		newUpgradeCommand(a), newKeysCommand(a), newBackupCommand(a), newRestoreCommand(a), newStoreCommand(t),
-		newRecoverCommand(t), newConvertCommand(a), newTranslateCommand(t), newVersionCommand(a),
-	)
+	addCommands(root, a)
 	addGroupExamples(root)
 	addCompletions(root, a)
 	return root
+}
+
+// addCommands adds the commands in the groups of the help, the daily ones first.
+func addCommands(root *cobra.Command, a *replicaClient) {
+	group := func(title string, commands ...*cobra.Command) {
+		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		for _, cmd := range commands {
+			cmd.GroupID = title
+		}
+		root.AddCommand(commands...)
+	}
+	t := a.terminal
+	group("Every day", newStatusCommand(a), newConsoleCommand(a), newExplainCommand(a), newWaitCommand(a),
+		newHistoryCommand(a), newRollbackCommand(a))
+	group("Look at objects", newGatewayCommand(a), newListenerSetCommand(a), newRouteCommand(a), newPolicyCommand(a),
+		newProxyCommand(a), newDriftCommand(a))
+	group("Try changes before you apply them", newDevCommand(t), newPlanCommand(a), newTranslateCommand(t),
+		newConvertCommand(a))
+	group("Install and maintain", newCheckCommand(a), newClusterCommand(a), newUpgradeCommand(a), newKeysCommand(a),
+		newBackupCommand(a), newServeCommand())
+	group("Diagnose and repair the control plane", newHealthCommand(a), newBundleCommand(a), newLogLevelCommand(a),
+		newReplicaCommand(a), newShardCommand(a), newDeletionsCommand(a), newRestoreCommand(a), newRecoverCommand(t),
+		newStoreCommand(t))
+	root.AddCommand(newVersionCommand(a))
 }
 
 // addGroupExamples gives each command that only groups others the first example of each of those.

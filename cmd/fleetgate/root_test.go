@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,6 +62,20 @@ func TestShardsHaveBothNames(t *testing.T) {
 		if err := json.Unmarshal([]byte(stdout), &got); err != nil || len(got.Items) != 1 || got.Items[0].Rows != 7 ||
 			got.Items[0].Shards != 7 {
 			t.Errorf("from a replica that sends %s (%v):\n%s%s", fields, err, stdout, stderr)
+		}
+	}
+}
+
+func TestHelpBeginsWithTheDailyCommands(t *testing.T) {
+	_, help, _ := runHere(t, "--help")
+	daily, others, _ := strings.Cut(help, "Look at objects:")
+	if !strings.Contains(daily, "Every day:\n") || !strings.Contains(daily, "\n  status ") ||
+		!strings.Contains(others, "\n  recover ") {
+		t.Errorf("the help is\n%s", help)
+	}
+	for _, cmd := range rootForDocs().Commands() {
+		if cmd.GroupID == "" && cmd.IsAvailableCommand() && !slices.Contains([]string{"version", "completion"}, cmd.Name()) {
+			t.Errorf("%s is in no group", cmd.Name())
 		}
 	}
 }

@@ -184,6 +184,7 @@ func firstLab(t *testing.T, b bench) {
 		{"a Gateway gets an address and is programmed", programs},
 		{"curl of the address returns the welcome page", serves},
 		{"the console has the permissions of its user", opensConsole},
+		{"two bindings let an on-call user in", bench.letsInOnCallUsers},
 		{"policies say whether they are enforced", showsPolicies},
 		{"kubectl edit moves the port", movesPort},
 		{"a split is 90 to 10", splits},
@@ -356,6 +357,7 @@ func tellsWhy(b bench) {
 func survives(b bench) {
 	address := b.address("nginx-gateway") + ":9090"
 	b.withoutAPIServer()
+	b.isOperatedFromNode()
 	for _, victims := range []string{"fleetgate-system/fleetgate-*", "default/*nginx-gateway*"} {
 		b.killed(victims)
 		b.Logf("%s killed, without an API server: traffic is back %.2f s after the restart", victims,

@@ -55,6 +55,9 @@ deploy/docs/install.md:
   "## Uninstall": TestPagesFromInstallToUninstall
   "## Delete the data": TestPagesFromInstallToUninstall
 
+deploy/docs/security.md:
+  "## Who may use the admin port": TestFirstLab
+
 deploy/docs/gitops.md:
   "## Argo CD": TestPagesFromInstallToUninstall
 
