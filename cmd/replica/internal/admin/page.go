@@ -60,7 +60,7 @@ func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
 // Count notes that the object of the last key was put on the page.
 func (p *Page) Count() { p.left-- }
 
-// Continue returns the token of the next page, which may be empty, or "" if there is none.
+// Continue returns the token of the next page, or "" on the last. The next page may have no items.
 func (p *Page) Continue() string {
 	if !p.more {
 		return ""
