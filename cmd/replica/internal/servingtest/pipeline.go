@@ -22,8 +22,8 @@ func Pipeline(t testing.TB, c *replicatest.Committed, touch func([]record.Key)) 
 		t.Fatal(err)
 	}
 	p.Load()
-	ctx, done := t.Context(), make(chan error, 1)
-	go func() { done <- p.Run(ctx) }()
+	ctx, done := t.Context(), make(chan struct{})
+	go func() { _ = p.Run(ctx); close(done) }()
 	t.Cleanup(func() { <-done })
 	return p
 }
