@@ -63,7 +63,7 @@ func TestKeyRotations(t *testing.T) {
 	before, envoys := home.keys(), home.envoys()+" "+away.envoys()
 
 	c.waitsForAbsentReplica()
-	c.followsKeysPage(secure)
+	c.recordsNoResealing(func() { c.followsKeysPage(secure) })
 	c.flow(2 * rate)
 	for _, envoy := range strings.Fields(home.envoys() + " " + away.envoys()) {
 		if !strings.Contains(envoys, envoy) {
@@ -71,9 +71,6 @@ func TestKeyRotations(t *testing.T) {
 		}
 	}
 	home.refuses(before)
-	if out := c.operator("history"); strings.Contains(out, "the certificate or its key") {
-		t.Errorf("resealing is in the history:\n%s", out)
-	}
 
 	for _, y := range []yard{home, away} {
 		y.kubectl("-n", install.Namespace, "delete", "pod", "-l",
@@ -223,6 +220,21 @@ func (c campaign) waitsForAbsentReplica() {
 	c.killed(install.Namespace + "/fleetgate-*")
 	c.until("the rotation ends", func() bool { k := c.key("seal"); return k.Name != "" && k.Phase == "" })
 	c.allWell(3)
+}
+
+// recordsNoResealing checks that a rotation adds no change of a Secret to the history. A compiler that starts between
+// the phases use and reissue does add one, since it seals with the new key. So this holds only while no shard moves.
+func (c campaign) recordsNoResealing(rotate func()) {
+	const entry = "the certificate or its key"
+	owners := func() string { return c.operator("shard", "list", "-o", "jsonpath={.items[*].owner}") }
+	owned, before := owners(), strings.Count(c.operator("history"), entry)
+	rotate()
+	out := c.operator("history")
+	if now := owners(); now != owned {
+		c.Logf("the history is not checked, since shards have moved from %s to %s", owned, now)
+	} else if strings.Count(out, entry) > before {
+		c.Errorf("resealing is in the history:\n%s", out)
+	}
 }
 
 // followsKeysPage runs the commands of the page, and some checks after each.
