@@ -16,8 +16,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
-// rate is the number of requests a second to each cluster.
-const rate = 300
+// rate is the number of requests a second to each cluster. `make test` sends a tenth of them.
+var rate = times(300)
 
 // campaign is an installation with its member clusters, each with its own load.
 type campaign struct {

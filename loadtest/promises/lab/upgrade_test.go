@@ -119,7 +119,7 @@ const loaded = 10
 
 func (u *upgrade) loads() {
 	for _, y := range u.yards {
-		u.flows[y.c.Name] = fire([]yard{y}, loaded, times(rate))
+		u.flows[y.c.Name] = fire([]yard{y}, loaded, rate)
 	}
 }
 
@@ -177,7 +177,7 @@ func (u *upgrade) everythingRuns(image string) {
 		})
 	}
 	u.allWellBut("RolledBack")
-	u.flow(times(rate))
+	u.flow(rate)
 	u.check()
 }
 
