@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,7 +21,11 @@ func TestAnOutageIsOneProblem(t *testing.T) {
 		t.Errorf("while the API server answers: %v", p)
 	}
 	s.note(noteWatches, errLagging)
-	s.note(noteDiscovery, syscall.ECONNREFUSED)
+	s.note(noteDiscovery, io.ErrUnexpectedEOF)
+	if p := s.notedProblems(); len(p) != 5 {
+		t.Errorf("while it answers badly: %v", p)
+	}
+	s.note(noteDiscovery, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED})
 	if p := s.notedProblems(); len(p) != 2 || !strings.Contains(p[0].Message, "refused") || p[1].Object != "Secrets" {
 		t.Errorf("while it is down: %v", p)
 	}

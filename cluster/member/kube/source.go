@@ -120,8 +120,8 @@ func (s *Source) Problems() []member.Problem {
 	return slices.Concat(s.notedProblems(), s.kindProblems(), s.unreadableProblems())
 }
 
-// notedProblems returns the operations that fail. An API server that cannot be reached is one problem, and the first.
-// The caller holds mu.
+// notedProblems returns the operations that fail. An API server that accepts no connection is one problem, and the
+// first. The caller holds mu.
 func (s *Source) notedProblems() []member.Problem {
 	subjects := map[string][]string{}
 	for what, message := range s.problems {
@@ -129,7 +129,8 @@ func (s *Source) notedProblems() []member.Problem {
 	}
 	var out []member.Problem
 	for _, whole := range []string{noteCluster, noteDiscovery, noteWatches} {
-		if message := s.problems[whole]; isUnreachable(message) { // so other requests fail too, each in its own words
+		// Without a connection, all other requests fail too, each in its own words.
+		if message := s.problems[whole]; strings.Contains(message, "dial tcp") {
 			maps.DeleteFunc(subjects, func(other string, _ []string) bool {
 				return isUnreachable(other) || strings.HasPrefix(other, errLagging.Error())
 			})
