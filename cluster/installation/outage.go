@@ -66,7 +66,8 @@ func (o outage) note(id requestID, token string, outcome error) {
 		if id == scrape {
 			o.scrapers.Set(id, graceEnd(token), scrapeGap)
 		}
-	case errors.Is(outcome, ErrUnauthenticated):
+	// The pod's token also authenticates the review. So if it is revoked, the review itself fails with 401.
+	case errors.Is(outcome, ErrUnauthenticated), apierrors.IsUnauthorized(outcome):
 		o.scrapers.Delete(scrape)
 		o.noteRefusal(anyRequestWith(token), token)
 	case errors.Is(outcome, ErrForbidden):

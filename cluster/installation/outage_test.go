@@ -29,6 +29,7 @@ const (
 	allows, forbids, forgets    reviewer = "allows", "forbids", "forgets the token"
 	down, hangs, lacksEtcd      reviewer = "is down", "hangs", "lacks etcd"
 	refusesReplica, isThrottled reviewer = "refuses the replica", "throttles"
+	forgetsReplica              reviewer = "forgets the replica's token"
 )
 
 func (r *reviewer) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -42,7 +43,7 @@ func (r *reviewer) RoundTrip(req *http.Request) (*http.Response, error) {
 		<-req.Context().Done()
 		return nil, req.Context().Err()
 	}
-	code, failed := map[reviewer]int{lacksEtcd: 500, refusesReplica: 403, isThrottled: 429}[*r]
+	code, failed := map[reviewer]int{lacksEtcd: 500, refusesReplica: 403, isThrottled: 429, forgetsReplica: 401}[*r]
 	if !failed {
 		code = http.StatusCreated
 	}
@@ -143,6 +144,7 @@ func TestWhoGetsInDuringAnOutage(t *testing.T) {
 		"the pod's token from elsewhere":        {true, pod, "GET", "/v1/view", allows, down, false},
 		"the pod's token after it was refused":  {true, loopback, "GET", "/v1/view", forbids, down, false},
 		"the pod's token after it was revoked":  {true, loopback, "GET", "/v1/view", forgets, down, false},
+		"the pod's token after a review's 401":  {true, loopback, "GET", "/v1/view", forgetsReplica, down, false},
 		"the pod's token while it is refused":   {true, loopback, "GET", "/v1/view", allows, forbids, false},
 		"the pod's token, without the reviews":  {true, loopback, "GET", "/v1/view", allows, refusesReplica, false},
 		"another token inside the pod":          {false, loopback, "GET", "/v1/view", allows, down, false},
