@@ -77,6 +77,13 @@ func keptWithoutFinalizers(t *testing.T, s *apiserver.Server, install *Lifecycle
 		`{"metadata":{"annotations":{"helm.sh/resource-policy":"keep"}}}`, nil); err != nil {
 		t.Fatal(err)
 	}
+	if !holds() || !strings.Contains(s.Read(bindingPath), releaseFinalizer) {
+		t.Fatal("the output of helm template has no finalizer, although kubectl would delete it")
+	}
+	if err := s.Do("PATCH", bindingPath, "application/merge-patch+json",
+		`{"metadata":{"annotations":{"meta.helm.sh/release-name":"fleetgate"}}}`, nil); err != nil {
+		t.Fatal(err)
+	}
 	if !holds() || strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) {
 		t.Fatalf("the finalizers remain:\n%s\n%s", s.Read(accountPath), s.Read(bindingPath))
 	}

@@ -19,8 +19,14 @@ import (
 const uninstallLag = 10 * time.Second
 
 // keptByHelm reports whether an object outlives an uninstall by Helm, Flux or Argo CD. A nil object does not exist.
+// One of them must have installed it: kubectl ignores the policy in the output of helm template.
 func keptByHelm(o *unstructured.Unstructured) bool {
-	return o != nil && o.GetAnnotations()["helm.sh/resource-policy"] == "keep"
+	if o == nil {
+		return false
+	}
+	marks := o.GetAnnotations()
+	return marks["helm.sh/resource-policy"] == "keep" &&
+		(marks["meta.helm.sh/release-name"] != "" || marks["argocd.argoproj.io/tracking-id"] != "")
 }
 
 // revokeIfUninstalled deletes the binding once the StatefulSet and the other bindings are deleted. The binding stays if
