@@ -42,18 +42,27 @@ var (
 )
 
 // leftovers returns a point for each thing that an uninstall may have left in the cluster, with the command that
-// removes it. Only what certainly blocks a deletion fails.
-func (p *Person) leftovers(ctx context.Context, namespace string, installed bool) []Point {
+// removes it. Only what certainly blocks a deletion fails. uninstalled means that the StatefulSet is known to be gone.
+func (p *Person) leftovers(ctx context.Context, namespace string, uninstalled bool) []Point {
 	points := p.stuckRights(ctx, namespace)
-	if installed {
+	if !uninstalled {
 		return points
 	}
 	bindings, err := p.ownBindings(ctx)
 	if err != nil {
-		return append(points, unreadable(ofUninstalled.what, err))
+		return append(points, unsearched(ofUninstalled.what, err))
 	}
 	of := remainsOf(bindings)
 	return slices.Concat(points, p.heldClasses(ctx, of), p.grantedRights(bindings, of), p.keptData(ctx, namespace))
+}
+
+// unsearched is the point for a search that failed. A user who lacks the permission for it has no problem.
+func unsearched(what string, err error) Point {
+	point := unreadable(what, err)
+	if apierrors.IsForbidden(err) {
+		return Point{What: what, OK: true, Detail: "not checked: " + point.Detail}
+	}
+	return point
 }
 
 // remainsOf tells a member cluster from a former home cluster. An uninstall leaves at most the binding that Helm keeps,
@@ -106,7 +115,7 @@ func (p *Person) stuckRights(ctx context.Context, namespace string) (points []Po
 	}
 	for _, err := range []error{err, other} {
 		if err != nil && !apierrors.IsNotFound(err) {
-			points = append(points, unreadable("leftover", err))
+			points = append(points, unsearched("leftover", err))
 		}
 	}
 	for _, o := range found {
@@ -156,7 +165,7 @@ func controllerOf(class *unstructured.Unstructured) string {
 func (p *Person) heldClasses(ctx context.Context, of remains) (points []Point) {
 	classes, err := p.ownClasses(ctx)
 	if err != nil {
-		return []Point{unreadable(of.what, err)}
+		return []Point{unsearched(of.what, err)}
 	}
 	for _, class := range classes {
 		if !slices.Contains(class.GetFinalizers(), gatewayv1.GatewayClassFinalizerGatewaysExist) {

@@ -51,7 +51,7 @@ func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) 
 	default:
 		points = append(points, unreadable("installation", err))
 	}
-	points = append(points, p.leftovers(ctx, namespace, installed)...)
+	points = append(points, p.leftovers(ctx, namespace, apierrors.IsNotFound(err))...)
 	for _, right := range installerRights(namespace) {
 		point := checkRight(ctx, p.client, right)
 		point.Remedy = askAdministrator
