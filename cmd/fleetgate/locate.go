@@ -6,7 +6,10 @@ import (
 	"context"
 	"net"
 	"os"
+	"slices"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/registration"
@@ -31,6 +34,13 @@ func (a *replicaClient) locate(ctx context.Context) installation.CLIUser {
 
 // fallbackTimeout limits the search in the current context, whose cluster may be long gone.
 const fallbackTimeout = 5 * time.Second
+
+// mayFallBack reports whether a command may use the current context unasked. One that changes something must not reach
+// a cluster by accident, and neither must wait, which scripts run while fleetgate dev is still starting.
+func mayFallBack(cmd *cobra.Command) bool {
+	return slices.Contains([]string{"status", "health", "console", "explain", "history", "drift", "list", "show"},
+		cmd.Name())
+}
 
 // fallsBack reports whether a command that names no replicas uses the current context of the kubeconfig. It does if
 // there is no sign of a replica on this machine, and Fleetgate is installed there. Only the first call looks.

@@ -75,3 +75,13 @@ func TestCurrentContextIsUsedOnlyWithAnInstallation(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyCommandsThatLookUseTheCurrentContextUnasked(t *testing.T) {
+	root := newRootCommand(terminal{getenv: func(string) string { return "" }})
+	for line, want := range map[string]bool{"status": true, "route list": true, "rollback": false,
+		"cluster remove": false, "keys rotate": false, "wait": false, "version": false} {
+		if cmd, _, err := root.Find(strings.Fields(line)); err != nil || mayFallBack(cmd) != want {
+			t.Errorf("%s may use the current context: want %t (%v)", line, want, err)
+		}
+	}
+}

@@ -36,8 +36,8 @@ func newRootCommand(t terminal) *cobra.Command {
 	pf := root.PersistentFlags()
 	pf.StringVar(&a.server, "server", t.getenv("FLEETGATE_SERVER"), "comma-separated admin addresses of replicas, "+
 		"tried in order (default: those in the cluster of --context, else those that fleetgate dev started in this "+
-		"directory, else 127.0.0.1:9901 if it listens, else those of the current context, which kubectl fleetgate "+
-		"prefers to 127.0.0.1)")
+		"directory, else 127.0.0.1:9901 if it listens, else for commands that only look, those of the current "+
+		"context, which kubectl fleetgate prefers to 127.0.0.1)")
 	pf.StringVar(&a.person.Context, "context", "",
 		"kubeconfig context of the cluster where the replicas run; requests are authenticated as its user")
 	pf.StringVar(&a.person.Kubeconfig, "kubeconfig", "", "kubeconfig for --context (default: the one that kubectl uses)")
@@ -51,6 +51,9 @@ func newRootCommand(t terminal) *cobra.Command {
 	pf.DurationVar(&a.group.Timeout, "timeout", client.DefaultTimeout, "how long to wait for one replica's answer")
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		a.findsNamespace, a.group.User = !pf.Changed("system-namespace"), t.login()
+		if !mayFallBack(cmd) {
+			a.currentContext = nil
+		}
 		if a.group.Timeout <= 0 {
 			return usageError{fmt.Errorf("--timeout %s: want a duration above zero, such as 5s", a.group.Timeout)}
 		}

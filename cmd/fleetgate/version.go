@@ -61,7 +61,6 @@ func ownVersion() versionInfo {
 // replicaVersions returns the versions of the replicas. If none answers, it says why on stderr, unless the user has
 // named none.
 func (a *replicaClient) replicaVersions(ctx context.Context, patience time.Duration) []replicaVersion {
-	a.currentContext = nil // The version is printed at once, also if that cluster is gone.
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	v, err := a.view(ctx, api.Query{Only: api.NoObjects, OmitLive: true})
