@@ -118,7 +118,7 @@ func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
 		return
 	}
 	r.says(want.requests, "route", "list")
-	_, finding, _ = strings.Cut(finding, ": ") // without its reason
+	_, finding, _ = strings.Cut(finding, ": ")           // without its reason
 	renamed := filepath.Join(r.t.TempDir(), "site.yaml") // a change of the listener, which keeps its certificate
 	if err := os.WriteFile(renamed, []byte(strings.ReplaceAll(manifests, ": https", ": web")), 0o600); err != nil {
 		r.t.Fatal(err)

@@ -165,6 +165,7 @@ func TestMetricsTellWhyRequestsFail(t *testing.T) {
 		routeTo("reset", "reset") + routeTo("overflow", "overflow") +
 		strings.Replace(routeTo("timeout", "timeout"), "rules: [{", "rules: [{timeouts: {request: 50ms}, ", 1) +
 		policy("TrafficPolicy", "one", "HTTPRoute/overflow", "circuitBreaker: {maxRequests: 1}"))
+	r.becomes("503", "GET no-endpoint.example/")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go send(r.request("GET overflow.example/", "").WithContext(ctx))
