@@ -133,6 +133,7 @@ func (s *summary) failures(v View) {
 	}
 	for _, p := range v.Problems {
 		if p.isMissingClass() {
+			p.Message = "ClassNotFound: " + p.Message
 			s.problem(p)
 		}
 	}

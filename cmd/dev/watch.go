@@ -14,8 +14,11 @@ import (
 
 // watch shows the state of the installation, and reconciles the fleets with the view, until ctx ends.
 func (in *installation) watch(ctx, work context.Context) error {
-	in.say("starting %d replicas; manifests in %s, state in %s", len(in.saved.Replicas), in.shownManifests(),
-		shown(in.State))
+	replicas := "1 replica"
+	if n := len(in.saved.Replicas); n != 1 {
+		replicas = fmt.Sprint(n, " replicas")
+	}
+	in.say("starting %s; manifests in %s, state in %s", replicas, in.shownManifests(), shown(in.State))
 	if err := in.awaitReady(ctx); err != nil {
 		return err
 	}

@@ -104,7 +104,10 @@ func (a *replicaClient) knownGateway(ctx context.Context, q api.ExplainQuery) er
 		known = append(known, g.Name)
 	}
 	slices.Sort(known)
-	return knownName("Gateway", strings.TrimPrefix(q.Namespace+"/"+q.Gateway, "/"), slices.Compact(known))
+	if err := knownName("Gateway", strings.TrimPrefix(q.Namespace+"/"+q.Gateway, "/"), slices.Compact(known)); err != nil {
+		return a.whyNoGateway(ctx, api.Query{Cluster: q.Cluster, Namespace: q.Namespace, Name: q.Gateway}, err)
+	}
+	return nil
 }
 
 // qualify finds the proxies that an explanation may not hold for, and prints them and its notes.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -79,7 +80,7 @@ func newGatewayShow(a *replicaClient) *cobra.Command {
 			names = append(names, g.Name)
 		}
 		if err := knownName("Gateway", name, names); err != nil {
-			return err
+			return a.whyNoGateway(cmd.Context(), api.Query{Cluster: f.cluster, Namespace: f.namespace, Name: name}, err)
 		}
 		list.Items = slices.DeleteFunc(list.Items, func(g api.Gateway) bool { return g.Name != name })
 		if f.format != "" {
@@ -94,6 +95,15 @@ func newGatewayShow(a *replicaClient) *cobra.Command {
 		return ledBy(v)
 	}
 	return cmd
+}
+
+// whyNoGateway returns the error for a Gateway that views do not list: that its class does not exist, or else unknown.
+func (a *replicaClient) whyNoGateway(ctx context.Context, q api.Query, unknown error) error {
+	q.Only = api.Gateways
+	if v, err := a.view(ctx, q); err == nil && len(v.Failures) > 0 {
+		return usageError{errors.New(v.Failures[0].String())}
+	}
+	return unknown
 }
 
 func describeGateway(a *replicaClient, g api.Gateway) {

@@ -20,7 +20,8 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show whether everything works, and what to fix", Args: cobra.NoArgs,
 		Long: "Show how many replicas, Gateways, routes and proxies are healthy, and a list of all problems.\n\n" +
 			"Exit codes: 0 everything is healthy, 2 problems were found, 3 no replica answers, 4 there is no\n" +
-			"leader. With --timeout, backends without ready pods, bad certificates and missing classes are only notices.",
+			"leader. With --timeout, backends without ready pods, bad certificates and missing classes are only notices.\n" +
+			"In a directory of manifests, a missing class stays a problem.",
 		Example: "  fleetgate status\n" +
 			"  fleetgate --context home status --timeout 5m",
 	}

@@ -109,7 +109,7 @@ func translationTable(t *translation.Translation) *table.Table {
 		partly[u.Object] = "rest"
 	}
 	add := func(object, part string, conditions []api.Condition) {
-		if c := api.FirstBad(conditions); c != nil {
+		if c := api.Cause(conditions); c != nil {
 			out.Add([]string{object, part, c.Type, c.Status, c.Reason, c.Message})
 			return
 		}

@@ -104,6 +104,8 @@ func newWaitCommand(a *replicaClient) *cobra.Command {
 			"proxy rejected it. Nothing counts as live in a cluster that is paused or not being read, nor does a\n" +
 			"Gateway or ListenerSet with a listener that has a problem. An AccessPolicy or a TrafficPolicy that\n" +
 			"is still invalid, conflicted or without its target when the timeout expires cannot become live.\n\n" +
+			"If a backend has no ready pod, or clients refuse a certificate, the command prints \"requests fail:\" and\n" +
+			"the cause. It still exits with 0 once the object is live.\n\n" +
 			"Exit codes: 0 the object is live, 1 the timeout expired, 2 the object cannot become live, 3 no\n" +
 			"replica answers, 4 there is no leader.",
 		Example: "  fleetgate wait httproute/nginx-route -n default\n  kubectl apply -f shop/ && fleetgate wait -f " +

@@ -191,7 +191,7 @@ func (o served) judge(v api.View, t Target) (Outcome, string) {
 		return judgeProxies(c)
 	}
 	for _, l := range o.listeners {
-		if bad := api.FirstBad(l.Conditions); bad != nil {
+		if bad := api.Cause(l.Conditions); bad != nil {
 			return Pending, fmt.Sprintf("listener %s: %s: %s", l.Name, bad.Reason, bad.Message)
 		}
 	}
@@ -207,7 +207,7 @@ func judgeConditions(conditions []api.Condition, programmed string, generation i
 				each.ObservedGeneration)
 		}
 	}
-	if bad := api.FirstBad(conditions); bad != nil {
+	if bad := api.Cause(conditions); bad != nil {
 		if (c.Reason == "Rejected" || c.Reason == "RolledBack") && c.Status != "True" {
 			return Impossible, c.Reason + ": " + c.Message
 		}

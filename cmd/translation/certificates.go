@@ -20,5 +20,9 @@ func certificateFindings(state *assemble.State, in *inputs, now time.Time) []api
 		}
 		return served(k)
 	}
-	return problems.OfCertificates(state, slices.Concat(state.Gateways(), state.ListenerSets()), declared, now)
+	var hosts []problems.Host
+	for _, route := range state.Routes() {
+		hosts = append(hosts, problems.HostsOf(state, route)...)
+	}
+	return problems.OfCertificates(state, slices.Concat(state.Gateways(), state.ListenerSets()), hosts, declared, now)
 }

@@ -107,24 +107,37 @@ var echoes = map[string]struct {
 	"deleted Secret":            {"Failed:InvalidCertificateRef", []string{"wait httproute/shop --timeout 0"}},
 	"no pods":                   {"503:NoEndpoints", []string{"wait httproute/shop --timeout 0", "route show shop"}},
 	"misspelt Service":          {"500:BackendNotFound", []string{"wait httproute/shop --timeout 0", "route show shop"}},
-	"policy without its Secret": {"500:InvalidPolicy", nil},
+	"policy without its Secret": {"500:InvalidPolicy", []string{"wait accesspolicy/shop --timeout 0", "translate -f DIR"}},
+	"certificate for another host of a wildcard": {"Failed:HostnameNotCovered", []string{
+		"wait httproute/shop --timeout 0", "translate -f DIR", "plan -f REROUTED"}},
 }
 
 // checkEchoes checks the echoes of a mistake, which manifests have. finding is the console's first, and port is that
 // of the HTTPS listener.
 func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
+	if m.name == "misspelt class" { // the console has the words of the directory, with the file and the line
+		for _, line := range []string{"status", "gateway show gw", "explain https://shop.example --gateway gw"} {
+			r.says("ClassNotFound: "+m.cause, strings.Fields(line)...)
+		}
+	}
 	want, ok := echoes[m.name]
 	if !ok {
 		return
 	}
 	r.says(want.requests, "route", "list")
-	_, finding, _ = strings.Cut(finding, ": ")           // without its reason
-	renamed := filepath.Join(r.t.TempDir(), "site.yaml") // a change of the listener, which keeps its certificate
-	if err := os.WriteFile(renamed, []byte(strings.ReplaceAll(manifests, ": https", ": web")), 0o600); err != nil {
-		r.t.Fatal(err)
+	_, finding, _ = strings.Cut(finding, ": ") // without its reason
+	changed := func(old, next string) string {
+		file := filepath.Join(r.t.TempDir(), "site.yaml")
+		if err := os.WriteFile(file, []byte(strings.ReplaceAll(manifests, old, next)), 0o600); err != nil {
+			r.t.Fatal(err)
+		}
+		return file
 	}
+	words := strings.NewReplacer("PORT", fmt.Sprint(port), "DIR", r.dir,
+		"RENAMED", changed(": https", ": web"), // the listener, which keeps its certificate
+		"REROUTED", changed("rules: [{", "rules: [{matches: [{path: {value: /a}}], ")) // only the route
 	for _, line := range want.commands {
-		args := strings.Fields(strings.NewReplacer("PORT", fmt.Sprint(port), "DIR", r.dir, "RENAMED", renamed).Replace(line))
+		args := strings.Fields(words.Replace(line))
 		if args[0] != "translate" {
 			r.says(finding, args...)
 			continue
@@ -208,7 +221,10 @@ func TestTheCauseComesFirst(t *testing.T) {
 		return finding
 	}
 	apply("all is well", healthy, http.StatusOK, "")
-	for _, m := range ordinaryMistakes(ca, secret) {
+	narrow := mistake{"certificate for another host of a wildcard", healthy, strings.NewReplacer("hostname: shop.example",
+		`hostname: "*.example"`, secret, ca.secretBetween("blog.example", -1, 9)).Replace(healthy), 0,
+		"clients of shop.example refuse it"}
+	for _, m := range append(ordinaryMistakes(ca, secret), narrow) {
 		broken := strings.Replace(healthy, m.old, m.new, 1)
 		r.checkEchoes(m, broken, apply(m.name, broken, m.answer, m.cause), port)
 		apply("repaired: "+m.name, healthy, http.StatusOK, "")

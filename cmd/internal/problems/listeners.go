@@ -2,6 +2,7 @@ package problems
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -49,16 +50,30 @@ func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listen
 	return out
 }
 
-// OfCertificates returns the findings about the certificates of some Gateways and ListenerSets, each of them once.
-func OfCertificates(state *assemble.State, owners []record.Key, read Reader, now time.Time) (out []api.Finding) {
+// OfCertificates returns the findings about the certificates of some Gateways and ListenerSets, and about some hosts of
+// routes, each of them once.
+func OfCertificates(state *assemble.State, owners []record.Key, hosts []Host, read Reader,
+	now time.Time) (out []api.Finding) {
 	known := map[string]bool{}
+	add := func(findings []api.Finding) {
+		for _, f := range findings {
+			if line := f.String(); !known[line] {
+				known[line], out = true, append(out, f)
+			}
+		}
+	}
 	for _, k := range owners {
 		for _, l := range ListenersOf(state, k, read) {
-			for _, f := range l.Findings(l.Hostname, now) {
-				if line := f.String(); !known[line] {
-					known[line], out = true, append(out, f)
-				}
-			}
+			add(l.Findings(l.Hostname, now))
+		}
+	}
+	byOwner := map[record.Key][]Host{}
+	for _, h := range hosts {
+		byOwner[h.Owner] = append(byOwner[h.Owner], h)
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(byOwner), record.Key.Compare) {
+		for _, l := range ListenersOf(state, k, read) {
+			add(l.OfHosts(byOwner[k]))
 		}
 	}
 	return out
@@ -91,26 +106,37 @@ func readAll(secrets []record.Key, read Reader) (out []Certificate) {
 // Findings returns what is wrong with the certificates of a listener at a time, for the clients of a host. The host may
 // be a wildcard, or "" for any.
 func (l Listener) Findings(host string, now time.Time) (out []api.Finding) {
-	offered := slices.DeleteFunc(slices.Clone(l.Certificates), func(c Certificate) bool { // Envoy chooses by the host
-		return host != "" && !slices.ContainsFunc(c.Names, func(name string) bool { return covers(name, host) })
-	})
+	offered := l.offered(host)
 	covered := len(offered) > 0
 	if !covered {
 		offered = l.Certificates
 	}
-	var names []string
 	for _, c := range offered {
 		if f := c.At(now); f != nil {
 			out = append(out, *f)
 		}
-		names = append(names, c.Names[:min(len(c.Names), maxNames)]...)
 	}
 	if covered || len(offered) == 0 {
 		return out
 	}
-	return append(out, *failure(l.Owner, "HostnameNotCovered", fmt.Sprintf(
+	return append(out, l.notCovered(host))
+}
+
+// offered returns the certificates that cover a host, among which Envoy chooses.
+func (l Listener) offered(host string) []Certificate {
+	return slices.DeleteFunc(slices.Clone(l.Certificates), func(c Certificate) bool {
+		return host != "" && !slices.ContainsFunc(c.Names, func(name string) bool { return covers(name, host) })
+	})
+}
+
+func (l Listener) notCovered(host string) api.Finding {
+	var names []string
+	for _, c := range l.Certificates {
+		names = append(names, c.Names[:min(len(c.Names), maxNames)]...)
+	}
+	return *failure(l.Owner, "HostnameNotCovered", fmt.Sprintf(
 		"listener %s: its certificate is for %q, so clients of %s refuse it: issue one for that hostname",
-		l.Name, names[:min(len(names), 5)], host)))
+		l.Name, names[:min(len(names), 5)], host))
 }
 
 // Failure returns the first error among Findings, or nil.

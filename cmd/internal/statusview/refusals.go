@@ -16,7 +16,7 @@ type Refusal struct {
 // object has no status.
 func Refusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
 	add := func(part string, conditions []api.Condition) {
-		if c := api.FirstBad(conditions); c != nil {
+		if c := api.Cause(conditions); c != nil {
 			out = append(out, Refusal{part, c.Reason, c.Message})
 		}
 	}

@@ -10,14 +10,22 @@ import (
 )
 
 // noteCertificates notes what would be wrong with the certificates of the Gateways and ListenerSets that change, or
-// whose Secrets do. newer has the records that the change writes.
+// whose Secrets do, and for the hostnames of the routes that change. newer has the records that the change writes.
 func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now time.Time) {
 	changes := func(k record.Key) bool { return newer[k] != nil }
 	owners := slices.DeleteFunc(c.after.SortedKeys(record.KindGateway, record.KindListenerSet), func(k record.Key) bool {
-		return !changes(k) && !slices.ContainsFunc(c.listenersOf(k), func(l record.Listener) bool {
+		return !changes(k) && !slices.ContainsFunc(problems.Declared(c.after.State, k), func(l record.Listener) bool {
 			return slices.ContainsFunc(l.SecretKeys, changes)
 		})
 	})
+	var hosts []problems.Host
+	for _, route := range c.after.Routes() {
+		for _, h := range problems.HostsOf(c.after.State, route) {
+			if _, found := slices.BinarySearchFunc(owners, h.Owner, record.Key.Compare); found || changes(route) {
+				hosts = append(hosts, h)
+			}
+		}
+	}
 	live := problems.Served(c.before.State, c.Open)
 	read := func(k record.Key) (problems.Certificate, bool) {
 		compiled, _ := c.certificates.Load(string(translate.SecretContext(k)))
@@ -27,18 +35,7 @@ func (c *comparison) noteCertificates(newer map[record.Key]*record.Content, now 
 		}
 		return live(k)
 	}
-	for _, f := range problems.OfCertificates(c.after.State, owners, read, now) {
+	for _, f := range problems.OfCertificates(c.after.State, owners, hosts, read, now) {
 		c.note("%s", f)
 	}
-}
-
-func (c *comparison) listenersOf(k record.Key) []record.Listener {
-	served, _ := c.after.InEffect("", k)
-	switch owner := served.Value.(type) {
-	case *record.Gateway:
-		return owner.Listeners
-	case *record.ListenerSet:
-		return owner.Listeners
-	}
-	return nil
 }

@@ -92,7 +92,7 @@ func (s *Survey) notices(now time.Time) map[news]member.Notice {
 			UID: o.UID, Warning: true, Reason: f.Reason, Text: f.String()}
 	}
 	for k := range s.suspect {
-		for _, f := range s.listening[k].findings(now) {
+		for _, f := range s.listening[k].findings(s.omitted.of(k), now) {
 			add(k, f)
 		}
 	}

@@ -17,13 +17,14 @@ type listening struct {
 	class     *api.Finding
 }
 
-// findings returns the findings at a time that no condition shows.
-func (l listening) findings(now time.Time) (out []api.Finding) {
+// findings returns the findings at a time that no condition shows. hosts are those of routes.
+func (l listening) findings(hosts []problems.Host, now time.Time) (out []api.Finding) {
 	if l.class != nil {
 		out = append(out, *l.class)
 	}
 	for _, each := range l.listeners {
 		out = append(out, each.Findings(each.Hostname, now)...)
+		out = append(out, each.OfHosts(hosts)...)
 	}
 	return out
 }
@@ -37,6 +38,8 @@ func (s *Survey) examineListeners(k record.Key) {
 	delete(s.listening, k) // also if the rest panics
 	delete(s.suspect, k)
 	delete(s.invalid, k)
+	omitted := s.omitted[k]
+	delete(s.omitted, k)
 	l := listening{gateway: k, class: problems.OfClass(s.state, k),
 		listeners: problems.ListenersOf(s.state, k, problems.Served(s.state, s.Open))}
 	if set, ok := s.state.ListenerSetStatus(k); ok {
@@ -44,20 +47,23 @@ func (s *Survey) examineListeners(k record.Key) {
 	}
 	if l.class != nil || l.listeners != nil {
 		s.listening[k] = l
-		s.classify(k, time.Now())
-	}
-	if k == l.gateway && slices.ContainsFunc(l.listeners, func(l problems.Listener) bool { return l.Invalid != nil }) {
-		s.invalid[k] = struct{}{}
 	}
 	if !reflect.DeepEqual(before, s.listening[k]) {
 		s.revision++
+		s.findOmitted(k)
+	} else if omitted != nil {
+		s.omitted[k] = omitted
+	}
+	s.classify(k, time.Now())
+	if k == l.gateway && slices.ContainsFunc(l.listeners, func(l problems.Listener) bool { return l.Invalid != nil }) {
+		s.invalid[k] = struct{}{}
 	}
 }
 
 // classify adds an entry of s.listening to s.suspect if it has a finding, and otherwise notes when it will have one.
 func (s *Survey) classify(k record.Key, now time.Time) {
 	l := s.listening[k]
-	if len(l.findings(now)) > 0 {
+	if len(s.omitted[k]) > 0 || len(l.findings(nil, now)) > 0 {
 		s.suspect[k] = struct{}{}
 	}
 	for _, each := range l.listeners {
@@ -92,7 +98,7 @@ func (s *Survey) failures(now time.Time) (all []*trouble) {
 	known := map[api.Ref]*trouble{} // by Secret
 	for k := range s.suspect {
 		l := s.listening[k]
-		for _, f := range l.findings(now) {
+		for _, f := range l.findings(s.omitted.of(k), now) {
 			if t := known[f.Subject]; t != nil {
 				t.gateways = appendNew(t.gateways, []record.Key{l.gateway}, maxGateways)
 				t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))

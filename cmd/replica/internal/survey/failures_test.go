@@ -65,8 +65,23 @@ func TestStatusAndOverviewShowFailuresAlike(t *testing.T) {
 	ours, valid := gateway("envoy", "a.shop.example"), certificate(t, "*.shop.example", -1, 30)
 	foreign := "\n---\n{apiVersion: " + v1 + ", kind: GatewayClass, metadata: {name: other}, " +
 		"spec: {controllerName: example.com/other}}\n"
+	wild, narrow := gateway("envoy", "*.shop.example")+web, certificate(t, "a.shop.example", -1, 30)
+	at := func(name, host string) string {
+		return object(v1, "HTTPRoute", name, "parentRefs: [{name: secure}], hostnames: ["+host+".shop.example], "+
+			"rules: [{matches: [{path: {value: /"+name+"}}], "+toWeb+"}]")
+	}
+	three := at("one", "b") + at("two", "b") + at("three", "c")
 	w := newWorld(t)
 	for _, c := range []struct{ manifests, want string }{
+		{wild + narrow + at("one", "a"), ""},
+		{wild + narrow + three, "Gateway secure HostnameNotCovered"},
+		{wild + valid + three, ""},
+		{wild + certificate(t, "b.example", -1, 30) + three, "Gateway secure HostnameNotCovered"},
+		{wild + narrow + three, "Gateway secure HostnameNotCovered"},
+		{wild + narrow + at("two", "b"), "Gateway secure HostnameNotCovered"},
+		{ours + web + narrow + at("two", "b"), "HTTPRoute two NoMatchingListenerHostname"},
+		{wild + narrow + at("two", "b"), "Gateway secure HostnameNotCovered"},
+		{wild + narrow, ""},
 		{ours + valid, ""},
 		{ours + certificate(t, "*.shop.example", -9, -1), "Secret tls CertificateExpired"},
 		{ours + set("b.shop.example") + certificate(t, "*.shop.example", -9, -1), "Secret tls CertificateExpired"},
@@ -90,7 +105,9 @@ func TestStatusAndOverviewShowFailuresAlike(t *testing.T) {
 			}
 			continue
 		}
-		w.expect(c.want, "Error "+c.want)
+		if w.expect(c.want, "Error "+c.want); strings.HasPrefix(c.want, "HTTPRoute") { // a condition shows it
+			continue
+		}
 		if all := w.overview().Findings; len(all) != 1 || len(status.Findings) != 1 ||
 			!strings.HasSuffix(status.Findings[0], all[0].Reason+": "+all[0].Message) {
 			t.Errorf("%s: status finds %q, and the overview %v", c.want, status.Findings, all)

@@ -17,6 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -53,11 +54,14 @@ type Survey struct {
 	empty     map[record.Key]struct{} // backends without a ready endpoint
 	idle      map[record.Key]idleOf   // by route; only for those with a backend in empty
 	listening map[record.Key]listening
-	suspect   map[record.Key]struct{} // the entries of listening that have a finding which no condition shows
-	invalid   map[record.Key]struct{} // the Gateways in listening that have an invalid listener
-	due       time.Time               // when the finding about a certificate changes next, zero = never
-	revision  uint64                  // counts the changes of empty and listening, and those that come with time
-	complete  bool                    // a view of this replica as the leader has had no record left to examine
+	suspect   map[record.Key]struct{}        // the entries of listening that have a finding which no condition shows
+	invalid   map[record.Key]struct{}        // the Gateways in listening that have an invalid listener
+	hostsOf   map[record.Key][]problems.Host // by route
+	hosts     hostCounts                     // of all routes
+	omitted   hostCounts                     // the hosts that the certificates in listening leave out
+	due       time.Time                      // when the finding about a certificate changes next, zero = never
+	revision  uint64                         // counts the changes of empty and listening, and those that come with time
+	complete  bool                           // a view of this replica as the leader has had no record left to examine
 }
 
 // Observe notes what a change of the state may have affected.

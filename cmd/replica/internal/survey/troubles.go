@@ -34,12 +34,13 @@ func (s *Survey) examine() (left int) {
 	if s.state == nil {
 		s.troubles, s.empty = map[record.Key]*trouble{}, map[record.Key]struct{}{}
 		s.idle = map[record.Key]idleOf{}
+		s.hostsOf, s.hosts, s.omitted = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
 		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key]struct{}{},
 			map[record.Key]struct{}{}
 	}
 	if state != s.state { // a rebuilt state does not report what it lacks
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
-		keys = slices.AppendSeq(keys, maps.Keys(s.listening))
+		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.listening)), maps.Keys(s.hostsOf))
 		s.state = state
 	}
 	for _, k := range keys {
@@ -59,6 +60,7 @@ func (s *Survey) examineOne(k record.Key) {
 			s.empty[k] = struct{}{}
 		}
 		s.examineListeners(k)
+		s.examineHosts(k)
 		return troubleOf(s.state, k)
 	})
 	if t != nil {
