@@ -285,7 +285,7 @@ func TestFilesAreReplacedByOneFunction(t *testing.T) {
 	for _, root := range []string{"cmd", "cluster", "shard", "translate", "xds"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", root), func(file string, _ os.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") ||
-				strings.Contains(file, "/atomicfile/") {
+				strings.Contains(file, "/atomicfile/") || strings.Contains(file, "/replicatest/") { // it is only for tests
 				return err
 			}
 			b, err := os.ReadFile(file)
