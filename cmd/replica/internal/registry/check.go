@@ -35,9 +35,8 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 	}
 	answer.Checks = checkPoints(q.Cluster, points)
 	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
-	proxies := r.Acks.All()
-	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry.Name, proxies)...)
-	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, proxies), r.checkEdges(entry))
+	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry.Name)...)
+	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, r.Acks.All()), r.checkEdges(entry))
 	return answer, nil
 }
 
@@ -50,7 +49,7 @@ func (r *Registry) checkConfigured(ctx context.Context, cluster, uid string) (an
 	}
 	to := kubeclient.Prepare(kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context), r.cfg.Pod)
 	answer.Checks = checkPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
-	answer.Checks = append(answer.Checks, r.checkConnections(ctx, cluster, r.Acks.All())...)
+	answer.Checks = append(answer.Checks, r.checkConnections(ctx, cluster)...)
 	return answer, nil
 }
 

@@ -87,14 +87,33 @@ func describeUnconnected(pods []fleet.RunningPod) string {
 	return fmt.Sprintf("%d Envoys run, but have not connected, such as the one in %s", len(pods), first)
 }
 
+// settled returns the reports on all proxies. While a running pod of the cluster has lost its connection, it first waits
+// for up to connectTimeout: an Envoy takes some seconds to find another replica after the restart of its own.
+func settled(ctx context.Context, pods func() []fleet.RunningPod, reports func() []xds.Report) []xds.Report {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	for {
+		all, lost := reports(), map[string]bool{}
+		for _, p := range all {
+			if !p.Connected {
+				lost[p.Proxy] = true
+			}
+		}
+		reconnects := slices.ContainsFunc(pods(), func(p fleet.RunningPod) bool { return lost[p.UID] })
+		if !reconnects || !loop.Pause(ctx, time.Second/2) {
+			return all
+		}
+	}
+}
+
 // checkConnections checks whether the Envoys of a cluster can connect to the replicas. If a pod has not connected, or
 // none has, it dials the xDS address in their configuration.
-func (r *Registry) checkConnections(ctx context.Context, cluster string, proxies []xds.Report) []api.CheckPoint {
+func (r *Registry) checkConnections(ctx context.Context, cluster string) []api.CheckPoint {
 	c := r.Get(cluster)
 	if c == nil {
 		return nil
 	}
-	proxies = slices.DeleteFunc(slices.Clone(proxies), func(p xds.Report) bool {
+	proxies := slices.DeleteFunc(settled(ctx, c.runningPods, r.Acks.All), func(p xds.Report) bool {
 		of, _, _ := record.SplitName(p.Fleet)
 		return of != cluster || !p.Connected
 	})
