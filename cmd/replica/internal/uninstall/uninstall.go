@@ -10,13 +10,19 @@ import (
 	"log/slog"
 	"slices"
 	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
 const (
-	checkInterval    = 5 * time.Second // how often the leader checks whether the installation is being deleted
-	stopCheckTimeout = 3 * time.Second // limits how long a stop for another reason waits for an API server
-	// releaseTimeout is well within the minute for which an API server accepts the token of a deleted service account.
-	releaseTimeout = 20 * time.Second
+	checkInterval = 5 * time.Second // how often the leader checks whether the installation is being deleted
+	// releaseTimeout limits the removal of all finalizers, and lastTimeout a last attempt for those of the installation.
+	// Both are within the pod's grace period, and the minute for which the token of a deleted account is accepted.
+	releaseTimeout = 30 * time.Second
+	lastTimeout    = 10 * time.Second
 	// retireTimeout limits how long a replica that is scaled away waits to leave the group. The pod's grace period is
 	// longer.
 	retireTimeout = 30 * time.Second
@@ -103,13 +109,6 @@ func (w Watcher) ScaledAway(pod string) bool {
 	return w.Installation != nil && w.Installation.ScaledAway(pod)
 }
 
-// stays asks whether the installation stays, without holding up a replica that stops.
-func (w Watcher) stays(ctx context.Context) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, stopCheckTimeout)
-	defer cancel()
-	return w.Installation.Stays(ctx)
-}
-
 // Retire calls leaveGroup if this replica's pod does not come back. Otherwise two of three replicas that are removed at
 // once would cost the group its quorum.
 func (w Watcher) Retire(leaveGroup func(context.Context) error) {
@@ -118,7 +117,7 @@ func (w Watcher) Retire(leaveGroup func(context.Context) error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), retireTimeout)
 	defer cancel()
-	if stays, err := w.stays(ctx); err != nil || !stays || !w.ScaledAway(w.Pod) {
+	if stays, err := w.Installation.Stays(ctx); err != nil || !stays || !w.ScaledAway(w.Pod) {
 		return
 	}
 	if err := leaveGroup(ctx); err != nil {
@@ -133,29 +132,37 @@ const findLeftovers = "fleetgate --context NAME check lists what remains in a cl
 // Leave removes all finalizers if the installation is being deleted. It does not depend on leadership: all replicas
 // stop at once, and each finds the work of the others done. Call it after this replica has left the group, so that no
 // finalizer is added again.
+//
+// Nobody tries again after the last replica has stopped, and the deletion of a namespace makes an API server slow. So
+// Leave ends early only if the installation stays, or if the API server is down or has revoked our rights.
 func (w Watcher) Leave() {
 	if w.Installation == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
-	for ctx.Err() == nil {
-		stays, err := w.stays(ctx)
-		if stays || err != nil { // Another replica may have released everything, including the permissions.
+	deleted := false
+	for again := true; again; again = loop.Pause(ctx, time.Second/2) {
+		stays, err := w.Installation.Stays(ctx)
+		revoked := apierrors.IsUnauthorized(err) || apierrors.IsForbidden(err) // Another replica has finished.
+		if stays || revoked || !deleted && utilnet.IsConnectionRefused(err) {
 			return
 		}
-		if err = w.release(ctx); err == nil {
+		if err == nil {
+			deleted = true
+			err = w.release(ctx)
+		}
+		if err == nil {
 			w.Log.Info("the installation is being deleted: removed all finalizers. Member clusters that were " +
 				"not removed still grant it permissions: " + findLeftovers)
 			return
 		}
-		w.Log.Warn("the installation is being deleted: removing finalizers failed, retrying", "err", err)
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second / 2):
-		}
+		w.Log.Warn("cannot make sure that no finalizer is left behind, retrying", "err", err)
 	}
-	last, done := context.WithTimeout(context.Background(), stopCheckTimeout)
+	if !deleted {
+		return
+	}
+	last, done := context.WithTimeout(context.Background(), lastTimeout)
 	defer done()
 	if err := w.Installation.Release(last); err != nil { // An unreachable cluster must not block the deletion.
 		w.Log.Warn("cannot release the installation: "+findLeftovers, "err", err)

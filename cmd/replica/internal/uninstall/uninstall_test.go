@@ -4,10 +4,11 @@ package uninstall
 
 import (
 	"context"
-	"errors"
 	"log/slog"
+	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
@@ -15,9 +16,19 @@ import (
 type fakeInstallation struct {
 	stays, released bool
 	err             error
+	timeouts        []bool // for each call of Stays, whether it times out
 }
 
-func (f *fakeInstallation) Stays(context.Context) (bool, error)      { return f.stays, f.err }
+func (f *fakeInstallation) Stays(context.Context) (bool, error) {
+	late := len(f.timeouts) > 0 && f.timeouts[0]
+	f.timeouts = f.timeouts[min(1, len(f.timeouts)):]
+	if late {
+		time.Sleep(10 * time.Second)
+		return false, context.DeadlineExceeded
+	}
+	return f.stays, f.err
+}
+
 func (f *fakeInstallation) Keep(context.Context, bool) (bool, error) { return f.stays, f.err }
 func (f *fakeInstallation) Release(context.Context) error            { f.released = true; return nil }
 func (f *fakeInstallation) ScaledAway(string) bool                   { return false }
@@ -35,7 +46,7 @@ func (f *fakeCluster) Release(context.Context, []string) error {
 }
 
 func TestLeave(t *testing.T) {
-	down, revoked := errors.New("connection refused"), apierrors.NewUnauthorized("the token has expired")
+	down, revoked := syscall.ECONNREFUSED, apierrors.NewUnauthorized("the token has expired")
 	for name, c := range map[string]struct {
 		installation               fakeInstallation
 		home                       error
@@ -46,6 +57,12 @@ func TestLeave(t *testing.T) {
 		"an uninstall releases everything":           {rightsReleased: true},
 		"an unreachable cluster blocks no uninstall": {home: down, rightsReleased: true},
 		"a refused token releases nothing":           {installation: fakeInstallation{err: revoked}, memberHeld: true},
+		"a silent API server releases nothing": {installation: fakeInstallation{err: context.DeadlineExceeded},
+			memberHeld: true},
+		"a slow API server blocks no uninstall": {installation: fakeInstallation{timeouts: []bool{true, true}},
+			rightsReleased: true},
+		"nor does one that becomes slow": {installation: fakeInstallation{timeouts: []bool{false, true, true, true}},
+			home: down, rightsReleased: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			member := &fakeCluster{held: true}
