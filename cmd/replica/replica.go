@@ -202,10 +202,8 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 		r.uninstall.Retire(s.Group.Leave)
 		err = errors.Join(err, s.Group.Close())
 	}
-	var leaving sync.WaitGroup
-	leaving.Go(stopXDS) // The proxies do not wait for a slow API server.
+	stopXDS() // first, so that the proxies do not wait for a slow API server
 	r.uninstall.Leave()
-	leaving.Wait()
 	stopWork()
 	running.Wait()
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
