@@ -18,7 +18,7 @@ export async function fleetView({ overview, get }) {
     "div.totals",
     total("clusters synced", o.clusterCount),
     total("Gateways programmed", o.gateways),
-    total("routes valid", o.routes),
+    total("routes live", o.routes),
     total("proxies current", o.proxies),
     total("replicas up", o.replicas),
   );
