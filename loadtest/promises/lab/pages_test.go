@@ -118,7 +118,8 @@ func acceptsManifestsOfPages(b bench) {
 	}
 	b.kubectl("create", "namespace", "acme")  // of the tenant in tenants.md
 	b.kubectl("create", "namespace", "infra") // of the Gateway in policies.md
-	classes := b.kubectl("create", "--dry-run=server", "--validate=strict", "-f", file, "-o",
+	classes := b.kubectl("create", "--dry-run=server", "--validate=strict", "-f", file,
+		"-f", deploy+"examples/https/gateway.yaml", "-f", deploy+"examples/https/app.yaml", "-o",
 		"jsonpath={.spec.gatewayClassName} ")
 	b.kubectl(append([]string{"get", "gatewayclass"}, strings.Fields(classes)...)...)
 }

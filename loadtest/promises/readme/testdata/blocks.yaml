@@ -45,6 +45,14 @@ deploy/docs/high-availability.md:
   "## Voters in three clusters": TestMeasureVoters
   "## Maintenance": TestReadmeOnALaptop
 
+deploy/docs/https.md:
+  "## Install Fleetgate": TestMeasureHTTPSGuide
+  "## Install cert-manager": TestMeasureHTTPSGuide
+  "## Create the Gateway": TestMeasureHTTPSGuide
+  "## Get the certificate": TestMeasureHTTPSGuide
+  "## Add the application and its login": TestMeasureHTTPSGuide
+  "## Check it": TestMeasureHTTPSGuide
+
 deploy/docs/install.md:
   "## Build an image": "not run: it needs a registry, and minutes for two architectures; deploy/image has its tests"
   "## Install the Gateway API": TestPagesFromInstallToUninstall
