@@ -124,6 +124,10 @@ func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
 			r.says("ClassNotFound: "+m.cause, strings.Fields(line)...)
 		}
 	}
+	if m.name == "expired certificate" {
+		r.says("new problem: its certificate expired at", "history", "secret/tls")
+		r.says(`now for ["shop.example"] until`, "history", "--host", "shop.example", "-o", "wide")
+	}
 	want, ok := echoes[m.name]
 	if !ok {
 		return
