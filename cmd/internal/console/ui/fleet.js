@@ -116,14 +116,24 @@ function findings(o) {
   );
 }
 
+/**
+ * Returns the address of the view that tells most about a finding.
+ * @param {Finding} finding
+ */
+function viewOf({ subject, reason, graph }) {
+  if (subject.kind === "Secret" && reason.startsWith("Certificate")) {
+    return p.certificateHref(subject.cluster, p.nameOf(subject));
+  }
+  if (graph) return p.href("graph", p.refParameters(graph));
+  return subject.cluster ? p.href("cluster", { name: subject.cluster }) : p.href("replicas");
+}
+
 /** @param {Finding} f */
 function finding(f) {
   const tone = f.severity === "Error" ? "bad" : "warn";
   const { subject } = f;
   const [first, ...rest] = f.message.split("\n");
-  const elsewhere = subject.cluster ? p.href("cluster", { name: subject.cluster }) : p.href("replicas");
-  const to = f.graph ? p.href("graph", p.refParameters(f.graph)) : elsewhere;
-  const title = p.entry(to, h("span.kind", subject.kind), " ", p.nameOf(subject));
+  const title = p.entry(viewOf(f), h("span.kind", subject.kind), " ", p.nameOf(subject));
   return h(
     "li",
     p.mark(tone),

@@ -8,13 +8,16 @@ import { diagram } from "./diagram.js";
 import { h } from "./dom.js";
 import { recentChanges } from "./history.js";
 import * as p from "./parts.js";
+import { recentTraffic, trafficScope } from "./traffic.js";
 
 /** The history of the last graph. Finding it reads the whole log, so it is kept while the graph stays the same. */
 let kept = { key: "", changes: /** @type {Change[] | Refusal} */ ([]) };
 
 /** @param {Context} context */
-export async function graphView({ params, get }) {
-  const graph = await get("graph", Object.fromEntries(params));
+export async function graphView(context) {
+  const { params, get } = context;
+  const [found, traffic] = await Promise.all([get("graph", Object.fromEntries(params)), recentTraffic(context)]);
+  const graph = { ...found, traffic };
   const { subject } = graph;
   const route = p.isRoute(subject.kind) ? graph.routes[0] : undefined;
   const key = JSON.stringify([
@@ -34,19 +37,15 @@ export async function graphView({ params, get }) {
     return [h("div.title", title, p.clusterTag(subject.cluster)), missing, changes];
   }
   const policies = policiesOf(graph, route);
+  const shown = graph.routes.length;
+  const some = graph.moreRoutes && `${shown} of ${p.plural(shown + graph.moreRoutes, "route")}, the broken ones first`;
   return [
     h("div.title", title, p.clusterTag(subject.cluster), h("span.links", links(graph, route))),
     h("p.facts", facts(graph, route).filter(Boolean).join(" · ")),
     problemsOf(graph, route).map(({ tone, what, why }) =>
       h(`div.callout.${tone}`, p.mark(tone), h("p", h("b", what), " ", why)),
     ),
-    p.panel(
-      "From listener to pods",
-      graph.moreRoutes
-        ? `${graph.routes.length} of ${p.plural(graph.routes.length + graph.moreRoutes, "route")}, the broken ones first`
-        : null,
-      diagram(graph),
-    ),
+    p.panel("From listener to pods", [some, trafficScope(graph)].filter(Boolean).join(" · "), diagram(graph)),
     h(
       "div.columns",
       h("div.stack", changes, p.panel("Commands", null, h("div.body", commands(graph, route)))),

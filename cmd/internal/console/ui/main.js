@@ -2,6 +2,7 @@
 
 /** @import { Child, Context } from "./types.d.ts" */
 import { get, orRefusal, Refusal, takeSecret } from "./api.js";
+import { certificateView } from "./certificate.js";
 import { installControls } from "./controls.js";
 import { drawEdges } from "./diagram.js";
 import { h, part, patch } from "./dom.js";
@@ -29,6 +30,7 @@ const views = new Map(
     replicas: replicasView,
     objects: objectsView,
     object: objectView,
+    certificate: certificateView,
   }),
 );
 

@@ -101,10 +101,10 @@ function setState({ listeners, conditions, failure }) {
 function certificates(owner, kind) {
   const all = owner.listeners.flatMap((l) => l.certificates ?? []);
   return [...new Map(all.map((c) => [`${c.secret} ${c.problem}`, c])).values()].map((c) => [
-    h("span.line", p.mark(p.certificateTone(c)), c.secret),
+    h("span.line", p.mark(p.certificateTone(c)), p.entry(p.certificateHref(owner.cluster, c.secret), c.secret)),
     c.names.join(", "),
     c.issuer,
-    [p.clock(new Date(c.notAfter)), " ", c.problem && p.badge(p.certificateTone(c), c.problem)],
+    [p.date(c.notAfter), " ", c.problem && p.badge(p.certificateTone(c), c.problem)],
     p.objectLink({ ...owner, kind }),
     p.clusterTag(owner.cluster),
   ]);

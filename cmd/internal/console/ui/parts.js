@@ -156,6 +156,14 @@ export function clock(at) {
 }
 
 /**
+ * Returns a local date and time.
+ * @param {string} time in RFC 3339
+ */
+export function date(time) {
+  return h("span.nowrap", new Date(time).toLocaleString("sv"));
+}
+
+/**
  * @param {Child} title
  * @param {Child} aside
  * @param {Child[]} children
@@ -276,6 +284,16 @@ export function hostnamesOf({ hostnames, parents }) {
  */
 export function describe({ subject, message }) {
   return `${subject.kind} ${nameOf(subject)}: ${message}`;
+}
+
+/**
+ * Returns the address of the page of a certificate.
+ * @param {string | undefined} cluster
+ * @param {string} secret namespace/name
+ */
+export function certificateHref(cluster, secret) {
+  const [namespace, name] = secret.split("/");
+  return href("certificate", { cluster, namespace, name });
 }
 
 /**
