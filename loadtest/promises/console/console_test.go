@@ -122,11 +122,16 @@ func (in installation) browseLists(t *testing.T) {
 
 	save(t, in.east, "tenant.yaml", "{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, "+
 		"metadata: {name: acme, namespace: shop}, spec: {parentRef: {name: edge}, "+
-		"listeners: [{name: web, protocol: HTTP, port: 80}]}}")
+		"listeners: [{name: web, protocol: HTTP, port: 80}]}}\n---\n"+
+		"{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: odd, namespace: shop}, "+
+		"spec: {gatewayClassName: envyo, listeners: [{name: web, protocol: HTTP, port: 80}]}}")
+	p.Go(in.direct + "#/graph?cluster=east&kind=Gateway&namespace=shop&name=odd")
+	p.See(".callout.bad", "ClassNotFound") // it has no graph, but it exists
 	p.Go(in.direct + "#/objects?list=tenants")
 	p.See(".badge.bad", "NotAllowed") // the Gateway admits no ListenerSets
 	p.Click("td a", "shop/acme")
 	p.See("h1", "ListenerSet shop/acme")
+	p.See(".callout.bad", "NotAllowed")
 	p.See(".links a", "Gateway shop/edge")
 	save(t, in.east, "tenant.yaml", "")
 	p.See(".callout.warn", "no such object")

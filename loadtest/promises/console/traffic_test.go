@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"testing"
 	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/internal/browser"
 )
 
 // backend returns the Service api, whose only pod answers /fail with 503.
@@ -58,14 +60,19 @@ func (in installation) showRates(t *testing.T) {
 			t.Fatalf("%s has the status %d", path, got)
 		}
 	}
-	p.See(".rate", "25% 5xx on port")
+	p.See(".rate", "25% 5xx (port")
 	p.See(".lane:nth-child(2) .rate", "25% 5xx")
-	p.See(".pair .rate", "25% 5xx from all routes")
+	p.See(".pair .rate", "25% 5xx (all routes)")
 
 	p.Click(".links a", "Gateway edge")
 	p.See(".node:has(a[href$='name=api']) .rate", "25% 5xx")
 	p.See(".pair .rate", "no requests") // of the Service web
 	p.Wait(`document.querySelectorAll(".lane:nth-child(2) .rate").length === 1`)
+
+	p.Call("Network.setBlockedURLs", browser.Params{"urls": []string{"*/v1/traffic?*"}}) // as if the replica had none
+	p.See(".aside", "Requests: no data")
+	p.Wait(`!document.querySelector(".rate")`)
+	p.See(".node", "shop/api")
 	save(t, in.east, "api.yaml", "")
 	in.awaitStart(t)
 }

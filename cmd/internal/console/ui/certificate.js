@@ -31,10 +31,7 @@ export async function certificateView({ params, get }) {
   }
   return [
     title,
-    use.findings.slice(0, shownFindings).map((f) => {
-      const tone = f.severity === "Error" ? "bad" : "warn";
-      return h(`div.callout.${tone}`, p.mark(tone), h("p", h("b", f.reason), " ", p.describe(f)));
-    }),
+    use.findings.slice(0, shownFindings).map((f) => p.callout(p.findingTone(f), f.reason, p.describe(f))),
     h("div.columns", h("div.stack", facts(use.certificate, use.notBefore ?? ""), changes), listeners(use)),
   ];
 }

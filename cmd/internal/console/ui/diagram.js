@@ -29,6 +29,7 @@ function chips(policies) {
  */
 export function routeTone(graph, route) {
   const conditions = route.parents.flatMap((parent) => parent.conditions).map(p.conditionTone);
+  if (route.failure) return "bad";
   return p.worst([...conditions, ...route.rules.map((rule) => ruleTone(graph, rule))]);
 }
 
@@ -72,13 +73,15 @@ function listenerNode({ subject: { cluster }, traffic }, gateway, l, policies) {
     h("div", h("code", `${l.protocol} ${l.hostname ?? "*"}:${l.port}`)),
     certificates.map((c) =>
       h(
-        c.problem ? "div.problem" : "div.muted",
+        "div.muted",
         p.link(p.certificateHref(cluster, c.secret), c.names.slice(0, 2).join(", ") || c.secret),
-        ` until ${c.notAfter.slice(0, 10)}`,
+        " ",
+        h("span.nowrap", `until ${c.notAfter.slice(0, 10)}`),
+        c.problem && h("div", p.badge(p.certificateTone(c), c.problem)),
       ),
     ),
     h("div.muted", `${gateway} · ${p.plural(l.attachedRoutes, "route")}`),
-    l.protocol.startsWith("HTTP") && rateLine(traffic?.ports[`${gateway}:${l.port}`], `on port ${l.port}`),
+    l.protocol.startsWith("HTTP") && rateLine(traffic?.ports[`${gateway}:${l.port}`], `port ${l.port}`),
     chips(policies.filter(({ target }) => target === owner || target === `${owner}, listener ${section}`)),
   );
 }
@@ -96,6 +99,7 @@ function routeNode(graph, route) {
     h("div.line", p.mark(tone), p.objectLink(route)),
     h("div.hosts", p.hostnamesOf(route).join(", ") || "any host"),
     failing && p.badge(p.conditionTone(failing), failing.reason),
+    route.failure && route.failure.reason !== failing?.reason && p.badge("bad", route.failure.reason),
     rateLine(graph.traffic?.routes[`${route.kind} ${p.nameOf(route)}`]),
     chips(route.policies ?? []),
   );
@@ -143,7 +147,7 @@ function backendNodes({ subject, traffic }, b) {
       { id: b.id },
       h("div.line", p.mark(tone), h("span.object", h("span.kind", b.kind), " ", p.nameOf(b), b.port && `:${b.port}`)),
       b.problem && h("div.problem", b.problem),
-      rateLine(traffic?.backends[b.id], detailed ? "from all routes" : ""),
+      rateLine(traffic?.backends[b.id], detailed ? "all routes" : ""),
       chips(b.policies ?? []),
     ),
     node(

@@ -8,7 +8,7 @@ import { recentChanges } from "./history.js";
 import * as p from "./parts.js";
 
 /** The number of findings that the first page shows before the others are unfolded. */
-const unfolded = 6;
+const unfolded = 8;
 
 /** @param {Context} context */
 export async function fleetView({ overview, get }) {
@@ -130,7 +130,7 @@ function viewOf({ subject, reason, graph }) {
 
 /** @param {Finding} f */
 function finding(f) {
-  const tone = f.severity === "Error" ? "bad" : "warn";
+  const tone = p.findingTone(f);
   const { subject } = f;
   const [first, ...rest] = f.message.split("\n");
   const title = p.entry(viewOf(f), h("span.kind", subject.kind), " ", p.nameOf(subject));

@@ -4,9 +4,6 @@
 import { h } from "./dom.js";
 import * as p from "./parts.js";
 
-/** How long a graph waits for its rates, in milliseconds. If they take longer, its next update shows them. */
-const patience = 150;
-
 /** The age from which rates are no longer shown, in milliseconds. A view updates at least every 30 s. */
 const oldest = 45_000;
 
@@ -14,22 +11,23 @@ const oldest = 45_000;
 let last = { key: "", at: 0, traffic: /** @type {Traffic | undefined} */ (undefined) };
 
 /**
- * Returns the newest rates of the graph that the address names. It never fails, and waits for no slow proxy.
+ * Asks for the rates of the graph that the address names. It never fails.
  * @param {Context} context
- * @returns {Promise<Traffic | undefined>}
  */
-export async function recentTraffic({ params, get }) {
-  const key = params.toString();
-  const request = get("traffic", Object.fromEntries(params)).then(
-    (traffic) => {
-      last = { key, at: performance.now(), traffic };
-    },
-    (err) => {
-      if (err.name !== "AbortError") last = { key, at: performance.now(), traffic: undefined };
-    },
-  );
-  await Promise.race([request, new Promise((resolve) => setTimeout(resolve, patience))]);
-  return last.key === key && performance.now() - last.at < oldest ? last.traffic : undefined;
+export async function readTraffic({ params, get }) {
+  try {
+    last = { key: params.toString(), traffic: await get("traffic", Object.fromEntries(params)), at: performance.now() };
+  } catch (err) {
+    if (!(err instanceof DOMException && err.name === "AbortError")) last.traffic = undefined;
+  }
+}
+
+/**
+ * Returns the rates that were read last, if they are recent and of the graph that the address names.
+ * @param {Context} context
+ */
+export function knownTraffic({ params }) {
+  return last.key === params.toString() && performance.now() - last.at < oldest ? last.traffic : undefined;
 }
 
 /**
@@ -38,7 +36,7 @@ export async function recentTraffic({ params, get }) {
  */
 export function trafficScope({ gateways, traffic }) {
   if (!gateways.some((g) => g.listeners.some((l) => l.protocol.startsWith("HTTP")))) return "";
-  if (!traffic || traffic.proxies.good === 0) return "Requests: no data yet";
+  if (!traffic || traffic.proxies.good === 0) return "Requests: no data";
   const { good, total } = traffic.proxies;
   const of = good < total ? `, from only ${p.number(good)} of ${p.number(total)} proxies` : "";
   return `Requests of the last ${p.duration(traffic.seconds)}${of}`;
@@ -57,6 +55,6 @@ export function rateLine(rate, scope) {
   return h(
     "div.rate",
     requests > 0 ? [h("b", `${perSecond}/s`), " · ", share] : "no requests",
-    scope && h("span.muted", ` ${scope}`),
+    scope && [" ", h("span.muted.nowrap", `(${scope})`)],
   );
 }

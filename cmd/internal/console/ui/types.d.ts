@@ -264,6 +264,8 @@ export type Context = {
   params: URLSearchParams;
   overview: Promise<Overview>;
   get: <P extends keyof Pages>(page: P, parameters?: Parameters) => Promise<Pages[P]>;
+  /** Replaces what the view has returned, for a part that arrives later. */
+  amend: (content: Child) => void;
 };
 
 export type Child = Node | string | number | false | null | undefined | Child[];

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -35,6 +36,18 @@ func TestCertificateListsItsListenersAndProblems(t *testing.T) {
 		}
 		if got := strings.Join(words, " "); err != nil || got != c.want {
 			t.Errorf("got %q (%v), want %q", got, err, c.want)
+		}
+	}
+}
+
+func TestSearchFindsTheCertificateThatClientsRefuse(t *testing.T) {
+	w := newWorld(t)
+	site := object(v1, "HTTPRoute", "site", "parentRefs: [{name: secure}], rules: [{"+toWeb+"}]")
+	for until, want := range map[int]string{-1: "CertificateExpired", 30: ""} {
+		w.put("a", gateway("envoy", "a.example"), certificate(t, "a.example", -9, until), web, site)
+		found, err := w.Search(t.Context(), api.SearchQuery{Text: "site"})
+		if err != nil || len(found.Hits) != 1 || cmp.Or(found.Hits[0].Finding, &api.Finding{}).Reason != want {
+			t.Errorf("got %+v (%v), want a hit with the finding %q", found, err, want)
 		}
 	}
 }

@@ -274,13 +274,20 @@ func (s *Survey) emptyBackend(k record.Key) *trouble {
 	return t
 }
 
-// routeFinding returns what is wrong with a route or with one of its backends, nil = nothing.
+// routeFinding returns what is wrong with a route, its listeners or its backends, nil = nothing.
 func (s *Survey) routeFinding(k record.Key) *api.Finding {
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	t := routeTrouble(s.state, k)
 	if t != nil && t.Severity == api.SeverityError {
 		return &t.Finding
+	}
+	status, _ := s.state.RouteStatus(k)
+	bindings, now := s.state.Bindings(k), time.Now()
+	for _, p := range status.Parents {
+		if _, f := s.entrance(k, p, bindings, now); f != nil {
+			return f
+		}
 	}
 	if f := s.backendFailure(k); f != nil {
 		return f
