@@ -33,7 +33,8 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 			About:      "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
 			Parameters: subject},
 		{Route: "GET /v1/traffic", Needs: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, meter.Traffic),
-			About:      "The [requests and errors](console.md#requests-and-errors) in a graph, since the first such query.",
+			About: "The [requests and errors](console.md#requests-and-errors) in a graph, since the " +
+				"first such query.",
 			Parameters: subject},
 		{Route: "GET /v1/certificate", Needs: admin.View,
 			Handler: admin.Query(api.ParseCertificateQuery, r.survey.Certificate),

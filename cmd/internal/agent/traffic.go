@@ -38,9 +38,8 @@ func (a *Agent) answerQuestions(ctx context.Context, conn *grpc.ClientConn) {
 
 // adminTransport connects to the socket of Envoy's admin interface.
 func adminTransport(socket string) http.RoundTripper {
-	return &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return dialSocket(ctx, socket)
-	}}
+	connect := func(ctx context.Context, _, _ string) (net.Conn, error) { return dialSocket(ctx, socket) }
+	return &http.Transport{DisableKeepAlives: true, DialContext: connect}
 }
 
 // dialSocket connects to a Unix socket, through a link if its path is too long.

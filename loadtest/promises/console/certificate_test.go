@@ -35,7 +35,8 @@ func certificate(t *testing.T, name, host string, days int) string {
 func tenant(name string, port int) string {
 	return fmt.Sprintf("---\n{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, "+
 		"metadata: {name: %s, namespace: shop}, spec: {parentRef: {name: edge}, listeners: [{name: https, "+
-		"protocol: HTTPS, port: %d, hostname: %[1]s.example.com, tls: {certificateRefs: [{name: %[1]s}]}}]}}\n", name, port)
+		"protocol: HTTPS, port: %d, hostname: %[1]s.example.com, tls: {certificateRefs: [{name: %[1]s}]}}]}}\n",
+		name, port)
 }
 
 func (in installation) showCertificate(t *testing.T) {

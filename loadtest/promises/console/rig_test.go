@@ -55,7 +55,8 @@ func newCluster(t *testing.T, dir string, changes ...string) (port int) {
 	text, err := os.ReadFile("testdata/cluster.yaml")
 	must(t, err)
 	port = freeport.Take(t)
-	save(t, dir, "cluster.yaml", strings.NewReplacer(append(changes, "$PORT", strconv.Itoa(port))...).Replace(string(text)))
+	replacer := strings.NewReplacer(append(changes, "$PORT", strconv.Itoa(port))...)
+	save(t, dir, "cluster.yaml", replacer.Replace(string(text)))
 	return port
 }
 

@@ -61,7 +61,8 @@ func (s *Survey) Certificate(_ context.Context, secret api.Ref) (api.Certificate
 func (s *Survey) usersOf(secret api.Ref) (c problems.Certificate, users first[user]) {
 	users = first[user]{n: maxUsers, compare: compareUsers}
 	inSecret := func(c problems.Certificate) bool {
-		return c.Secret.Name == secret.Name && c.Secret.Namespace == secret.Namespace && c.Secret.Cluster == secret.Cluster
+		return c.Secret.Name == secret.Name && c.Secret.Namespace == secret.Namespace &&
+			c.Secret.Cluster == secret.Cluster
 	}
 	for k, owner := range s.listening {
 		for _, l := range owner.listeners {
