@@ -1,7 +1,6 @@
 package xds
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -28,7 +26,6 @@ import (
 type envoy struct {
 	t     *testing.T
 	admin *http.Client
-	log   *bytes.Buffer
 }
 
 func startEnvoy(t *testing.T, w *world, a *authority, id Identity, args ...string) *envoy {
@@ -44,6 +41,7 @@ func startEditedEnvoy(t *testing.T, w *world, a *authority, id Identity, edit fu
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	a.issue("proxy", nil, id.URI())
 	sock := filepath.Join(dir, "admin")
 	b, err := Bootstrap(BootstrapConfig{ProxyID: id.Proxy, FleetCluster: id.Fleet(), XDSAddresses: []string{w.addr},
@@ -53,25 +51,8 @@ func startEditedEnvoy(t *testing.T, w *world, a *authority, id Identity, edit fu
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(dir, "bootstrap.json")
-	if err := os.WriteFile(file, edit(t, b), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	e := &envoy{t: t, log: &bytes.Buffer{}}
-	cmd := exec.Command(realenvoy.Path(t), append([]string{"-c", file, "--disable-hot-restart", "--concurrency", "1",
-		"--log-level", "warning"}, args...)...)
-	cmd.Stdout, cmd.Stderr = e.log, e.log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-		_ = os.RemoveAll(dir)
-		if t.Failed() {
-			t.Logf("Envoy says:\n%s", e.log)
-		}
-	})
+	realenvoy.Start(t, string(edit(t, b)), "", args...)
+	e := &envoy{t: t}
 	e.admin = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn,
 		error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", sock)

@@ -7,9 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -41,20 +38,7 @@ func startAlone(t *testing.T, c BootstrapConfig) (address string) {
 	if b, err = json.Marshal(config); err != nil {
 		t.Fatal(err)
 	}
-	file := filepath.Join(t.TempDir(), "bootstrap.json")
-	if err := os.WriteFile(file, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(realenvoy.Path(t), "-c", file, "--disable-hot-restart", "--concurrency", "1", "--log-level",
-		"warning")
-	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
+	realenvoy.Start(t, string(b), "")
 	return fmt.Sprintf("127.0.0.1:%d", port)
 }
 

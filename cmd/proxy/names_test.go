@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -97,7 +96,7 @@ func TestRealEnvoyAsksOurNameServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	socket, file := filepath.Join(dir, "admin"), filepath.Join(dir, "bootstrap.json")
+	socket := filepath.Join(dir, "admin")
 	b, err := xds.Bootstrap(xds.BootstrapConfig{ProxyID: "n", FleetCluster: "c", XDSAddresses: []string{"127.0.0.1:1"},
 		AdminPath: socket, NameServer: conn.LocalAddr().(*net.UDPAddr).Port,
 		Collector: "evil.example.:4317", CollectorCluster: "collector"})
@@ -114,16 +113,7 @@ func TestRealEnvoyAsksOurNameServer(t *testing.T) {
 	if b, err = json.Marshal(config); err != nil {
 		t.Fatal(err)
 	}
-	write(t, file, string(b))
-	envoy := exec.Command(realenvoy.Path(t), "--disable-hot-restart", "--concurrency", "1", "-l", "warn",
-		"-c", file)
-	if err := envoy.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = envoy.Process.Kill()
-		_ = envoy.Wait()
-	})
+	realenvoy.Start(t, string(b), "")
 	clusters := ""
 	for deadline := time.Now().Add(2 * time.Minute); !strings.Contains(clusters, "backend::192.0.2.1:80::") ||
 		!strings.Contains(clusters, "collector::192.0.2.1:4317::"); time.Sleep(10 * time.Millisecond) {

@@ -2,8 +2,6 @@ package apiserver
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/x509"
@@ -27,6 +25,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 )
 
 // Server is a real kube-apiserver with a real etcd. Both are killed when the test ends.
@@ -252,10 +251,6 @@ const (
 
 func (s *Server) pki() {
 	s.T.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		s.T.Fatal(err)
-	}
 	sa, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		s.T.Fatal(err)
@@ -265,17 +260,13 @@ func (s *Server) pki() {
 		IsCA: true, BasicConstraintsValid: true, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		KeyUsage:    x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	server, err := certs.New(template, nil)
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	keyDER, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		s.T.Fatal(err)
-	}
-	s.CA = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	s.CA = server.PEM
 	for name, content := range map[string][]byte{
-		"server.crt": s.CA, "server.key": pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}),
+		"server.crt": s.CA, "server.key": server.KeyPEM,
 		"sa.key": pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(sa)}),
 		"tokens.csv": []byte(AdminToken + ",admin,admin,\"system:masters\"\n" + FleetgateToken +
 			",system:serviceaccount:fleetgate-system:fleetgate,fleetgate\n"),

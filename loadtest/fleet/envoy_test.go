@@ -12,7 +12,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -327,18 +326,7 @@ func startEnvoy(t *testing.T, g *local.Group, address string) func() map[string]
 		CAFile: g.Proxies.CertFile(), ServerName: local.ServerName,
 	})
 	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "bootstrap.json"), text, 0o600))
-	log := filepath.Join(dir, "envoy.log")
-	p, err := local.StartProcess(exec.Command(realenvoy.Path(t), "-c", filepath.Join(dir, "bootstrap.json"),
-		"--disable-hot-restart", "--concurrency", "1", "--log-level", "warning"), log)
-	must(t, err)
-	t.Cleanup(func() {
-		p.Kill()
-		if t.Failed() {
-			text, _ := os.ReadFile(log)
-			t.Logf("Envoy said:\n%s", text)
-		}
-	})
+	realenvoy.Start(t, string(text), "")
 	client := &http.Client{Transport: &http.Transport{DialContext: func(
 		ctx context.Context, _, _ string,
 	) (net.Conn, error) {

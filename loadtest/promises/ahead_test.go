@@ -41,8 +41,8 @@ endpoints: [{addresses: [127.0.0.1], conditions: {ready: true}}]
 
 	survivor := r.ownerOf("default")
 	pids := r.pids()
-	_ = syscall.Kill(r.cmd.Process.Pid, syscall.SIGSTOP) // dev would restart them
-	defer func() { _ = syscall.Kill(r.cmd.Process.Pid, syscall.SIGCONT) }()
+	r.dev.Signal(syscall.SIGSTOP) // dev would restart them
+	defer r.dev.Signal(syscall.SIGCONT)
 	for n, admin := range r.adminAddresses() {
 		if name := fmt.Sprintf("replica-%d", n+1); !strings.HasPrefix(survivor, name+"-") {
 			if err := syscall.Kill(pids[name], syscall.SIGKILL); err != nil {

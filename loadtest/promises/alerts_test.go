@@ -127,8 +127,8 @@ func (a alerting) frozenEnvoy() {
 func (a alerting) lostReplicas() {
 	pids, leader := a.pids(), a.awaitView().Leader
 	leader = leader[:strings.LastIndex(leader, "-")]
-	a.signal(a.cmd.Process.Pid, syscall.SIGSTOP) // dev would restart them
-	defer func() { _ = syscall.Kill(a.cmd.Process.Pid, syscall.SIGCONT) }()
+	a.dev.Signal(syscall.SIGSTOP) // dev would restart them
+	defer a.dev.Signal(syscall.SIGCONT)
 	a.signal(pids[leader], syscall.SIGKILL)
 	a.fires("FleetgateReplicaUnreachable", "")
 	a.fires("FleetgateScrapeFailing", "")
@@ -140,6 +140,6 @@ func (a alerting) lostReplicas() {
 	}
 	a.signal(pids[other], syscall.SIGKILL)
 	a.fires("FleetgateNoLeader", "")
-	a.signal(a.cmd.Process.Pid, syscall.SIGCONT)
+	a.dev.Signal(syscall.SIGCONT)
 	a.ends("FleetgateNoLeader", "FleetgateReplicaUnreachable", "FleetgateScrapeFailing")
 }

@@ -3,7 +3,6 @@ package promises
 import (
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"math/big"
 	"net"
@@ -43,17 +42,10 @@ const closingPolicy = `---
 
 // secretBetween returns the Secret tls, whose certificate is valid between two days that count from today.
 func (a *signer) secretBetween(host string, from, until int) string {
-	key := newKey(a.t)
-	cert := a.sign(&x509.Certificate{SerialNumber: big.NewInt(2), DNSNames: []string{host},
-		NotBefore: time.Now().AddDate(0, 0, from), NotAfter: time.Now().AddDate(0, 0, until)}, a.cert, key)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	p := a.sign(&x509.Certificate{SerialNumber: big.NewInt(2), DNSNames: []string{host},
+		NotBefore: time.Now().AddDate(0, 0, from), NotAfter: time.Now().AddDate(0, 0, until)})
 	return fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, "+
-		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n",
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n", p.PEM, p.KeyPEM)
 }
 
 // mistake replaces a text in the manifests.

@@ -2,9 +2,6 @@ package promises
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -23,64 +20,44 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 )
 
 // signer is a CA for the hosts of a test.
 type signer struct {
-	t    *testing.T
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	t   *testing.T
+	own *tls.Certificate
 }
 
 func newSigner(t *testing.T) *signer {
 	t.Helper()
-	a := &signer{t: t, key: newKey(t)}
-	template := &x509.Certificate{
+	a := &signer{t: t}
+	a.own = new(a.sign(&x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "loadtest"}, NotBefore: time.Now().Add(-time.Hour),
 		NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA:     true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	a.cert = a.sign(template, template, a.key)
+	}).Certificate)
 	return a
 }
 
-func newKey(t *testing.T) *ecdsa.PrivateKey {
-	t.Helper()
-	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return k
-}
-
-func (a *signer) sign(template, parent *x509.Certificate, key *ecdsa.PrivateKey) *x509.Certificate {
+func (a *signer) sign(template *x509.Certificate) certs.Pair {
 	a.t.Helper()
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, a.key)
+	p, err := certs.New(template, a.own)
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	c, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return c
+	return p
 }
 
 // pair creates a private key and a certificate for it with the given serial number, both in PEM.
 func (a *signer) pair(serial int64, hosts ...string) (cert, key []byte) {
 	a.t.Helper()
-	k := newKey(a.t)
-	c := a.sign(&x509.Certificate{
+	p := a.sign(&x509.Certificate{
 		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: hosts[0]}, DNSNames: hosts,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}, a.cert, k)
-	der, err := x509.MarshalPKCS8PrivateKey(k)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
+	})
+	return p.PEM, p.KeyPEM
 }
 
 // secret returns a Secret with a new certificate.
@@ -94,7 +71,7 @@ func (a *signer) secret(name string, serial int64, hosts ...string) string {
 
 func (a *signer) trust() *tls.Config {
 	pool := x509.NewCertPool()
-	pool.AddCert(a.cert)
+	pool.AddCert(a.own.Leaf)
 	return &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 }
 
@@ -151,7 +128,7 @@ func newChurn(t *testing.T) *churn {
 		"ca.yaml": fmt.Sprintf("---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: authority, namespace: "+
 			"default}\ndata:\n  ca.crt: |\n    %s\n",
 			strings.ReplaceAll(strings.TrimSpace(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE",
-				Bytes: c.ca.cert.Raw}))), "\n", "\n    ")),
+				Bytes: c.ca.own.Leaf.Raw}))), "\n", "\n    ")),
 		"web.yaml": c.webRoute(0),
 		"call.yaml": object("GRPCRoute", "call", "parentRefs: [{name: gw}]\nhostnames: ["+callHost+
 			"]\nrules: [{backendRefs: [{name: call, port: 8080}]}]"),

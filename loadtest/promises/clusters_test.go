@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/apiserver"
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 )
 
 const clusterManifests = `apiVersion: gateway.networking.k8s.io/v1
@@ -45,14 +45,18 @@ func fleetgate(t *testing.T, servers string, args ...string) (out string, code i
 func (s *serving) says(text string, args ...string) {
 	s.t.Helper()
 	text, not := strings.CutPrefix(text, "!")
-	last := ""
-	for begin := time.Now(); time.Since(begin) < apiserver.Patience; time.Sleep(50 * time.Millisecond) {
-		// Poll, because another process sends no events.
-		if last, _ = s.command(args...); strings.Contains(last, text) != not {
-			return
+	last, said := "", false
+	defer func() {
+		if !said {
+			s.t.Logf("it says:\n%s", last)
 		}
-	}
-	s.t.Fatalf("fleetgate %s does not say %q (not: %t):\n%s", strings.Join(args, " "), text, not, last)
+	}()
+	devtest.Until(s.t, fmt.Sprintf("fleetgate %s says %q (not: %t)", strings.Join(args, " "), text, not),
+		apiserver.Patience, func() bool {
+			last, _ = s.command(args...)
+			said = strings.Contains(last, text) != not
+			return said
+		})
 }
 
 // TestClustersAreApart: a missing kubeconfig affects only its own cluster, and is reported. A cluster that is removed

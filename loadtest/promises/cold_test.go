@@ -46,8 +46,8 @@ func TestMeasureColdServe(t *testing.T) {
 	// dev must not restart what dies. It is therefore stopped, and the processes that the test needs are started
 	// directly.
 	names := r.pids()
-	_ = syscall.Kill(r.cmd.Process.Pid, syscall.SIGSTOP)
-	defer func() { _ = syscall.Kill(r.cmd.Process.Pid, syscall.SIGCONT) }()
+	r.dev.Signal(syscall.SIGSTOP)
+	defer r.dev.Signal(syscall.SIGCONT)
 	for n := 1; n <= 3; n++ {
 		if err := syscall.Kill(names[fmt.Sprintf("replica-%d", n)], syscall.SIGKILL); err != nil {
 			t.Fatal(err)

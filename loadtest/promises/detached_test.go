@@ -34,7 +34,7 @@ func TestStatusIsOfWhatIsServed(t *testing.T) {
 		}
 	}
 	reported(true)
-	r.until("dev counts its replica", soon, func() bool { return strings.Contains(r.out.String(), "starting 1 replica;") })
+	r.until("dev counts its replica", soon, func() bool { return strings.Contains(r.dev.Output(), "starting 1 replica;") })
 	r.says("is paused", "cluster", "pause", "dev")
 	if err := os.Remove(filepath.Join(r.dir, "objects.yaml")); err != nil {
 		t.Fatal(err)

@@ -253,8 +253,7 @@ func (r *rig) equalHashes() {
 		}
 		return len(v.Replicas) == 3
 	})
-	_ = r.cmd.Process.Signal(syscall.SIGTERM)
-	r.exited <- <-r.exited
+	r.dev.Stop(syscall.SIGTERM)
 	files, _ := filepath.Glob(filepath.Join(r.state, "*", "store", "store.db"))
 	more, _ := filepath.Glob(filepath.Join(r.state, "*", "*", "store", "store.db"))
 	byIndex := map[uint64]string{}

@@ -138,8 +138,8 @@ func TestNeverOpen(t *testing.T) {
 	rolledBackToOtherRules(incident{r, "rules"})
 	policyEndsRollback(incident{r, "ended"})
 	for _, args := range [][]string{{"history", "-o", "json"}, {"status"}, {"policy", "list", "-o", "json"}} {
-		if out, _ := r.command(args...); strings.Contains(out+r.out.String(), userLine("second")[9:]) ||
-			strings.Contains(out+r.out.String(), "not-a-hash") {
+		if out, _ := r.command(args...); strings.Contains(out+r.dev.Output(), userLine("second")[9:]) ||
+			strings.Contains(out+r.dev.Output(), "not-a-hash") {
 			t.Errorf("fleetgate %s or dev shows credentials:\n%s", args[0], out)
 		}
 	}

@@ -74,8 +74,8 @@ func portOf(s *httptest.Server) (port int) {
 func (r *rig) loseTwoDisks() (survivor string) {
 	r.t.Helper()
 	pids := r.pids()
-	_ = syscall.Kill(r.cmd.Process.Pid, syscall.SIGSTOP) // dev would restart them on their disks
-	defer func() { _ = syscall.Kill(r.cmd.Process.Pid, syscall.SIGCONT) }()
+	r.dev.Signal(syscall.SIGSTOP) // dev would restart them on their disks
+	defer r.dev.Signal(syscall.SIGCONT)
 	for n, admin := range r.adminAddresses()[1:] {
 		name := fmt.Sprintf("replica-%d", n+2)
 		if err := syscall.Kill(pids[name], syscall.SIGKILL); err != nil {
@@ -90,7 +90,7 @@ func (r *rig) loseTwoDisks() (survivor string) {
 		v, err := viewOf(r.adminAddresses()[0])
 		return err == nil && v.Leader == ""
 	})
-	_ = syscall.Kill(r.cmd.Process.Pid, syscall.SIGCONT)
+	r.dev.Signal(syscall.SIGCONT)
 	r.until("the empty replicas run", soon, func() bool {
 		return !slices.ContainsFunc(r.adminAddresses(), func(admin string) bool { return !answersAt(admin) })
 	})

@@ -24,6 +24,7 @@ import (
 	_ "github.com/fleetgate/fleetgate/cmd/dev"
 	_ "github.com/fleetgate/fleetgate/cmd/replica"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 	kubebuild "github.com/fleetgate/fleetgate/loadtest/kube/build"
 )
 
@@ -75,10 +76,8 @@ type rig struct {
 	t          *testing.T
 	dir, state string
 	port       int
-	cmd        *exec.Cmd
-	out        *lockedBuffer
+	dev        *devtest.Command
 	admins     []string
-	exited     chan error
 }
 
 type lockedBuffer struct {
@@ -153,8 +152,7 @@ func start(t *testing.T, manifests map[string]string, args ...string) *rig {
 // startProgram is like start, with another build of fleetgate.
 func startProgram(t *testing.T, bin string, manifests map[string]string, args ...string) *rig {
 	t.Helper()
-	r := &rig{t: t, dir: filepath.Join(t.TempDir(), "manifests"), state: filepath.Join(t.TempDir(), "state"),
-		out: &lockedBuffer{}, exited: make(chan error, 1)}
+	r := &rig{t: t, dir: filepath.Join(t.TempDir(), "manifests"), state: filepath.Join(t.TempDir(), "state")}
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -191,14 +189,9 @@ func (r *rig) listening() {
 // run starts `fleetgate dev`, also after stop.
 func (r *rig) run(bin string, args ...string) {
 	r.t.Helper()
-	r.cmd = exec.Command(bin, append([]string{"dev", "--dir", r.dir, "--state", r.state}, args...)...)
-	r.cmd.Stdout, r.cmd.Stderr = r.out, r.out
-	r.cmd.Env = append(environ(r.t), "CI=true")
-	if err := r.cmd.Start(); err != nil {
-		r.t.Fatal(err)
-	}
-	cmd := r.cmd
-	go func() { r.exited <- cmd.Wait() }()
+	cmd := exec.Command(bin, append([]string{"dev", "--dir", r.dir, "--state", r.state}, args...)...)
+	cmd.Env = append(environ(r.t), "CI=true")
+	r.dev = devtest.Start(r.t, cmd, r.dir+".log")
 }
 
 func (r *rig) programmed() {
@@ -211,18 +204,8 @@ func (r *rig) programmed() {
 }
 
 func (r *rig) stop() {
-	_ = r.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case err := <-r.exited:
-		if err != nil {
-			r.t.Errorf("fleetgate dev ended with %v", err)
-		}
-	case <-time.After(soon):
-		_ = r.cmd.Process.Kill()
-		r.t.Errorf("fleetgate dev did not stop within %v of SIGTERM", soon)
-	}
+	r.dev.Stop(syscall.SIGTERM)
 	if r.t.Failed() {
-		r.t.Logf("output of dev:\n%s", tail(r.out.String(), 6000))
 		logs, _ := filepath.Glob(filepath.Join(r.state, "*", "*", "*.log"))
 		more, _ := filepath.Glob(filepath.Join(r.state, "*", "*.log"))
 		for _, l := range append(logs, more...) {
@@ -242,19 +225,7 @@ func tail(s string, n int) string {
 // until polls a condition, because other processes send no events. It fails the test when the limit is exceeded.
 func (r *rig) until(what string, limit time.Duration, ok func() bool) time.Duration {
 	r.t.Helper()
-	begin := time.Now()
-	for time.Since(begin) < limit {
-		if ok() {
-			return time.Since(begin)
-		}
-		pause := 2 * time.Millisecond
-		if !full { // Nobody reads the time, so the CPU is better left to other tests.
-			pause += min(time.Since(begin)/4, 100*time.Millisecond)
-		}
-		time.Sleep(pause)
-	}
-	r.t.Fatalf("not within %v: %s", limit, what)
-	return 0
+	return devtest.Until(r.t, what, limit, ok)
 }
 
 // save replaces a manifest atomically, as a careful editor does: it writes a temporary file and renames it.

@@ -47,7 +47,8 @@ func Validate(t testing.TB, name string, bootstrap []byte) error {
 	return nil
 }
 
-// Start runs Envoy with a bootstrap in JSON until the test ends. It returns once Envoy has logged text.
+// Start runs Envoy with a bootstrap in JSON until the test ends. It returns once Envoy has logged text, or anything if
+// text is empty.
 func Start(t testing.TB, bootstrap, text string, args ...string) {
 	t.Helper()
 	if !slices.Contains(args, "--concurrency") {
@@ -66,11 +67,14 @@ func Start(t testing.TB, bootstrap, text string, args ...string) {
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		<-ended
+		if log := out.log.Bytes(); t.Failed() {
+			t.Logf("the log of Envoy ends with:\n%s", log[max(0, len(log)-8000):])
+		}
 	})
 	select {
 	case <-out.found:
 	case <-ended:
-		t.Fatalf("Envoy ended: %v\n%s", reason, out.log.String())
+		t.Fatalf("Envoy ended: %v", reason)
 	case <-time.After(2 * time.Minute):
 		t.Fatal("Envoy did not start within 2 minutes")
 	}

@@ -1,7 +1,6 @@
 package release
 
 import (
-	"bufio"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 	"github.com/fleetgate/fleetgate/loadtest/realenvoy"
 )
 
@@ -130,34 +130,7 @@ func useExample(t *testing.T, program string) {
 
 // startDev starts `fleetgate dev`, and returns when it has said what to try next.
 func startDev(t *testing.T, program string) {
-	dev := exec.Command(program, "dev")
-	dev.Stderr, dev.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	screen, err := dev.StdoutPipe()
-	if err == nil {
-		err = dev.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	started, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		for lines := bufio.NewScanner(screen); lines.Scan(); {
-			if t.Log(lines.Text()); lines.Text() == "  curl http://localhost:8080" {
-				close(started)
-			}
-		}
-	}()
-	t.Cleanup(func() {
-		dev.Process.Signal(os.Interrupt)
-		<-ended
-		if err := dev.Wait(); err != nil {
-			t.Errorf("fleetgate dev: %v", err)
-		}
-	})
-	select {
-	case <-started:
-	case <-ended:
-		t.FailNow()
-	}
+	dev := devtest.Start(t, exec.Command(program, "dev"), filepath.Join(t.TempDir(), "output"))
+	t.Cleanup(func() { dev.Stop(syscall.SIGINT) })
+	dev.Await(`(?m)^  curl http://localhost:8080$`)
 }

@@ -4,9 +4,6 @@ package kubelet
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -15,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math/big"
 	"net"
 	"net/http"
 	"os"
@@ -28,6 +24,7 @@ import (
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
 	"k8s.io/utils/exec"
 
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 	"github.com/fleetgate/fleetgate/loadtest/kube/container"
 )
 
@@ -54,22 +51,18 @@ func (k *kubelet) serve(l net.Listener) {
 // configured to. It requires a client certificate signed by the cluster's authority, so that programs in pods cannot
 // run commands in other pods.
 func (k *kubelet) tlsConfig() (*tls.Config, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("creating a key: %w", err)
-	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: k.NodeName},
+		Subject:     pkix.Name{CommonName: k.NodeName},
 		IPAddresses: []net.IP{k.nodeIP.AsSlice()}, DNSNames: []string{k.NodeName},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	certificate, err := certs.New(template, nil)
 	if err != nil {
 		return nil, fmt.Errorf("creating a certificate: %w", err)
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
-		Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: key}}}
+		Certificates: []tls.Certificate{certificate.Certificate}}
 	authority := k.Config.CAData
 	if len(authority) == 0 && k.Config.CAFile != "" {
 		if authority, err = os.ReadFile(k.Config.CAFile); err != nil {

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
@@ -118,14 +119,7 @@ func (b bench) eventually(what, address, host string, is func(*http.Response, st
 // until polls a condition for which `kubectl wait` cannot wait.
 func (b bench) until(what string, is func() bool) {
 	b.Helper()
-	start, pace := time.Now(), time.NewTicker(100*time.Millisecond)
-	defer pace.Stop()
-	for !is() {
-		if time.Since(start) > bound {
-			b.Fatalf("%s: not in %v", what, bound)
-		}
-		<-pace.C
-	}
+	devtest.Until(b.T, what, bound, is)
 }
 
 func isWelcome(r *http.Response, body string, err error) bool {

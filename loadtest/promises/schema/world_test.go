@@ -9,7 +9,6 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,6 +33,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -191,16 +191,11 @@ var certificates = sync.OnceValue(func() map[string]certificate {
 func signed(key crypto.Signer, names ...string) certificate {
 	c := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: names[0]}, DNSNames: names,
 		NotAfter: time.Unix(1<<33, 0), IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+	p, err := certs.ForKey(c, key, nil)
 	if err != nil {
 		panic(err) // a bug in this test
 	}
-	k, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		panic(err) // a bug in this test
-	}
-	return certificate{pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: k})}
+	return certificate{p.PEM, p.KeyPEM}
 }
 
 func meta(namespace, name string) metav1.ObjectMeta {

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package devtest runs fleetgate dev, or another command that keeps running, for a test, and waits for other processes.
+package devtest
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/local"
+)
+
+// patience is how long a command may take to start or to stop on a busy machine.
+const patience = 4 * time.Minute
+
+// Command is a running command. It ends with the test binary at the latest.
+type Command struct {
+	t       testing.TB
+	process *local.Process
+	log     string
+}
+
+// Start starts a command, and appends its output to the file log.
+func Start(t testing.TB, cmd *exec.Cmd, log string) *Command {
+	t.Helper()
+	p, err := local.StartProcess(cmd, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Command{t, p, log}
+}
+
+// Output returns the contents of the command's log.
+func (c *Command) Output() string {
+	text, _ := os.ReadFile(c.log) // Start has created the file.
+	return string(text)
+}
+
+// Await waits until the output matches a pattern, and returns the match and its groups.
+func (c *Command) Await(pattern string) (match []string) {
+	c.t.Helper()
+	expected := regexp.MustCompile(pattern)
+	Until(c.t, "the command prints "+pattern, patience, func() bool {
+		ended := c.ended()
+		if match = expected.FindStringSubmatch(c.Output()); match == nil && ended {
+			c.t.Fatalf("the command has ended without printing %s", pattern)
+		}
+		return match != nil
+	})
+	return match
+}
+
+func (c *Command) ended() bool {
+	select {
+	case <-c.process.Ended():
+		return true
+	default:
+		return false
+	}
+}
+
+// Signal sends a signal to the command, unless it has ended.
+func (c *Command) Signal(s syscall.Signal) {
+	if !c.ended() {
+		_ = syscall.Kill(c.process.PID(), s)
+	}
+}
+
+// Stop ends the command with a signal, unless it has ended. The test fails unless its exit code is 0. If the test has
+// failed, Stop logs the end of the output.
+func (c *Command) Stop(s syscall.Signal) {
+	c.t.Helper()
+	c.Signal(s)
+	select {
+	case <-c.process.Ended():
+	case <-time.After(patience):
+		c.t.Errorf("the command did not end within %v of the signal %q", patience, s)
+	}
+	if err := c.process.Stop(); err != nil {
+		c.t.Errorf("the command ended with %v", err)
+	}
+	if output := c.Output(); c.t.Failed() {
+		c.t.Logf("the output of the command ends with:\n%s", output[max(0, len(output)-6000):])
+	}
+}
+
+// measuring is set when somebody reads the times that Until returns.
+var measuring = os.Getenv("FLEETGATE_MEASURE") == "1"
+
+// Until polls a condition, because other processes send no events, and returns how long it took. The test fails after
+// the limit. Outside of measurements, it asks less often the longer it waits and the longer an answer takes, since a
+// condition that starts a program would otherwise take the CPU from what it waits for.
+func Until(t testing.TB, what string, limit time.Duration, ok func() bool) time.Duration {
+	t.Helper()
+	for began := time.Now(); ; {
+		asked := time.Now()
+		if ok() {
+			return time.Since(began)
+		}
+		if time.Since(began) > limit {
+			t.Fatalf("not within %v: %s", limit, what)
+		}
+		pause := 2 * time.Millisecond
+		if !measuring {
+			pause += min(time.Since(began)/4, max(100*time.Millisecond, 3*time.Since(asked)), time.Second)
+		}
+		time.Sleep(pause)
+	}
+}
