@@ -132,9 +132,6 @@ func dropPackets(c syscall.Conn) {
 // cluster long before the connections to these pods time out, with HTTP/1.1 and with HTTP/2.
 func TestMeasureSilentCluster(t *testing.T) {
 	long(t)
-	if !full {
-		t.Skip("its verdict depends on time: make measure runs it")
-	}
 	for name, protocol := range map[string]string{"HTTP1": "", "HTTP2": "kubernetes.io/h2c"} {
 		t.Run(name, func(t *testing.T) {
 			l := listenSilenced(t)
@@ -154,6 +151,14 @@ func TestMeasureSilentCluster(t *testing.T) {
 				return warm.from["east"] > 20
 			})
 			l.silence()
+			if !full { // The time is only for measurements.
+				hasty, before := &http.Client{Timeout: 2 * time.Second}, warm.from["west"]
+				r.until("the other cluster answers", soon, func() bool {
+					warm.ask(hasty, url, 0)
+					return warm.from["west"] > before
+				})
+				return
+			}
 			took := lastUnanswered(url, 10*time.Second)
 			row(t, "a cluster falls silent, "+name, "requests are answered within 1 s again after %v", took)
 			if took > 6*time.Second {

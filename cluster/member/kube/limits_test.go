@@ -14,18 +14,22 @@ import (
 )
 
 // TestMeasureDefaultBudget fills a cluster's budget at its default values, without an API server, and logs the memory
-// that the source then holds. Its objects compress well, so those of a real cluster take more.
+// that the source then holds. Its objects compress well, so those of a real cluster take more. As a test, it fills a
+// hundredth.
 func TestMeasureDefaultBudget(t *testing.T) {
+	objects, bytes := kubeclient.DefaultObjects, kubeclient.DefaultBytes
+	cluster := kubeclient.Cluster{Name: "c", Connect: &rest.Config{Host: "https://api.example"},
+		Logger: slog.New(slog.DiscardHandler)}
 	if os.Getenv("FLEETGATE_MEASURE") != "1" {
-		t.Skip("takes a minute and a GiB: set FLEETGATE_MEASURE=1")
+		objects, bytes = objects/100, bytes/100
+		cluster.MaxObjects, cluster.MaxBytes = objects, bytes
 	}
 	const large = 256 << 10
 	for name, c := range map[string]struct{ size, least, most int }{
-		"objects":   {0, kubeclient.DefaultObjects, kubeclient.DefaultObjects},
-		"megabytes": {large, kubeclient.DefaultBytes / large * 99 / 100, kubeclient.DefaultBytes / large},
+		"objects":   {0, objects, objects},
+		"megabytes": {large, bytes / large * 99 / 100, bytes / large},
 	} {
-		s, err := New(kubeclient.Cluster{Name: "c", Connect: &rest.Config{Host: "https://api.example"},
-			Logger: slog.New(slog.DiscardHandler)}, nil)
+		s, err := New(cluster, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,14 +16,19 @@ import (
 // TestMeasureProof times proofs in a cluster that changes nothing but a Secret between them.
 func TestMeasureProof(t *testing.T) {
 	if os.Getenv("FLEETGATE_MEASURE") == "" {
-		t.Skip("takes minutes: set FLEETGATE_MEASURE=1")
+		t.Skip("takes minutes: set FLEETGATE_MEASURE=1; TestOneAPIServer has a small form")
 	}
 	s := apiserver.Start(t)
 	s.InstallCRDs()
+	timeProofs(t, s, 100, 10_000)
+}
+
+// timeProofs leaves its routes behind.
+func timeProofs(t *testing.T, s *apiserver.Server, sizes ...int) {
 	src, v := follow(t, s.Config(apiserver.AdminToken))
 	urgent, made := make(chan struct{}), 0
 	close(urgent)
-	for _, routes := range []int{100, 10_000} {
+	for _, routes := range sizes {
 		var creating errgroup.Group
 		creating.SetLimit(8)
 		for ; made < routes; made++ {

@@ -34,6 +34,7 @@ func TestOneAPIServer(t *testing.T) {
 		apiserver.Part{Name: "UnreadableAccess", Run: unreadableAccess},
 		apiserver.Part{Name: "ScopeChanges", Run: scopeChanges},
 		apiserver.Part{Name: "RightsSuffice", Run: rightsSuffice},
+		apiserver.Part{Name: "TimesProofs", Run: func(t *testing.T, s *apiserver.Server) { timeProofs(t, s, 10) }},
 	)
 }
 
