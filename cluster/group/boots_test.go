@@ -103,7 +103,8 @@ func TestVolumeOfAnotherReplicaIsReplaced(t *testing.T) {
 }
 
 // TestVolumeOfAnotherReplicaFromBeforeItJoined: the other replica was stopped while it bootstrapped the group, so the
-// volume names first voters that do not include the replica that mounts it.
+// volume names first voters that do not include the replica that mounts it. That replica writes to the volume while it
+// waits for a majority, which must not make it the volume's owner.
 func TestVolumeOfAnotherReplicaFromBeforeItJoined(t *testing.T) {
 	ns := nodes(t, 3)
 	startAll(t, ns)
@@ -122,7 +123,12 @@ func TestVolumeOfAnotherReplicaFromBeforeItJoined(t *testing.T) {
 	if err := errors.Join(dir.save(founding), dir.close()); err != nil {
 		t.Fatal(err)
 	}
+	l.kill()
 	rest[1].restart()
+	eventually(t, "an attempt to bootstrap", func() bool {
+		return strings.Contains(rest[1].hello().Trouble.Text, "bootstrapping")
+	})
+	l.start()
 	restarted(t, ns, "three ready replicas", ready(ns...))
 }
 

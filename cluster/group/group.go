@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -337,9 +338,10 @@ func (g *Group) membership() membership {
 	return g.member
 }
 
-// saveMembership persists a membership before it becomes effective.
+// saveMembership persists a membership before it becomes effective. The volume of another replica keeps its owner:
+// otherwise the next start would take it for a volume that has returned; see backWithOwner.
 func (g *Group) saveMembership(m membership) error {
-	m.Pod = g.cfg.Pod
+	m.Pod = cmp.Or(m.Pod, g.cfg.Pod)
 	if err := g.dir.save(m); err != nil {
 		return err
 	}

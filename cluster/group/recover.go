@@ -126,6 +126,7 @@ func (g *Group) recover(ctx context.Context, logs raft.LogStore, stable raft.Sta
 	} else {
 		m.Initial = []server{{g.id, g.addr}}
 	}
+	m.Pod = g.cfg.Pod // The operator has chosen this volume for this replica.
 	if err := g.saveMembership(m); err != nil {
 		return err
 	}
