@@ -9,7 +9,7 @@ import (
 
 // QuestionsMethod is the gRPC method of a second stream that an agent may open once its first one is accepted. On it,
 // the replica sends questions, and the agent answers each in turn. Both are a google.protobuf.BytesValue. The stream
-// ends with the first one, and is silent while nobody asks.
+// is silent while nobody asks. It ends with the first one, unless an answer is still due.
 const QuestionsMethod = "/fleetgate.Agent/Questions"
 
 var questionsService = grpc.ServiceDesc{ServiceName: "fleetgate.Agent", HandlerType: (*any)(nil),

@@ -202,8 +202,11 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 		r.uninstall.Retire(s.Group.Leave)
 		err = errors.Join(err, s.Group.Close())
 	}
-	stopXDS() // first, so that the proxies do not wait for a slow API server
-	r.uninstall.Leave()
+	// The proxies do not wait for a slow API server, nor does a replica that restarts by itself.
+	stopXDS()
+	if ctx.Err() != nil {
+		r.uninstall.Leave()
+	}
 	stopWork()
 	running.Wait()
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {

@@ -15,14 +15,18 @@ import (
 type Host struct {
 	Owner          record.Key // a Gateway or a ListenerSet
 	Listener, Name string
-	// Plain means that the route may be meant only for plain HTTP, which serves it too. It has got to this listener only
-	// because that has no hostname, and because the route names no listener.
+	// Plain means that the route may be meant only for plain HTTP, which the same Gateway serves too. It has got to this
+	// listener only because that has no hostname, and because the route names no listener.
 	Plain bool
 }
 
 // HostsOf returns the hosts of a route.
 func HostsOf(state *assemble.State, route record.Key) (out []Host) {
-	bindings, plain := state.Bindings(route), map[string]bool{}
+	type served struct {
+		gateway  record.Key
+		hostname string
+	}
+	bindings, plain := state.Bindings(route), map[served]bool{}
 	listeners := make([]record.Listener, len(bindings))
 	for i, b := range bindings {
 		name, declared := b.Listener[strings.LastIndexByte(b.Listener, '/')+1:], Declared(state, ownerOf(b))
@@ -30,13 +34,13 @@ func HostsOf(state *assemble.State, route record.Key) (out []Host) {
 			listeners[i] = declared[at]
 		}
 		if listeners[i].Protocol == "HTTP" {
-			plain[b.Hostname] = true
+			plain[served{b.Gateway, b.Hostname}] = true
 		}
 	}
 	for i, b := range bindings {
 		if l := listeners[i]; len(l.SecretKeys) > 0 && l.Hostname != b.Hostname {
 			out = append(out, Host{ownerOf(b), l.Name, b.Hostname,
-				l.Hostname == "" && plain[b.Hostname] && !namesListener(state, route, l)})
+				l.Hostname == "" && plain[served{b.Gateway, b.Hostname}] && !namesListener(state, route, l)})
 		}
 	}
 	return out

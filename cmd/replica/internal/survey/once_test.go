@@ -118,6 +118,9 @@ func TestHostsOfAListenerWithoutAHostname(t *testing.T) {
 		{at("b", both), api.SeverityWarning, "b.example"},
 		{at("b", plain+", "+secure), api.SeverityError, "b.example"},
 		{at("b", both) + at("c", "{name: secure, port: 443}"), api.SeverityError, "c.example"},
+		{at("b", "{name: gw}, {name: only-tls}") + object(v1, "Gateway", "only-tls", "gatewayClassName: envoy, "+
+			"listeners: [{name: tls, protocol: HTTPS, port: 444, tls: {certificateRefs: [{name: tls}]}}]"),
+			api.SeverityError, "b.example"},
 		{"", "", ""},
 	} {
 		w.put("a", site, c.routes)

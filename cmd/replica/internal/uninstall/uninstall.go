@@ -26,6 +26,8 @@ const (
 	// retireTimeout limits how long a replica that is scaled away waits to leave the group. The pod's grace period is
 	// longer.
 	retireTimeout = 30 * time.Second
+	// retireCheckTimeout limits how long a replica that stops for another reason keeps its proxies waiting.
+	retireCheckTimeout = 3 * time.Second
 )
 
 // Installation is the set of Kubernetes objects that a replica was installed with, as in installation.Lifecycle.
@@ -117,7 +119,9 @@ func (w Watcher) Retire(leaveGroup func(context.Context) error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), retireTimeout)
 	defer cancel()
-	if stays, err := w.Installation.Stays(ctx); err != nil || !stays || !w.ScaledAway(w.Pod) {
+	brief, done := context.WithTimeout(ctx, retireCheckTimeout)
+	defer done()
+	if stays, err := w.Installation.Stays(brief); err != nil || !stays || !w.ScaledAway(w.Pod) {
 		return
 	}
 	if err := leaveGroup(ctx); err != nil {
