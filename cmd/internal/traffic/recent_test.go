@@ -119,10 +119,13 @@ func TestRecentNeverExceedsTheTruth(t *testing.T) {
 				}
 				time.Sleep(time.Duration(seconds) * time.Second)
 				got := r.Answer(Question{Keys: []Key{web}})
+				r.mu.Lock()
+				spans := len(r.spans)
+				r.mu.Unlock()
 				n, truth := got.Counts[web], Count{10 * uint64(got.Seconds), uint64(got.Seconds)}
 				if n.Requests > truth.Requests || n.Errors > truth.Errors || !faulty && n != truth ||
-					got.Seconds > window.Seconds() || len(r.spans) > int(2*window/spanLength) {
-					t.Fatalf("seed %d: %v in %d spans, want %v", seed, got, len(r.spans), truth)
+					got.Seconds > window.Seconds() || spans > int(2*window/spanLength) {
+					t.Fatalf("seed %d: %v in %d spans, want %v", seed, got, spans, truth)
 				}
 				if n.Requests > 0 {
 					known++
