@@ -43,18 +43,12 @@ func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
 			b, routes)}
 }
 
-// ownReasons are those of the errors that this package finds. An edge replica adds the errors of conditions.
-var ownReasons = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid", "HostnameNotCovered",
-	"ClassNotFound"}
-
-// ForRollout returns a view in which the failures that no condition shows are warnings. Those who wait for an
-// installation or a rollout must not wait for a backend that its tenant has scaled to zero.
+// ForRollout returns a view in which all failures are warnings. Those who wait for an installation or a rollout must
+// not wait for a backend that its tenant has scaled to zero.
 func ForRollout(v api.View) api.View {
 	v.Failures, v.Unexamined = slices.Clone(v.Failures), 0
 	for i := range v.Failures {
-		if slices.Contains(ownReasons, v.Failures[i].Reason) {
-			v.Failures[i].Severity = api.SeverityWarning
-		}
+		v.Failures[i].Severity = api.SeverityWarning
 	}
 	return v
 }

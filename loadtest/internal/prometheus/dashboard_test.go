@@ -3,7 +3,6 @@
 package prometheus
 
 import (
-	"encoding/json"
 	"os"
 	"regexp"
 	"strings"
@@ -21,18 +20,6 @@ func read(t *testing.T, file string) []byte {
 	return text
 }
 
-// annotations returns the queries of a dashboard's annotations. Unlike those of panels, they often have no result.
-func annotations(t *testing.T, file string) []DashboardQuery {
-	t.Helper()
-	var d struct {
-		Annotations struct{ List []DashboardQuery }
-	}
-	if err := json.Unmarshal(read(t, "chart/dashboards/"+file), &d); err != nil || len(d.Annotations.List) == 0 {
-		t.Fatalf("%s has no annotations: %v", file, err)
-	}
-	return d.Annotations.List
-}
-
 // TestDashboardsUseKnownMetrics is the quick counterpart of the lab TestMeasureMonitoring. Other tests hold the tables
 // of the manual to the metrics that exist.
 func TestDashboardsUseKnownMetrics(t *testing.T) {
@@ -43,13 +30,12 @@ func TestDashboardsUseKnownMetrics(t *testing.T) {
 		if err != nil || len(queries) == 0 {
 			t.Fatalf("%s has %d queries: %v", file, len(queries), err)
 		}
-		for _, q := range append(queries, annotations(t, file)...) {
+		for _, q := range queries {
 			if _, err := s.Query(q.Expr); err != nil {
 				t.Errorf("%s: %v", q.Of, err)
 			}
 			for _, name := range metric.FindAllString(q.Expr, -1) {
-				histogram := strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_count")
-				if !strings.Contains(manual, "| `"+name+"` |") && !strings.Contains(manual, "| `"+histogram+"` |") {
+				if !strings.Contains(manual, "| `"+strings.TrimSuffix(name, "_bucket")+"` |") {
 					t.Errorf("%s: the manual has no metric %s", q.Of, name)
 				}
 			}

@@ -48,16 +48,12 @@ func save(t *testing.T, dir, name, text string) {
 	must(t, atomicfile.WriteUnsynced(filepath.Join(dir, name), []byte(text), 0o644))
 }
 
-// newCluster writes the manifests of a cluster without routes, and returns the port of its Gateway. changes are pairs
-// of an old and a new text.
-func newCluster(t *testing.T, dir string, changes ...string) (port int) {
+// newCluster writes the manifests of a cluster without routes.
+func newCluster(t *testing.T, dir string) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/cluster.yaml")
 	must(t, err)
-	port = freeport.Take(t)
-	replacer := strings.NewReplacer(append(changes, "$PORT", strconv.Itoa(port))...)
-	save(t, dir, "cluster.yaml", replacer.Replace(string(text)))
-	return port
+	save(t, dir, "cluster.yaml", strings.ReplaceAll(string(text), "$PORT", strconv.Itoa(freeport.Take(t))))
 }
 
 // route returns an HTTPRoute for NAME.example.com with one rule.

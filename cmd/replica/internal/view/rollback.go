@@ -1,9 +1,7 @@
 package view
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -35,8 +33,7 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 		if bad := api.FirstBad(others); bad != nil {
 			first.Message += "; that version has a problem: " + bad.Reason + ": " + bad.Message
 		}
-		first.Message += fmt.Sprintf("; change the route, or run fleetgate rollback %s/%s -n %s --cluster %s --undo",
-			strings.ToLower(route.Kind), route.Name, route.Namespace, route.Cluster)
+		first.Message += "; change the route, or run fleetgate rollback --undo"
 		route.Parents[i].Conditions = append([]api.Condition{first}, others...)
 	}
 	return route
