@@ -87,8 +87,8 @@ func describeUnconnected(pods []fleet.RunningPod) string {
 	return fmt.Sprintf("%d Envoys run, but have not connected, such as the one in %s", len(pods), first)
 }
 
-// settled returns the reports on all proxies. While a running pod of the cluster has lost its connection, it first waits
-// for up to connectTimeout: an Envoy takes some seconds to find another replica after the restart of its own.
+// settled returns the reports on all proxies. While a running pod of the cluster has lost its connection, it first
+// waits for up to connectTimeout: an Envoy takes some seconds to find another replica after the restart of its own.
 func settled(ctx context.Context, pods func() []fleet.RunningPod, reports func() []xds.Report) []xds.Report {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
