@@ -15,7 +15,7 @@ import (
 )
 
 // patience is how long a command may take to start or to stop on a busy machine.
-const patience = 4 * time.Minute
+const patience = 3 * time.Minute
 
 // Command is a running command. It ends with the test binary at the latest.
 type Command struct {
@@ -40,18 +40,18 @@ func (c *Command) Output() string {
 	return string(text)
 }
 
-// Await waits until the output matches a pattern, and returns the match and its groups.
-func (c *Command) Await(pattern string) (match []string) {
+// Await waits until the output matches a pattern.
+func (c *Command) Await(pattern string) {
 	c.t.Helper()
 	expected := regexp.MustCompile(pattern)
 	Until(c.t, "the command prints "+pattern, patience, func() bool {
 		ended := c.ended()
-		if match = expected.FindStringSubmatch(c.Output()); match == nil && ended {
+		printed := expected.MatchString(c.Output())
+		if !printed && ended {
 			c.t.Fatalf("the command has ended without printing %s", pattern)
 		}
-		return match != nil
+		return printed
 	})
-	return match
 }
 
 func (c *Command) ended() bool {
