@@ -24,7 +24,8 @@ metadata:
   name: fleetgate-view
 rules:
 # Not the history or graphs, which show what routes contain.
-- nonResourceURLs: [/v1/view, /v1/overview, /v1/search, /v1/hash, /v1/upgrade/changes, /v1/openapi.json, /metrics, /ui/*]
+- nonResourceURLs: [/v1/view, /v1/overview, /v1/search, /v1/certificate, /v1/hash, /v1/upgrade/changes,
+    /v1/openapi.json, /metrics, /ui/*]
   verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -33,6 +33,8 @@ type agentLink struct {
 	stream   atomic.Pointer[stream] // nil = it is not connected; replaced under the server's mu
 	acked    atomic.Uint64          // the agent has the credentials as of this seq of the fleet
 
+	questions atomic.Pointer[questions] // nil = the agent takes none
+
 	// As of the last plan:
 	lags  bool      // the agent lacks a change
 	floor uint64    // while the agent lags: the highest index that it can be up to date with

@@ -512,6 +512,7 @@ func (a ads) StreamAggregatedResources(g discovery.AggregatedDiscoveryService_St
 func (s *Server) Register(g *grpc.Server) {
 	discovery.RegisterAggregatedDiscoveryServiceServer(g, ads{server: s})
 	g.RegisterService(deltaSecrets(), sds{server: s})
+	g.RegisterService(&questionsService, s)
 }
 
 // ServerOptions returns the options with which the gRPC server must be created: the codec that shares bytes, static

@@ -58,10 +58,14 @@ type View struct {
 	// Failures are the most urgent causes of failing requests that no condition shows, such as an expired certificate,
 	// followed by warnings. MoreFailures counts the other errors. Unexamined is the number of objects that the replica
 	// has not examined yet, as after its start. They are set if the query has nothing but OmitLive. If it has a name,
-	// Failures lists the Gateways of that name whose class does not exist.
+	// Failures lists the Gateways of that name whose class does not exist. An edge replica knows no statuses, so it
+	// also lists the errors that conditions would show.
 	Failures     []Finding `json:"failures,omitempty"`
 	MoreFailures int       `json:"moreFailures,omitempty"`
 	Unexamined   int       `json:"unexamined,omitempty"`
+	// RouteCount counts all routes, although none is listed. The leader sets it if the query has nothing but OmitLive
+	// and asks only for Gateways.
+	RouteCount *Count `json:"routeCount,omitempty"`
 	// FailuresRevision changes when the field Failure of a listed object may have changed.
 	FailuresRevision uint64 `json:"failuresRevision,omitempty"`
 

@@ -20,7 +20,8 @@ type EdgeReplica struct {
 func summarizeEdge(v View) Status {
 	e := v.Edge
 	s := &summary{Status: Status{APIVersion: Version, Kind: "Status", Index: v.Index, Knowledge: v.Knowledge, Edge: e,
-		Findings: []string{}}}
+		Findings: []string{}, Proxies: v.Totals().Proxies}}
+	s.failures(v)
 	if !e.Ready {
 		s.find("", "this edge replica has not received its configuration yet")
 	}
@@ -31,15 +32,8 @@ func summarizeEdge(v View) Status {
 	for _, p := range e.Problems {
 		s.find("", "%s", p)
 	}
-	for _, p := range v.Proxies {
-		if state, why := ProxyState(p); s.Proxies.add(state == "Current") {
-			s.find("", "proxy %s of %s: %s", p.Proxy, p.Fleet, why)
-		}
-	}
-	s.crashes(v)
-	for _, f := range v.Failures { // they are no faults of this replica
-		s.Notices = append(s.Notices, f.String())
-	}
+	s.proxies(v)
+	s.unexamined(v)
 	s.Healthy = len(s.Findings) == 0
 	return s.Status
 }

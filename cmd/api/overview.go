@@ -20,8 +20,7 @@ type Overview struct {
 	Notice string       `json:"notice,omitempty"` // why the answer may be incomplete or out of date
 	Edge   *EdgeReplica `json:"edgeReplica,omitempty"`
 
-	// These count in all clusters, whatever the query selects: clusters that are synced, Gateways that are programmed,
-	// routes without a finding of their own, proxies that are current, and replicas that are live.
+	// These count in all clusters, whatever the query selects: see Totals.
 	ClusterCount Count `json:"clusterCount"`
 	Gateways     Count `json:"gateways"`
 	Routes       Count `json:"routes"`

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -26,6 +27,10 @@ type Status struct {
 	Format     *Format   `json:"format,omitempty"`
 	Notices    []string  `json:"notices,omitempty"` // worth knowing, but no problems
 
+	Clusters     Count `json:"clusters,omitzero"`
+	ListenerSets Count `json:"listenerSets,omitzero"`
+	Policies     Count `json:"policies,omitzero"`
+
 	Edge *EdgeReplica `json:"edgeReplica,omitempty"` // set if this is the local status of an edge replica
 }
 
@@ -38,21 +43,48 @@ type Count struct {
 // summary collects the content of a Status.
 type summary struct {
 	Status
-	several bool     // there are several member clusters, so findings name theirs
-	later   []string // findings about objects whose requests are still answered
+	several bool            // there are several member clusters, so findings name theirs
+	objects []objectFinding // what conditions show, until addObjects turns it into findings
 }
 
-// condition adds the finding that a condition of an object shows.
-func (s *summary) condition(cluster, what string, c Condition) {
-	s.withSeverity(cluster, what, c, c.Severity())
+// objectFinding is a finding that a condition shows.
+type objectFinding struct {
+	Finding
+	what string // the subject, with its file and the part that has the condition
 }
 
-func (s *summary) withSeverity(cluster, what string, c Condition, severity string) {
-	line := s.line(cluster, "%s: %s: %s", what, cmp.Or(c.Reason, "<none>"), c.Message)
-	if severity == SeverityError {
-		s.Findings = append(s.Findings, line)
-	} else {
-		s.later = append(s.later, line)
+// about returns a finding about an object that has only its subject. where is its file, "" = none.
+func about(cluster, kind, namespace, name, where string) objectFinding {
+	return objectFinding{Finding{Subject: Ref{Cluster: cluster, Kind: kind, Namespace: namespace, Name: name}},
+		fmt.Sprintf("%s %s/%s%s", kind, namespace, name, inParentheses(where))}
+}
+
+// part narrows a finding to a part of its object.
+func (o objectFinding) part(text string) objectFinding {
+	o.what += text
+	return o
+}
+
+// condition notes the finding that a condition of an object shows.
+func (s *summary) condition(o objectFinding, c Condition, severity string) {
+	o.Severity, o.Reason, o.Message = severity, cmp.Or(c.Reason, "<none>"), c.Message
+	s.objects = append(s.objects, o)
+}
+
+// addObjects adds what conditions show, each cause once. Objects whose requests are still answered come last.
+func (s *summary) addObjects() {
+	all := effects.Fold(s.objects, func(o objectFinding) effects.Finding {
+		return effects.Finding{Subject: effects.Object(o.Subject), Reason: o.Reason, Message: o.Message}
+	}, func(cause, _ objectFinding, text string) objectFinding {
+		cause.Message += text
+		return cause
+	})
+	for _, severity := range []string{SeverityError, SeverityWarning} {
+		for _, o := range all {
+			if o.Severity == severity {
+				s.find(o.Subject.Cluster, "%s: %s: %s", o.what, o.Reason, o.Message)
+			}
+		}
 	}
 }
 
@@ -61,10 +93,10 @@ func (s *summary) find(cluster, format string, args ...any) {
 }
 
 // notice adds the conditions that are notices.
-func (s *summary) notice(cluster, what string, conditions []Condition) {
+func (s *summary) notice(o objectFinding, conditions []Condition) {
 	for _, c := range conditions {
 		if c.Notice() {
-			s.Notices = append(s.Notices, s.line(cluster, "%s: %s: %s", what, c.Reason, c.Message))
+			s.Notices = append(s.Notices, s.line(o.Subject.Cluster, "%s: %s: %s", o.what, c.Reason, c.Message))
 		}
 	}
 }
@@ -81,9 +113,12 @@ func Summarize(v View) Status {
 	if v.Edge != nil {
 		return summarizeEdge(v)
 	}
+	t := v.Totals()
 	s := &summary{several: len(v.Clusters) > 1,
 		Status: Status{APIVersion: Version, Kind: "Status", Leader: v.Leader, Index: v.Index,
-			Knowledge: v.Knowledge, Findings: []string{}}}
+			Knowledge: v.Knowledge, Findings: []string{}, Clusters: t.Clusters, Replicas: t.Replicas,
+			Gateways: t.Gateways, ListenerSets: t.ListenerSets, Routes: t.Routes, Policies: t.Policies,
+			Proxies: t.Proxies}}
 	if v.Knowledge.IsLeader { // other replicas do not know who is behind, and one without state not even the level
 		s.Format = v.Format
 	}
@@ -96,30 +131,43 @@ func Summarize(v View) Status {
 	s.failures(v)
 	s.gateways(v)
 	s.routes(v)
-	s.Findings = append(s.Findings, s.later...)
+	s.addObjects()
 	for _, m := range v.Replicas {
-		s.Replicas.add(m.Live && m.Trouble == "")
 		if m.Trouble != "" {
 			s.find("", "replica %s is behind: %s", m.ID, m.Trouble)
 		} else if !m.Live {
 			s.find("", "replica %s does not answer%s", m.ID, inParentheses(since(m.LastHeard)))
+		}
+		if m.Role == "Nonvoter" && m.Trouble == "" && v.Knowledge.IsLeader {
+			s.Notices = append(s.Notices, "replica "+m.ID+" is not ready: it has no vote until it has caught up")
 		}
 		if m.Drained {
 			s.find("", "replica %s is drained for maintenance: undo that with fleetgate replica drain %s --undo", m.ID, m.ID)
 		}
 	}
 	s.exports(v)
-	for _, p := range v.Proxies {
-		state, why := ProxyState(p)
-		if s.Proxies.add(state == "Current") {
-			s.find("", "proxy %s of %s: %s", p.Name(), p.Fleet, why)
-		}
-	}
-	s.crashes(v)
+	s.proxies(v)
 	s.members(v)
 	s.rollouts(v)
 	s.Healthy = len(s.Findings) == 0
 	return s.Status
+}
+
+// proxies adds the proxies that are not current, and their crashes.
+func (s *summary) proxies(v View) {
+	for _, p := range v.Proxies {
+		if state, why := ProxyState(p); state != "Current" {
+			s.find("", "proxy %s of %s: %s", p.Name(), p.Fleet, why)
+		}
+	}
+	s.crashes(v)
+}
+
+// unexamined adds that a replica does not know all failures yet.
+func (s *summary) unexamined(v View) {
+	if v.Unexamined > 0 {
+		s.find("", "unknown: whether requests fail for %d objects that have not been examined yet", v.Unexamined)
+	}
 }
 
 // failures adds the causes of failing requests that no condition shows. Those that are only warnings are notices.
@@ -143,7 +191,7 @@ func (s *summary) failures(v View) {
 		}
 	}
 	if v.MoreFailures > 0 && len(v.Failures) > 0 {
-		add(v.Failures[0].Severity, fmt.Sprint(v.MoreFailures, " more certificates, backends or Gateways make requests fail"))
+		add(v.Failures[0].Severity, fmt.Sprint(v.MoreFailures, " more objects make requests fail"))
 	}
 }
 
@@ -164,22 +212,21 @@ func (p Problem) isMissingClass() bool {
 // configured, since no replica writes its status.
 func (s *summary) gateways(v View) {
 	for _, g := range v.Gateways {
-		what := fmt.Sprintf("Gateway %s/%s%s", g.Namespace, g.Name, inParentheses(g.Where))
-		s.Gateways.add(g.Programmed == "True")
+		o := about(g.Cluster, "Gateway", g.Namespace, g.Name, g.Where)
 		if v.IsConfigured(g.Cluster) {
 			for _, c := range g.problems() {
-				s.withSeverity(g.Cluster, what, c, g.severity(c))
+				s.condition(o, c, g.severity(c))
 			}
 		}
-		s.notice(g.Cluster, what, g.Conditions)
-		s.listeners(g.Cluster, what, g.Listeners)
+		s.notice(o, g.Conditions)
+		s.listeners(o, g.Listeners)
 	}
 	for _, l := range v.ListenerSets {
-		what := fmt.Sprintf("ListenerSet %s/%s%s", l.Namespace, l.Name, inParentheses(l.Where))
+		o := about(l.Cluster, "ListenerSet", l.Namespace, l.Name, l.Where)
 		if bad := FirstBad(l.Conditions); bad != nil && (bad.Reason != "ListenersNotValid" || !anyFails(l.Listeners)) {
-			s.condition(l.Cluster, what, *bad)
+			s.condition(o, *bad, bad.Severity())
 		}
-		s.listeners(l.Cluster, what, l.Listeners)
+		s.listeners(o, l.Listeners)
 	}
 }
 
@@ -209,12 +256,12 @@ func (g Gateway) problems() (out []Condition) {
 	return out
 }
 
-func (s *summary) listeners(cluster, what string, listeners []Listener) {
+func (s *summary) listeners(o objectFinding, listeners []Listener) {
 	for _, l := range listeners {
 		if bad := FirstBad(l.Conditions); bad != nil {
-			s.condition(cluster, what+": listener "+l.Name, *bad)
+			s.condition(o.part(": listener "+l.Name), *bad, bad.Severity())
 		}
-		s.notice(cluster, what+": listener "+l.Name, l.Conditions)
+		s.notice(o.part(": listener "+l.Name), l.Conditions)
 	}
 }
 
@@ -223,25 +270,19 @@ func (s *summary) routes(v View) {
 	policies := func(access bool) {
 		for _, p := range v.Policies {
 			if (p.Kind == "AccessPolicy") == access {
-				s.parents(p.Cluster, fmt.Sprintf("%s %s/%s%s", p.Kind, p.Namespace, p.Name, inParentheses(p.Where)),
-					p.Ancestors)
+				s.parents(about(p.Cluster, p.Kind, p.Namespace, p.Name, p.Where), p.Ancestors)
 			}
 		}
 	}
 	policies(true)
-	s.Routes = Count{Good: v.LiveRoutes, Total: v.LiveRoutes}
 	for _, r := range v.Routes {
-		for _, p := range r.Parents { // a route whose listener is not served lacks the condition
-			served := p.Controller != "" || FindCondition(p.Conditions, ConditionProgrammed).Status == "True"
-			s.Routes.add(served && FirstBad(p.Conditions) == nil)
-		}
-		s.parents(r.Cluster, fmt.Sprintf("%s %s/%s%s", r.Kind, r.Namespace, r.Name, inParentheses(r.Where)), r.Parents)
+		s.parents(about(r.Cluster, r.Kind, r.Namespace, r.Name, r.Where), r.Parents)
 	}
 	policies(false)
 }
 
 // parents adds one finding for each problem of an object, with all parents at which it has that problem.
-func (s *summary) parents(cluster, what string, parents []Parent) {
+func (s *summary) parents(o objectFinding, parents []Parent) {
 	var problems []Condition
 	at := map[Condition][]string{}
 	for _, p := range parents {
@@ -253,7 +294,7 @@ func (s *summary) parents(cluster, what string, parents []Parent) {
 		}
 	}
 	for _, c := range problems {
-		s.condition(cluster, what+" at "+strings.Join(at[c], ", "), c)
+		s.condition(o.part(" at "+strings.Join(at[c], ", ")), c, c.Severity())
 	}
 }
 
@@ -272,9 +313,7 @@ func (s *summary) members(v View) {
 	for _, u := range v.Knowledge.Unknown {
 		s.find("", "unknown: %s", u)
 	}
-	if v.Unexamined > 0 {
-		s.find("", "unknown: whether requests fail for %d objects that have not been examined yet", v.Unexamined)
-	}
+	s.unexamined(v)
 	for _, h := range v.Held {
 		s.find("",
 			"member cluster %s: %d objects were deleted, but have been kept and served since %s: %s",
@@ -414,15 +453,6 @@ func inParentheses(s string) string {
 		return ""
 	}
 	return " (" + s + ")"
-}
-
-// add counts one object, and reports whether it is bad.
-func (c *Count) add(good bool) bool {
-	c.Total++
-	if good {
-		c.Good++
-	}
-	return !good
 }
 
 // Where returns the location of a problem in the format of editors: file:line.

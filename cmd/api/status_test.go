@@ -92,3 +92,11 @@ func TestStatusHasEachCauseOnceAndFailingRequestsFirst(t *testing.T) {
 		t.Errorf("%d routes are live; findings (-want +got)\n%s", s.Routes.Good, d)
 	}
 }
+
+func TestStatusNamesAReplicaThatIsNotReadyYet(t *testing.T) {
+	s := Summarize(View{Leader: "a", Knowledge: Knowledge{IsLeader: true},
+		Replicas: []Replica{{ID: "a", Role: "Leader", Live: true}, {ID: "b", Role: "Nonvoter", Live: true}}})
+	if !s.Healthy || len(s.Notices) != 1 || !strings.HasPrefix(s.Notices[0], "replica b is not ready") {
+		t.Errorf("findings %q, notices %q", s.Findings, s.Notices)
+	}
+}

@@ -18,7 +18,8 @@ func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (stop f
 	if err != nil {
 		return nil, err
 	}
-	a, err := agent.Start(agent.Config{Dir: dir, Log: slog.New(slog.NewTextHandler(log, nil)), Loopback: true})
+	a, err := agent.Start(agent.Config{Dir: dir, Log: slog.New(slog.NewTextHandler(log, nil)), Loopback: true,
+		Admin: filepath.Join(dir, c.AdminPath)})
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/table"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -82,12 +83,35 @@ func (a *replicaClient) explainRequest(ctx context.Context, q api.ExplainQuery, 
 		a.qualify(&found.Items[i], v)
 	}
 	s := scope{clusters: f.cluster == "" && len(v.Clusters) > 1 || f.format == "wide"}
+	if !isData(f.format) {
+		a.printFailures(found.Items, s)
+	}
 	err = printList(a.out, f.format, found, explanationTable(found.Items, s), "No Gateway has a listener on that port.")
 	if policies := appliedTable(found.Items, s); err == nil && policies.Len() > 0 && !isData(f.format) {
 		_, _ = fmt.Fprintln(a.out)
 		return policies.Write(a.out, false)
 	}
 	return err
+}
+
+// printFailures prints why clients never get the answers that follow, each cause once.
+func (a *replicaClient) printFailures(items []api.Explanation, s scope) {
+	var lines []string
+	for _, e := range items {
+		if e.Failure == nil {
+			continue
+		}
+		line := e.Failure.String()
+		if s.clusters {
+			line = "cluster " + e.Cluster + ": " + line
+		}
+		if line = "requests fail: " + escape.Line(line) + "\n"; !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	if lines != nil {
+		_, _ = fmt.Fprintln(a.out, strings.Join(lines, ""))
+	}
 }
 
 // knownGateway returns an error if the Gateway of a query does not exist.
@@ -141,7 +165,7 @@ func explanationTable(items []api.Explanation, s scope) *table.Table {
 	t := &table.Table{Head: s.head("GATEWAY", "HOSTNAME", "ROUTE", "ANSWER"), WideHead: []string{"ALSO MATCHES"}}
 	for _, e := range items {
 		if e.Failure != nil {
-			e.Answer += "; but " + e.Failure.String()
+			e.Answer = "Failed:" + e.Failure.Reason + "; otherwise " + e.Answer
 		}
 		t.Add(s.row(e.Cluster, "", e.Namespace+"/"+e.Gateway, orNone(e.Hostname), orNone(e.Route), e.Answer),
 			orNone(strings.Join(e.Others, "; ")))

@@ -33,7 +33,8 @@ func newHealthCommand(a *replicaClient) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
 		Short: "Show whether each replica is live and ready",
-		Long: "Request /livez and /readyz of every replica.\n\n" +
+		Long: "Request /livez and /readyz of every replica. fleetgate status also names the replicas that are not live\n" +
+			"or not ready, but only while there is a leader.\n\n" +
 			"Exit codes: 0 all replicas are ready, 1 some are not, 3 none answers.",
 		Example: "  fleetgate health\n  fleetgate health --server 127.0.0.1:9901 -o json",
 		Args:    cobra.NoArgs,

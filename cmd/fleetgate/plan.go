@@ -147,8 +147,8 @@ func (f *planFlags) propose(stdin io.Reader) (plan.Proposal, *plan.Report, error
 		contents[i] = files.Load(f.namespace)
 	}
 	p, report, err := plan.Propose(contents[0], contents[1])
-	if err == nil && len(contents[0].Objects)+len(contents[1].Objects)+len(report.Invalid)+len(report.Notes) == 0 &&
-		f.log == "" {
+	if c := contents[0]; err == nil && f.log == "" && len(c.Objects)+len(contents[1].Objects)+len(c.Problems)+
+		len(c.Deferred)+len(c.Unrendered)+c.Charts == 0 {
 		err = errors.New("the manifests have no object that Fleetgate reads")
 	}
 	p.Replay, p.Gateway = f.log != "", f.gateway

@@ -130,7 +130,8 @@ func (a *replicaClient) previewRollbacks(ctx context.Context, q api.RollbackRequ
 			errs = append(errs, fmt.Errorf("%s: %w", r, err))
 			continue
 		}
-		_, _ = fmt.Fprintf(a.out, "%s: %s (dry run)\n", r, r.answer.Serves)
+		would := strings.Replace(r.answer.Serves, " is ", " would be ", 1) // replicas word it as if it were done
+		_, _ = fmt.Fprintf(a.out, "%s: %s (dry run)\n", r, would)
 		for _, difference := range r.answer.Differences {
 			_, _ = fmt.Fprintln(a.out, " ", escape.Line(difference))
 		}

@@ -18,7 +18,8 @@ func newStatusCommand(a *replicaClient) *cobra.Command {
 	var f listFlags
 	var wait time.Duration
 	cmd := &cobra.Command{Use: "status", Short: "Show whether everything works, and what to fix", Args: cobra.NoArgs,
-		Long: "Show how many replicas, Gateways, routes and proxies are healthy, and a list of all problems.\n\n" +
+		Long: "Show how many replicas, clusters, objects and proxies are healthy, and a list of all problems. A route\n" +
+			"counts once for each of its parents.\n\n" +
 			"Exit codes: 0 everything is healthy, 2 problems were found, 3 no replica answers, 4 there is no\n" +
 			"leader. With --timeout, backends without ready pods, bad certificates and missing classes are only notices.\n" +
 			"In a directory of manifests, a missing class stays a problem.",
@@ -74,13 +75,18 @@ func printStatus(ctx context.Context, a *replicaClient, format string, r api.Sta
 		return printEdgeStatus(a.out, r)
 	}
 	t := &table.Table{Head: []string{"CHECK", "OK", "TOTAL"}}
-	for _, line := range []struct {
-		what string
-		n    api.Count
-	}{{"replicas live", r.Replicas}, {"gateways programmed", r.Gateways}, {"routes live", r.Routes},
-		{"proxies current", r.Proxies}} {
-		t.Add([]string{line.what, fmt.Sprint(line.n.Good), fmt.Sprint(line.n.Total)})
+	row := func(what string, n api.Count, always bool) {
+		if always || n.Total > 0 {
+			t.Add([]string{what, fmt.Sprint(n.Good), fmt.Sprint(n.Total)})
+		}
 	}
+	row("replicas live", r.Replicas, true)
+	row("clusters synced", r.Clusters, false)
+	row("gateways programmed", r.Gateways, true)
+	row("listenersets live", r.ListenerSets, false)
+	row("routes live", r.Routes, true)
+	row("policies live", r.Policies, false)
+	row("proxies current", r.Proxies, true)
 	if err := t.Write(a.out, false); err != nil {
 		return err
 	}

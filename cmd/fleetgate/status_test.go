@@ -19,6 +19,10 @@ func TestWaitingForStatusIgnoresEmptyBackends(t *testing.T) {
 	if !s.Healthy || len(s.Notices) != 1 || !strings.Contains(s.Notices[0], "NoEndpoints") {
 		t.Errorf("findings %q, notices %q", s.Findings, s.Notices)
 	}
+	edge := api.View{Failures: []api.Finding{{Severity: api.SeverityError, Reason: "BackendNotFound"}}}
+	if got := problems.ForRollout(edge).Failures[0]; got.Severity != api.SeverityError {
+		t.Errorf("the error of a condition became %+v", got)
+	}
 	v.Leader = ""
 	if s = api.Summarize(problems.ForRollout(v)); s.Healthy || len(s.Notices) != 1 {
 		t.Errorf("without a leader: findings %q, notices %q", s.Findings, s.Notices)

@@ -59,7 +59,8 @@ func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
 // openAdmin registers the endpoints of the admin port, once the replica's state is loaded.
 func (r *replica) openAdmin(port *admin.Server) {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
-	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership)}
+	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership),
+		Open: r.keys.Key.Open}
 	r.view = &view.Builder{Pod: r.cfg.Pod, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
 		Registry: r.registry, Membership: r.membership, Statuses: r.statuses, Survey: &r.survey,
 		Rollouts: r.queues.Rollouts, Describe: r.role.describe, Log: r.log}

@@ -134,6 +134,7 @@ func TestQueriesOfReleasesAreAccepted(t *testing.T) {
 		"GET /v1/explain?url=a&method=&header=a&header=b&cluster=a&namespace=a&gateway=a&from=a&index=1",
 		"GET /v1/config?fleet=a&type=&name=&brief=false&index=1", "GET /v1/drift?&index=1&" + object,
 		"GET /v1/graph?cluster=a&" + object, "GET /v1/keys?&index=1", "GET /v1/overview?cluster=a",
+		"GET /v1/traffic?cluster=a&" + object, "GET /v1/certificate?cluster=a&namespace=a&name=a",
 		"GET /v1/search?q=a", "POST /v1/plan?index=1", "GET /debug/pprof/heap?debug=1",
 	} {
 		method, page, _ := strings.Cut(request, " ")

@@ -7,11 +7,19 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/console"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 )
 
 // consoleEndpoints are the console, and what only it and `fleetgate route show` read.
 func (r *replica) consoleEndpoints() []admin.Endpoint {
+	subject := admin.Parameters{
+		{Name: "cluster", Required: true, About: "of the object"},
+		{Name: "kind", Required: true, About: "Gateway, or the kind of a route"},
+		{Name: "namespace", Required: true, About: "of the object"},
+		{Name: "name", Required: true, About: "of the object"}}
+	meter := rates.Meter{Graph: r.survey.Graph, Own: rates.Agents{Ask: r.xds.AskAgents}, Member: r.membership.Require,
+		Replicas: r.operator.ReplicaIDs, Log: r.log}
 	return []admin.Endpoint{
 		{Route: "GET " + console.Path, Needs: admin.View, About: "The files of the [console](console.md).",
 			Handler: admin.Raw("text/html", console.Files())},
@@ -22,12 +30,19 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 			About: "The routes and Gateways of all clusters with a hostname or a name.", Serial: true,
 			Parameters: admin.Parameters{{Name: "q", Required: true, About: "a hostname or a part; * is any text"}}},
 		{Route: "GET /v1/graph", Needs: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, r.survey.Graph),
-			About: "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
+			About:      "A Gateway or a route from the listeners to the pods, with policies, conditions and proxies.",
+			Parameters: subject},
+		{Route: "GET /v1/traffic", Needs: admin.Operate, Handler: admin.Query(api.ParseGraphQuery, meter.Traffic),
+			About: "The [requests and errors](console.md#requests-and-errors) in a graph, since the " +
+				"first such query.",
+			Parameters: subject},
+		{Route: "GET /v1/certificate", Needs: admin.View,
+			Handler: admin.Query(api.ParseCertificateQuery, r.survey.Certificate),
+			About:   "The certificate in a Secret, its problems, and the listeners that serve it.",
 			Parameters: admin.Parameters{
-				{Name: "cluster", Required: true, About: "of the object"},
-				{Name: "kind", Required: true, About: "Gateway, or the kind of a route"},
-				{Name: "namespace", Required: true, About: "of the object"},
-				{Name: "name", Required: true, About: "of the object"}}},
+				{Name: "cluster", Required: true, About: "of the Secret"},
+				{Name: "namespace", Required: true, About: "of the Secret"},
+				{Name: "name", Required: true, About: "of the Secret"}}},
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -153,6 +154,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) 
 	registrar.Handle(m)
 	rotator.Handle(m)
 	calls.Handle(m)
+	rates.Agents{Ask: r.xds.AskAgents}.Handle(m)
 	m.Handle(admin.ViewCall, r.views.Answer)
 	m.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 }

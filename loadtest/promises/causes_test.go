@@ -68,7 +68,10 @@ func ordinaryMistakes(ca *signer, secret string) []mistake {
 		{"opaque Secret", "kubernetes.io/tls", "Opaque", 0, "InvalidCertificateRef"},
 		{"damaged key", "BEGIN PRIVATE", "BEGIN PRIVAT", 0, "InvalidCertificateRef"},
 		{"misspelt class", "gatewayClassName: envoy", "gatewayClassName: envyo", 0, `GatewayClass "envyo" does not exist`},
-		{"policy without its Secret", secret, secret + closingPolicy, 500, "Secret users does not exist"},
+		{"policy without its Secret", secret, secret + closingPolicy, 500,
+			"Secret users does not exist: create it; it closes HTTPRoute default/shop"},
+		{"Gateway's policy without its Secret", secret, secret + strings.Replace(closingPolicy, "HTTPRoute, name: shop",
+			"Gateway, name: gw", 1), 500, "it closes Gateway default/gw"},
 		{"pod not ready", pod, pod + ", conditions: {ready: false}", 503, "NoEndpoints"},
 		{"no pods", "[{addresses: " + pod + "}]", "[]", 503, "NoEndpoints"},
 		{"pods of another Service", "service-name: web", "service-name: other", 503, "NoEndpoints"},
@@ -100,6 +103,7 @@ var echoes = map[string]struct {
 	"no pods":                   {"503:NoEndpoints", []string{"wait httproute/shop --timeout 0", "route show shop"}},
 	"misspelt Service":          {"500:BackendNotFound", []string{"wait httproute/shop --timeout 0", "route show shop"}},
 	"policy without its Secret": {"500:InvalidPolicy", []string{"wait accesspolicy/shop --timeout 0", "translate -f DIR"}},
+	"certificate for another host, without a hostname": {"Failed:HostnameNotCovered", []string{"translate -f DIR"}},
 	"certificate for another host of a wildcard": {"Failed:HostnameNotCovered", []string{
 		"wait httproute/shop --timeout 0", "translate -f DIR", "plan -f REROUTED"}},
 }
@@ -112,12 +116,17 @@ func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
 			r.says("ClassNotFound: "+m.cause, strings.Fields(line)...)
 		}
 	}
+	if m.name == "expired certificate" {
+		r.says("new problem: its certificate expired at", "history", "secret/tls")
+		r.says(`now for ["shop.example"] until`, "history", "--host", "shop.example", "-o", "wide")
+	}
 	want, ok := echoes[m.name]
 	if !ok {
 		return
 	}
 	r.says(want.requests, "route", "list")
 	_, finding, _ = strings.Cut(finding, ": ") // without its reason
+	finding, _, _ = strings.Cut(finding, "; it closes ")
 	changed := func(old, next string) string {
 		file := filepath.Join(r.t.TempDir(), "site.yaml")
 		if err := os.WriteFile(file, []byte(strings.ReplaceAll(manifests, old, next)), 0o600); err != nil {
@@ -130,6 +139,10 @@ func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
 		"REROUTED", changed("rules: [{", "rules: [{matches: [{path: {value: /a}}], ")) // only the route
 	for _, line := range want.commands {
 		args := strings.Fields(words.Replace(line))
+		if args[0] == "explain" { // the cause stands above the table
+			r.says(finding+"\n\nGATEWAY", args...)
+			continue
+		}
 		if args[0] != "translate" {
 			r.says(finding, args...)
 			continue
@@ -141,7 +154,8 @@ func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
 	}
 }
 
-// firstCauses returns the first finding of status and of the console's first page, "" = there is none.
+// firstCauses returns the first finding of status and of the console's first page, "" = there is none. It is
+// an error if their totals differ, or if either has a second finding.
 func (r *rig) firstCauses() (status, console string, err error) {
 	read := func(page string, into any) error {
 		resp, err := patient.Get("http://" + r.adminAddresses()[0] + page)
@@ -163,6 +177,14 @@ func (r *rig) firstCauses() (status, console string, err error) {
 	if json.NewDecoder(strings.NewReader(out)).Decode(&s) != nil || (code == 0) != (len(s.Findings) == 0) {
 		return "", "", fmt.Errorf("status ends with %d: %s", code, out)
 	}
+	if len(s.Findings) > 1 || len(o.Findings) > 1 {
+		return "", "", fmt.Errorf("status finds %q, and the console %v", s.Findings, o.Findings)
+	}
+	ours, theirs := [...]api.Count{s.Clusters, s.Replicas, s.Gateways, s.Routes, s.Proxies},
+		[...]api.Count{o.ClusterCount, o.Replicas, o.Gateways, o.Routes, o.Proxies}
+	if ours != theirs {
+		return "", "", fmt.Errorf("status counts %v, and the console %v", ours, theirs)
+	}
 	if len(s.Findings) > 0 {
 		status = s.Findings[0]
 	}
@@ -170,7 +192,7 @@ func (r *rig) firstCauses() (status, console string, err error) {
 }
 
 // TestTheCauseComesFirst breaks an installation in one ordinary way after another. Once requests fail, the cause must
-// be the first finding of status and of the console, and other commands must use the same words. After the repair,
+// be the only finding of status and of the console, and other commands must use the same words. After the repair,
 // neither may have any.
 func TestTheCauseComesFirst(t *testing.T) {
 	long(t)
@@ -216,7 +238,10 @@ func TestTheCauseComesFirst(t *testing.T) {
 	narrow := mistake{"certificate for another host of a wildcard", healthy, strings.NewReplacer("hostname: shop.example",
 		`hostname: "*.example"`, secret, ca.secretBetween("blog.example", -1, 9)).Replace(healthy), 0,
 		"clients of shop.example refuse it"}
-	for _, m := range append(ordinaryMistakes(ca, secret), narrow) {
+	open := narrow
+	open.name, open.new = "certificate for another host, without a hostname", strings.Replace(narrow.new,
+		`hostname: "*.example",`, "", 1)
+	for _, m := range append(ordinaryMistakes(ca, secret), narrow, open) {
 		broken := strings.Replace(healthy, m.old, m.new, 1)
 		r.checkEchoes(m, broken, apply(m.name, broken, m.answer, m.cause), port)
 		apply("repaired: "+m.name, healthy, http.StatusOK, "")

@@ -25,7 +25,38 @@ func Across(kind record.Kind, a, b Version) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return differences("", treeA, treeB), nil
+	all := differences("", treeA, treeB)
+	if kind == record.KindRoute && len(all) > 0 {
+		if causes := routesAcross(a, b, treeA, treeB); causes != nil {
+			return causes, nil
+		}
+	}
+	return all, nil
+}
+
+// routesAcross describes two routes by their specs, policies and problems, and not by what Envoy gets. It returns nil
+// if a spec is unknown, or if all of these are the same.
+func routesAcross(a, b Version, treeA, treeB any) []string {
+	specA, specB := a.spec(), b.spec()
+	if specA == nil || specB == nil {
+		return nil
+	}
+	out := differences("", specA, specB)
+	fieldsA, _ := treeA.(map[string]any)
+	fieldsB, _ := treeB.(map[string]any)
+	for _, name := range []string{"policies", "policySettings", "Problems"} {
+		out = append(out, differences(lowerFirst(name), fieldsA[name], fieldsB[name])...)
+	}
+	return out
+}
+
+// spec returns the spec of a route as a tree, or nil.
+func (v Version) spec() (out any) {
+	var r record.Route
+	if record.Unmarshal(v.Payload, &r) != nil || json.Unmarshal(r.Spec, &out) != nil {
+		return nil
+	}
+	return out
 }
 
 // Fingerprint is the same for versions without differences.

@@ -35,15 +35,31 @@ type listening struct {
 	Object   record.Object
 	Problems []record.Problem
 	Policies []record.Attached
+	// Infrastructure is nil for a ListenerSet.
+	Infrastructure *record.Infrastructure
 }
 
-// listeningCause returns the policies that changed a Gateway or a ListenerSet, with the problems that they cause.
+// listeningCause returns the policies and the settings of EnvoyFleets that changed a Gateway or a ListenerSet, with the
+// problems that they cause.
 func listeningCause(a, b listening) []string {
 	out := policyCause(a.Policies, b.Policies)
+	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid
+	if !invalid { // the record of an invalid one has no settings
+		out = append(out, differences("envoyFleet", fleetTree(a.Infrastructure), fleetTree(b.Infrastructure))...)
+	}
 	if len(out) == 0 {
 		return nil
 	}
 	return append(out, differingSets("problems", messages(a.allProblems()), messages(b.allProblems()))...)
+}
+
+// fleetTree returns the merged spec of the EnvoyFleets of a Gateway, or nil.
+func fleetTree(i *record.Infrastructure) any {
+	var fields map[string]any
+	if i == nil || json.Unmarshal([]byte(i.Parameters), &fields) != nil || len(fields) == 0 {
+		return nil
+	}
+	return keepZeros(fields)
 }
 
 func (l listening) allProblems() []record.Problem {

@@ -53,11 +53,24 @@ func tree(kind record.Kind, payload []byte) (any, error) {
 		return backendTree(*v)
 	case *record.Policy:
 		return policyTree(*v)
+	case *record.Gateway:
+		return gatewayTree(*v)
 	case *record.Secret, *record.Endpoints, nil:
 		return record.Hash(payload), nil
 	}
 	out, err := asTree(v)
 	return withPolicies(out, record.PoliciesIn(v)), err
+}
+
+// gatewayTree shows the settings of the EnvoyFleets as fields, and not as one text.
+func gatewayTree(g record.Gateway) (any, error) {
+	out, err := asTree(g)
+	if fields, ok := out.(map[string]any); ok {
+		infrastructure, _ := fields["Infrastructure"].(map[string]any)
+		delete(infrastructure, "Parameters")
+		fields["EnvoyFleet"] = fleetTree(g.Infrastructure)
+	}
+	return withPolicies(out, g.Policies), err
 }
 
 // routeTree shows each match as the Envoy route that it became.

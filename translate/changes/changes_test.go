@@ -51,6 +51,9 @@ func spec(generation int64, paths ...string) record.Route {
 
 func TestBetween(t *testing.T) {
 	rules := func(matches ...record.Match) []record.Rule { return []record.Rule{{Matches: matches}} }
+	fleet := func(spec string, derived uint32) record.Gateway {
+		return record.Gateway{Infrastructure: &record.Infrastructure{Parameters: spec, RouteMetrics: derived}}
+	}
 	for _, c := range []struct {
 		name          string
 		kind          record.Kind
@@ -84,6 +87,10 @@ func TestBetween(t *testing.T) {
 			[]string{"new problem: create Service web"}},
 		{"a listener's port", record.KindGateway, record.Gateway{Listeners: []record.Listener{{Name: "l", Port: 80}}},
 			record.Gateway{Listeners: []record.Listener{{Name: "l", Port: 8080}}}, []string{"listeners[0].port: 80 -> 8080"}},
+		{"an EnvoyFleet", record.KindGateway, fleet(`{"replicas":2}`, 0), fleet(`{"replicas":3,"x":{"on":false}}`, 9),
+			[]string{"envoyFleet.replicas: 2 -> 3", "envoyFleet.x.on: added false"}},
+		{"a Gateway that names an EnvoyFleet", record.KindGateway, record.Gateway{Object: record.Object{Generation: 1}},
+			fleet(`{"replicas":3}`, 0), []string{"envoyFleet.replicas: added 3"}},
 		{"a Service", record.KindBackend, record.Backend{Bytes: message(t, &clusterv3.Cluster{Name: "web"})},
 			record.Backend{Bytes: message(t, &clusterv3.Cluster{Name: "web"}), Missing: true},
 			[]string{"deleted, or its port cannot be used any more"}},

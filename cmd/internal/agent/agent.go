@@ -19,6 +19,7 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"google.golang.org/grpc"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/translate/credential"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
@@ -30,6 +31,8 @@ const Cluster = envoy.AgentCluster
 type Config struct {
 	Dir string // the directory for the socket
 	Log *slog.Logger
+	// Admin is the socket of Envoy's admin interface. Without it, the agent tells replicas nothing about traffic.
+	Admin string
 	// Loopback lets identity providers have loopback addresses. It is for a single machine, which has no tenants.
 	Loopback bool
 	Now      func() time.Time // the clock of sessions and of fetched keys; nil = time.Now
@@ -44,7 +47,8 @@ type Agent struct {
 	checkers map[string]checker // by envoy.Question.Check
 	pages    *http.ServeMux     // answers all requests but those of gRPC
 	server   *http.Server
-	tempDir  string // holds Socket if Config.Dir cannot
+	tempDir  string          // holds Socket if Config.Dir cannot
+	recent   *traffic.Recent // nil without Config.Admin
 }
 
 // register lists what the agent serves.
@@ -63,6 +67,9 @@ func Start(c Config) (*Agent, error) {
 	lis, err := a.listen(c.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("socket of the agent: %w", err)
+	}
+	if c.Admin != "" {
+		a.recent = traffic.NewRecent(adminTransport(c.Admin), "http://envoy")
 	}
 	a.server = &http.Server{Handler: a.handler(), Protocols: &http.Protocols{}, ReadHeaderTimeout: 10 * time.Second,
 		// The server counts the handlers of abandoned requests too, and closes a connection with too many of them.

@@ -93,6 +93,9 @@ func (a *Agent) receive(l *link) error {
 	defer l.close()
 	var received atomic.Uint64
 	go cancelIfSilent(l.stream.Context(), l.conn, a.Credentials.misses(), &received, l.close)
+	if a.recent != nil {
+		go a.answerQuestions(l.stream.Context(), l.conn)
+	}
 	kind := resource.URLs[resource.Secret]
 	out := &discoveryv3.DeltaDiscoveryRequest{TypeUrl: kind, InitialResourceVersions: a.Credentials.versions()}
 	for {

@@ -13,7 +13,7 @@ import (
 )
 
 // pages are all that the console reads of the admin API.
-var pages = []string{"overview", "search", "graph", "explain", "history", "drift", "view"}
+var pages = []string{"overview", "search", "graph", "traffic", "certificate", "explain", "history", "drift", "view"}
 
 // Proxy serves the console on loopback, and reads its data with the credentials of the user. Other users of the machine
 // reach that port too, so a request for data must have a secret. It is sent as a header: browsers would send a cookie

@@ -78,6 +78,26 @@ func TestDeletions(t *testing.T) {
 	}
 }
 
+func TestAPlanSaysWhatItDoesNotList(t *testing.T) {
+	const app = `{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {key: VERSION}}
+---
+{apiVersion: cert-manager.io/v1, kind: Certificate, metadata: {name: shop}, spec: {secretName: tls}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: web}},
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: web, image: VERSION}]}}}}
+`
+	load := func(version string) *gitops.Contents {
+		return gitops.Files{"a.yaml": {Data: []byte(strings.ReplaceAll(app, "VERSION", version))}}.Load("")
+	}
+	for version, want := range map[string][]string{"old": {"ignored, as if nothing about them changed: Certificate (1)"},
+		"new": {"used, but never listed as changed: Secret (1)",
+			"ignored, as if nothing about them changed: Certificate (1), Deployment (1)"}} {
+		if _, r, err := Propose(load(version), load("old")); err != nil || !slices.Equal(r.Notes, want) {
+			t.Errorf("%s: got %+v, %v", version, r, err)
+		}
+	}
+}
+
 func TestSizeLimit(t *testing.T) {
 	half := gitops.File{Data: make([]byte, MaxBytes/2+1)}
 	if CheckSize(gitops.Files{"a": half}) != nil || CheckSize(gitops.Files{"a": half, "b": half}) == nil {

@@ -32,6 +32,7 @@ func CheckSize(files gitops.Files) error {
 func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 	p, r := Proposal{}, &Report{APIVersion: api.Version, Kind: "Plan", Invalid: []Refusal{}}
 	r.describe(manifests)
+	r.Notes = append(r.Notes, unseen(manifests, base)...)
 	labels := map[string]map[string]string{}
 	for _, o := range base.Objects {
 		if ref := event.Of(o).Ref(); ref.Kind == "Namespace" {

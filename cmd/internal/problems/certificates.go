@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,11 @@ type Certificate struct {
 	Names       []string
 	Issuer      string
 	From, Until time.Time
+}
+
+// String describes a certificate by its first names and its end.
+func (c Certificate) String() string {
+	return fmt.Sprintf("for %q until %s", c.Names[:min(len(c.Names), 5)], clock(c.Until))
 }
 
 // Due returns the time from which a certificate expires soon: when both two weeks and a fifth of its lifetime are no
@@ -59,17 +65,25 @@ func Served(state *assemble.State, open func(sealed, additional []byte) ([]byte,
 	return func(k record.Key) (Certificate, bool) {
 		served, _ := state.InEffect("", k)
 		sealed, ok := served.Value.(*record.Secret)
-		if !ok || len(sealed.Sealed) == 0 {
+		if !ok {
 			return Certificate{}, false
 		}
-		plain, err := open(sealed.Sealed, translate.SecretContext(k))
-		if err != nil {
-			return Certificate{}, false
-		}
-		c, ok := Parse(plain)
-		c.Secret = k
-		return c, ok
+		return Unseal(k, sealed, open)
 	}
+}
+
+// Unseal returns the certificate in the record of a Secret, and false if it has none. open decrypts it.
+func Unseal(k record.Key, s *record.Secret, open func(sealed, additional []byte) ([]byte, error)) (Certificate, bool) {
+	if len(s.Sealed) == 0 {
+		return Certificate{}, false
+	}
+	plain, err := open(s.Sealed, translate.SecretContext(k))
+	if err != nil {
+		return Certificate{}, false
+	}
+	c, ok := Parse(plain)
+	c.Secret = k
+	return c, ok
 }
 
 // Parse returns the certificate in the decrypted content of a Secret's record, without the field Secret.

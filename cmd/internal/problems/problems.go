@@ -43,12 +43,18 @@ func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
 			b, routes)}
 }
 
-// ForRollout returns a view in which all failures are warnings. Those who wait for an installation or a rollout must
-// not wait for a backend that its tenant has scaled to zero.
+// ownReasons are those of the errors that this package finds. An edge replica adds the errors of conditions.
+var ownReasons = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid", "HostnameNotCovered",
+	"ClassNotFound"}
+
+// ForRollout returns a view in which the failures that no condition shows are warnings. Those who wait for an
+// installation or a rollout must not wait for a backend that its tenant has scaled to zero.
 func ForRollout(v api.View) api.View {
 	v.Failures, v.Unexamined = slices.Clone(v.Failures), 0
 	for i := range v.Failures {
-		v.Failures[i].Severity = api.SeverityWarning
+		if slices.Contains(ownReasons, v.Failures[i].Reason) {
+			v.Failures[i].Severity = api.SeverityWarning
+		}
 	}
 	return v
 }

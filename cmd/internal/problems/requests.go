@@ -4,17 +4,11 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 )
 
 // answeredWith500 lists the reasons for which the proxies answer the requests of an HTTPRoute with 500.
 var answeredWith500 = []string{"BackendNotFound", "RefNotPermitted", "InvalidKind"}
-
-// IsClosed reports whether the reason of a condition means that an AccessPolicy cannot be enforced, so that all
-// requests are refused.
-func IsClosed(reason string) bool {
-	return reason == "InvalidPolicy" || reason == record.ReasonNotEnforced
-}
 
 // Requests returns the value of api.Parent.Requests for a route of a kind. listener is the failure of a listener of the
 // parent, and backend that of a backend of the route; either may be nil. They are considered in the order in which a
@@ -38,7 +32,8 @@ func Requests(kind string, conditions []api.Condition, listener, backend *api.Fi
 		return "NotRouted:Overruled"
 	case listener != nil:
 		return "Failed:" + listener.Reason
-	case bad >= 0 && (slices.Contains(answeredWith500, conditions[bad].Reason) || IsClosed(conditions[bad].Reason)):
+	case bad >= 0 && (slices.Contains(answeredWith500, conditions[bad].Reason) ||
+		effects.IsClosed(conditions[bad].Reason)):
 		return answer("500", conditions[bad].Reason)
 	case bad >= 0:
 		return "Failed:" + conditions[bad].Reason

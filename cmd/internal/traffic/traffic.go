@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package traffic turns the statistics of an Envoy into a bounded set of Prometheus metrics, whose labels are the names
-// of Kubernetes objects.
+// of Kubernetes objects, and into the rates that the console shows.
 //
-// It keeps nothing between scrapes, and each series stands for statistics that Envoy creates and removes together. It
-// does not sum the matches of a route, for example: the sum would fall when Envoy removes one, and Prometheus would
+// Handler keeps nothing between scrapes, and each series stands for statistics that Envoy creates and removes together.
+// It does not sum the matches of a route, for example: the sum would fall when Envoy removes one, and Prometheus would
 // take that for a reset of the whole counter.
 package traffic
 

@@ -3,6 +3,7 @@
 package prometheus
 
 import (
+	"encoding/json"
 	"os"
 	"regexp"
 	"strings"
@@ -20,6 +21,18 @@ func read(t *testing.T, file string) []byte {
 	return text
 }
 
+// annotations returns the queries of a dashboard's annotations. Unlike those of panels, they often have no result.
+func annotations(t *testing.T, file string) []DashboardQuery {
+	t.Helper()
+	var d struct {
+		Annotations struct{ List []DashboardQuery }
+	}
+	if err := json.Unmarshal(read(t, "chart/dashboards/"+file), &d); err != nil || len(d.Annotations.List) == 0 {
+		t.Fatalf("%s has no annotations: %v", file, err)
+	}
+	return d.Annotations.List
+}
+
 // TestDashboardsUseKnownMetrics is the quick counterpart of the lab TestMeasureMonitoring. Other tests hold the tables
 // of the manual to the metrics that exist.
 func TestDashboardsUseKnownMetrics(t *testing.T) {
@@ -30,12 +43,13 @@ func TestDashboardsUseKnownMetrics(t *testing.T) {
 		if err != nil || len(queries) == 0 {
 			t.Fatalf("%s has %d queries: %v", file, len(queries), err)
 		}
-		for _, q := range queries {
+		for _, q := range append(queries, annotations(t, file)...) {
 			if _, err := s.Query(q.Expr); err != nil {
 				t.Errorf("%s: %v", q.Of, err)
 			}
 			for _, name := range metric.FindAllString(q.Expr, -1) {
-				if !strings.Contains(manual, "| `"+strings.TrimSuffix(name, "_bucket")+"` |") {
+				histogram := strings.TrimSuffix(strings.TrimSuffix(name, "_bucket"), "_count")
+				if !strings.Contains(manual, "| `"+name+"` |") && !strings.Contains(manual, "| `"+histogram+"` |") {
 					t.Errorf("%s: the manual has no metric %s", q.Of, name)
 				}
 			}

@@ -26,6 +26,7 @@ type installation struct {
 	browser       *browser.Browser
 	dev           *local.Process
 	east, west    string // directories of manifests
+	eastPort      int    // of its Gateway
 	admin         string // host:port
 	direct, proxy string // addresses of the console
 }
@@ -36,8 +37,13 @@ func TestConsole(t *testing.T) {
 	}
 	dir, program := t.TempDir(), build(t)
 	in := installation{browser: browser.Start(t), east: filepath.Join(dir, "east"), west: filepath.Join(dir, "west")}
+	const class = "  gatewayClassName: envoy\n"
+	in.eastPort = newCluster(t, in.east, class,
+		class+"  infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: measured}}\n")
+	save(t, in.east, "fleet.yaml", "{apiVersion: fleetgate.io/v1alpha1, kind: EnvoyFleet, "+
+		"metadata: {name: measured, namespace: shop}, spec: {routeMetrics: {limit: 10}}}")
+	newCluster(t, in.west, class, class+"  allowedListeners: {namespaces: {from: Same}}\n")
 	for _, cluster := range []string{in.east, in.west} {
-		newCluster(t, cluster)
 		save(t, cluster, "cart.yaml", route("cart", to("web")))
 		save(t, cluster, "notes.yaml", route("notes", to("web")))
 	}
@@ -52,6 +58,8 @@ func TestConsole(t *testing.T) {
 
 	t.Run("a broken route is found in three clicks", in.findBrokenRoute)
 	t.Run("lists lead to the page of each object", in.browseLists)
+	t.Run("a certificate has a page", in.showCertificate)
+	t.Run("a graph has the rates of requests and errors", in.showRates)
 	t.Run("markup stays text", in.showMarkup)
 	t.Run("commands are quoted", in.quoteCommands)
 	t.Run("the keyboard is enough", in.useKeyboard)
@@ -114,11 +122,16 @@ func (in installation) browseLists(t *testing.T) {
 
 	save(t, in.east, "tenant.yaml", "{apiVersion: gateway.networking.k8s.io/v1, kind: ListenerSet, "+
 		"metadata: {name: acme, namespace: shop}, spec: {parentRef: {name: edge}, "+
-		"listeners: [{name: web, protocol: HTTP, port: 80}]}}")
+		"listeners: [{name: web, protocol: HTTP, port: 80}]}}\n---\n"+
+		"{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: odd, namespace: shop}, "+
+		"spec: {gatewayClassName: envyo, listeners: [{name: web, protocol: HTTP, port: 80}]}}")
+	p.Go(in.direct + "#/graph?cluster=east&kind=Gateway&namespace=shop&name=odd")
+	p.See(".callout.bad", "ClassNotFound") // it has no graph, but it exists
 	p.Go(in.direct + "#/objects?list=tenants")
 	p.See(".badge.bad", "NotAllowed") // the Gateway admits no ListenerSets
 	p.Click("td a", "shop/acme")
 	p.See("h1", "ListenerSet shop/acme")
+	p.See(".callout.bad", "NotAllowed")
 	p.See(".links a", "Gateway shop/edge")
 	save(t, in.east, "tenant.yaml", "")
 	p.See(".callout.warn", "no such object")

@@ -48,12 +48,16 @@ func save(t *testing.T, dir, name, text string) {
 	must(t, atomicfile.WriteUnsynced(filepath.Join(dir, name), []byte(text), 0o644))
 }
 
-// newCluster writes the manifests of a cluster without routes.
-func newCluster(t *testing.T, dir string) {
+// newCluster writes the manifests of a cluster without routes, and returns the port of its Gateway. changes are pairs
+// of an old and a new text.
+func newCluster(t *testing.T, dir string, changes ...string) (port int) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/cluster.yaml")
 	must(t, err)
-	save(t, dir, "cluster.yaml", strings.ReplaceAll(string(text), "$PORT", strconv.Itoa(freeport.Take(t))))
+	port = freeport.Take(t)
+	replacer := strings.NewReplacer(append(changes, "$PORT", strconv.Itoa(port))...)
+	save(t, dir, "cluster.yaml", replacer.Replace(string(text)))
+	return port
 }
 
 // route returns an HTTPRoute for NAME.example.com with one rule.

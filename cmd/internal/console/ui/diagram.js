@@ -3,6 +3,7 @@
 /** @import { Backend, Child, Graph, Listener, Policy, Route, Rule, Tone } from "./types.d.ts" */
 import { element, h, patch } from "./dom.js";
 import * as p from "./parts.js";
+import { rateLine } from "./traffic.js";
 
 const svgNamespace = "http://www.w3.org/2000/svg";
 
@@ -28,6 +29,7 @@ function chips(policies) {
  */
 export function routeTone(graph, route) {
   const conditions = route.parents.flatMap((parent) => parent.conditions).map(p.conditionTone);
+  if (route.failure) return "bad";
   return p.worst([...conditions, ...route.rules.map((rule) => ruleTone(graph, rule))]);
 }
 
@@ -52,24 +54,34 @@ function backendsOf(rule) {
 }
 
 /**
+ * @param {Graph} graph
  * @param {string} gateway
  * @param {Listener} l
  * @param {Policy[]} policies of its Gateway and the ListenerSets
  */
-function listenerNode(gateway, l, policies) {
+function listenerNode({ subject: { cluster }, traffic }, gateway, l, policies) {
   const [set, section = set] = l.name.split(/\/(?=[^/]*$)/);
   const owner = set === section ? `Gateway ${gateway}` : `ListenerSet ${set}`;
+  const [namespace, name] = (set ?? "").split("/");
+  const tenant = name && p.href("object", { cluster, kind: "ListenerSet", namespace, name });
   const certificates = l.certificates ?? [];
   const tone = p.worst([...l.conditions.map(p.conditionTone), ...certificates.map(p.certificateTone)]);
   return node(
     tone,
     { id: `${gateway} ${l.name}` },
-    h("div.line", p.mark(tone), h("b", l.name)),
+    h("div.line", p.mark(tone), h("b", tenant ? p.link(tenant, l.name) : l.name)),
     h("div", h("code", `${l.protocol} ${l.hostname ?? "*"}:${l.port}`)),
     certificates.map((c) =>
-      h(c.problem ? "div.problem" : "div.muted", `${c.names.slice(0, 2).join(", ")} until ${c.notAfter.slice(0, 10)}`),
+      h(
+        "div.muted",
+        p.link(p.certificateHref(cluster, c.secret), c.names.slice(0, 2).join(", ") || c.secret),
+        " ",
+        h("span.nowrap", `until ${c.notAfter.slice(0, 10)}`),
+        c.problem && h("div", p.badge(p.certificateTone(c), c.problem)),
+      ),
     ),
     h("div.muted", `${gateway} · ${p.plural(l.attachedRoutes, "route")}`),
+    l.protocol.startsWith("HTTP") && rateLine(traffic?.ports[`${gateway}:${l.port}`], `port ${l.port}`),
     chips(policies.filter(({ target }) => target === owner || target === `${owner}, listener ${section}`)),
   );
 }
@@ -87,6 +99,8 @@ function routeNode(graph, route) {
     h("div.line", p.mark(tone), p.objectLink(route)),
     h("div.hosts", p.hostnamesOf(route).join(", ") || "any host"),
     failing && p.badge(p.conditionTone(failing), failing.reason),
+    route.failure && route.failure.reason !== failing?.reason && p.badge("bad", route.failure.reason),
+    rateLine(graph.traffic?.routes[`${route.kind} ${p.nameOf(route)}`]),
     chips(route.policies ?? []),
   );
 }
@@ -111,15 +125,17 @@ function ruleNode(graph, route, rule, index) {
     (rule.filters ?? []).map((filter) => h("div.muted", filter)),
     shares.length > 1 && h("div", shares.join(" · ")),
     (rule.problems ?? []).map((problem) => h("div.problem", problem)),
+    rateLine(graph.traffic?.routes[`${route.kind} ${p.nameOf(route)}#${index}`]),
     chips(own.filter((policy) => !policy.replacedBy)),
   );
 }
 
 /**
+ * @param {Graph} graph
  * @param {Backend} b
- * @param {boolean} detailed whether the addresses of its pods are listed
  */
-function backendNodes(b, detailed) {
+function backendNodes({ subject, traffic }, b) {
+  const detailed = p.isRoute(subject.kind);
   const idle = b.endpoints === 0 ? "plain" : "good";
   const tone = b.problem ? "bad" : idle;
   const none = b.unused ? "Not used while the rule is closed" : "None";
@@ -131,6 +147,7 @@ function backendNodes(b, detailed) {
       { id: b.id },
       h("div.line", p.mark(tone), h("span.object", h("span.kind", b.kind), " ", p.nameOf(b), b.port && `:${b.port}`)),
       b.problem && h("div.problem", b.problem),
+      rateLine(traffic?.backends[b.id], detailed ? "all routes" : ""),
       chips(b.policies ?? []),
     ),
     node(
@@ -151,7 +168,7 @@ function backendNodes(b, detailed) {
 export function diagram(graph) {
   const route = p.isRoute(graph.subject.kind) ? graph.routes[0] : undefined;
   const listeners = graph.gateways.map((g) => [
-    g.listeners.map((l) => listenerNode(`${g.namespace}/${g.name}`, l, g.policies ?? [])),
+    g.listeners.map((l) => listenerNode(graph, `${g.namespace}/${g.name}`, l, g.policies ?? [])),
     !route && g.moreListeners ? p.note(`And ${p.plural(g.moreListeners, "more listener")}.`) : null,
   ]);
   const middle = route
@@ -167,7 +184,7 @@ export function diagram(graph) {
       h(
         "div.lane",
         h("div.pair", h("h3", "Backends"), h("h3", "Pods")),
-        graph.backends.map((b) => backendNodes(b, route !== undefined)),
+        graph.backends.map((b) => backendNodes(graph, b)),
       ),
       document.createElementNS(svgNamespace, "svg"),
     ),

@@ -74,8 +74,11 @@ function outcomeTone({ action, status = 0 }) {
   return status >= 400 ? "warn" : "good";
 }
 
-/** @param {Outcome} o */
-function outcome(o) {
+/**
+ * @param {Outcome} o
+ * @param {boolean} refused whether clients give up before they get this far
+ */
+function outcome(o, refused) {
   const { backend: b } = o;
   const texts = {
     Forward: b && `Forwards to ${b.kind} ${p.nameOf(b)}${b.port ? `:${b.port}` : ""}`,
@@ -88,9 +91,10 @@ function outcome(o) {
     o.action === "Forward" && b && p.plural(b.endpoints, "ready endpoint"),
     rewritten && `as ${rewritten}`,
   ];
+  const tone = refused && outcomeTone(o) === "good" ? "plain" : outcomeTone(o);
   return h(
     "div",
-    h("div.line", p.mark(outcomeTone(o)), h("b", o.percent < 100 && `${p.percent(o.percent)}: `, texts[o.action])),
+    h("div.line", p.mark(tone), h("b", o.percent < 100 && `${p.percent(o.percent)}: `, texts[o.action])),
     h("p.message", [...details, o.reason, o.body].filter(Boolean).join(" · ")),
   );
 }
@@ -130,12 +134,12 @@ function answer(gateways) {
       step(
         "Answer",
         refusal(e),
-        e.outcomes?.map(outcome),
+        e.outcomes?.map((o) => outcome(o, e.failure !== undefined)),
         provided.length > 0 && h("p", `Only if ${provided.join(", and ")}.`),
       ),
     ),
     e.notes?.map((text) => p.note(text)),
     e.others && p.note(`These match too, with a lower precedence: ${e.others.join("; ")}`),
-    e.policies && p.policyTable(e.policies),
+    e.policies && p.policyTable(e.policies, e.cluster),
   );
 }

@@ -8,7 +8,7 @@ import { recentChanges } from "./history.js";
 import * as p from "./parts.js";
 
 /** The number of findings that the first page shows before the others are unfolded. */
-const unfolded = 6;
+const unfolded = 8;
 
 /** @param {Context} context */
 export async function fleetView({ overview, get }) {
@@ -18,7 +18,7 @@ export async function fleetView({ overview, get }) {
     "div.totals",
     total("clusters synced", o.clusterCount),
     total("Gateways programmed", o.gateways),
-    total("routes valid", o.routes),
+    total("routes live", o.routes),
     total("proxies current", o.proxies),
     total("replicas up", o.replicas),
   );
@@ -116,14 +116,24 @@ function findings(o) {
   );
 }
 
+/**
+ * Returns the address of the view that tells most about a finding.
+ * @param {Finding} finding
+ */
+function viewOf({ subject, reason, graph }) {
+  if (subject.kind === "Secret" && reason.startsWith("Certificate")) {
+    return p.certificateHref(subject.cluster, p.nameOf(subject));
+  }
+  if (graph) return p.href("graph", p.refParameters(graph));
+  return subject.cluster ? p.href("cluster", { name: subject.cluster }) : p.href("replicas");
+}
+
 /** @param {Finding} f */
 function finding(f) {
-  const tone = f.severity === "Error" ? "bad" : "warn";
+  const tone = p.findingTone(f);
   const { subject } = f;
   const [first, ...rest] = f.message.split("\n");
-  const elsewhere = subject.cluster ? p.href("cluster", { name: subject.cluster }) : p.href("replicas");
-  const to = f.graph ? p.href("graph", p.refParameters(f.graph)) : elsewhere;
-  const title = p.entry(to, h("span.kind", subject.kind), " ", p.nameOf(subject));
+  const title = p.entry(viewOf(f), h("span.kind", subject.kind), " ", p.nameOf(subject));
   return h(
     "li",
     p.mark(tone),

@@ -1,6 +1,6 @@
 // A Gateway or a route: what is wrong with it, its graph, its policies and conditions, and its proxies.
 
-/** @import { Change, Condition, Context, Graph, Policy, Route, Tone } from "./types.d.ts" */
+/** @import { Change, Child, Condition, Context, Finding, Graph, Policy, Ref, Route, Tone } from "./types.d.ts" */
 /** @import { Refusal } from "./api.js" */
 import { orRefusal } from "./api.js";
 import { command, named, scope } from "./commands.js";
@@ -8,12 +8,15 @@ import { diagram } from "./diagram.js";
 import { h } from "./dom.js";
 import { recentChanges } from "./history.js";
 import * as p from "./parts.js";
+import { knownTraffic, readTraffic, trafficScope } from "./traffic.js";
 
 /** The history of the last graph. Finding it reads the whole log, so it is kept while the graph stays the same. */
 let kept = { key: "", changes: /** @type {Change[] | Refusal} */ ([]) };
 
 /** @param {Context} context */
-export async function graphView({ params, get }) {
+export async function graphView(context) {
+  const { params, get } = context;
+  const rates = readTraffic(context); // the graph waits for no slow proxy
   const graph = await get("graph", Object.fromEntries(params));
   const { subject } = graph;
   const route = p.isRoute(subject.kind) ? graph.routes[0] : undefined;
@@ -27,33 +30,54 @@ export async function graphView({ params, get }) {
   if (kept.key !== key || (Array.isArray(kept.changes) && kept.changes[0]?.live?.state === "Waiting")) {
     kept = { key, changes: await orRefusal(get("history", { ...p.refParameters(subject), limit: "5" })) };
   }
-  const changes = recentChanges(kept.changes, p.refParameters(subject));
-  const title = h("h1", h("span.kind", subject.kind), " ", p.nameOf(subject));
+  const found = kept.changes;
+  const changes = () => recentChanges(found, p.refParameters(subject));
   if (!graph.found) {
-    const missing = h("div.callout.warn", p.mark("warn"), "This cluster has no such object, or no longer has it.");
-    return [h("div.title", title, p.clusterTag(subject.cluster)), missing, changes];
+    const { findings } = await get("overview", { cluster: subject.cluster });
+    return [h("div.title", title(subject), p.clusterTag(subject.cluster)), absence(subject, findings), changes()];
   }
+  const draw = () => page({ ...graph, traffic: knownTraffic(context) }, route, changes());
+  rates.then(() => context.amend(draw()));
+  return draw();
+}
+
+/** @param {Ref} subject */
+function title(subject) {
+  return h("h1", h("span.kind", subject.kind), " ", p.nameOf(subject));
+}
+
+/**
+ * Returns why there is no graph. A Gateway whose class does not exist has a finding, but is not served.
+ * @param {Ref} ref
+ * @param {Finding[]} findings of its cluster
+ */
+function absence(ref, findings) {
+  const own = findings.find(({ subject }) => subject.kind === ref.kind && p.nameOf(subject) === p.nameOf(ref));
+  return own ? p.callout(p.findingTone(own), own.reason, own.message) : p.noSuchObject();
+}
+
+/**
+ * @param {Graph} graph
+ * @param {Route | undefined} route
+ * @param {Child} changes
+ */
+function page(graph, route, changes) {
+  const { subject } = graph;
   const policies = policiesOf(graph, route);
+  const shown = graph.routes.length;
+  const some = graph.moreRoutes && `${shown} of ${p.plural(shown + graph.moreRoutes, "route")}, the broken ones first`;
   return [
-    h("div.title", title, p.clusterTag(subject.cluster), h("span.links", links(graph, route))),
+    h("div.title", title(subject), p.clusterTag(subject.cluster), h("span.links", links(graph, route))),
     h("p.facts", facts(graph, route).filter(Boolean).join(" · ")),
-    problemsOf(graph, route).map(({ tone, what, why }) =>
-      h(`div.callout.${tone}`, p.mark(tone), h("p", h("b", what), " ", why)),
-    ),
-    p.panel(
-      "From listener to pods",
-      graph.moreRoutes
-        ? `${graph.routes.length} of ${p.plural(graph.routes.length + graph.moreRoutes, "route")}, the broken ones first`
-        : null,
-      diagram(graph),
-    ),
+    problemsOf(graph, route).map(({ tone, what, why }) => p.callout(tone, what, why)),
+    p.panel("From listener to pods", [some, trafficScope(graph)].filter(Boolean).join(" · "), diagram(graph)),
     h(
       "div.columns",
       h("div.stack", changes, p.panel("Commands", null, h("div.body", commands(graph, route)))),
       h(
         "div.stack",
         proxies(graph),
-        policies.length > 0 && p.panel("Policies", null, p.policyTable(policies)),
+        policies.length > 0 && p.panel("Policies", null, p.policyTable(policies, subject.cluster)),
         p.panel("Conditions", null, conditions(graph, route)),
       ),
     ),

@@ -2,6 +2,7 @@
 
 /** @import { Child, Context } from "./types.d.ts" */
 import { get, orRefusal, Refusal, takeSecret } from "./api.js";
+import { certificateView } from "./certificate.js";
 import { installControls } from "./controls.js";
 import { drawEdges } from "./diagram.js";
 import { h, part, patch } from "./dom.js";
@@ -29,6 +30,7 @@ const views = new Map(
     replicas: replicasView,
     objects: objectsView,
     object: objectView,
+    certificate: certificateView,
   }),
 );
 
@@ -86,15 +88,24 @@ async function update() {
   const view = views.get(name) ?? (async () => errorPage("No such view", "The address names no view of the console."));
   const began = performance.now();
   let pause = pauseAfter(0);
+  let done = false;
+  /** @type {Child} */
+  let amended;
   try {
     const overview = get("overview", {}, signal);
+    /** @type {Context["amend"]} */
+    const amend = (later) => {
+      amended = later;
+      if (done && !signal.aborted) show(later);
+    };
     const content = orRefusal(
-      view({ params, overview, get: (page, parameters) => get(page, parameters ?? {}, signal) }),
+      view({ params, overview, amend, get: (page, parameters) => get(page, parameters ?? {}, signal) }),
     );
     const [summary, page] = await Promise.all([overview, content]);
     signal.throwIfAborted();
     pause = pauseAfter(performance.now() - began);
-    show(page instanceof Refusal ? errorPage("The request was refused", page.message) : page);
+    show(page instanceof Refusal ? errorPage("The request was refused", page.message) : (amended ?? page));
+    done = true;
     updated(summary, pause);
   } catch (err) {
     if (signal.aborted) return;

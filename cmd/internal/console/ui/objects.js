@@ -1,6 +1,6 @@
 // Lists of routes, tenants, policies and certificates, and the pages of the objects that have no graph.
 
-/** @import { Child, Condition, Context, Finding, ListenerOwner, Parent, Ref, View } from "./types.d.ts" */
+/** @import { Child, Condition, Context, Finding, ListenerOwner, Parent, Ref, Tone, View } from "./types.d.ts" */
 import { orRefusal } from "./api.js";
 import { element, h } from "./dom.js";
 import { recentChanges } from "./history.js";
@@ -36,7 +36,7 @@ const lists = new Map(
           p.objectLink({ ...s, kind: "ListenerSet" }),
           [...new Set(s.listeners.map((l) => l.hostname ?? "any host"))].join(", "),
           s.gateway,
-          setState(s),
+          state(setConditions(s), s.failure, setConditions(s).length > 0 ? "Served" : ""),
           p.clusterTag(s.cluster),
         ]),
     },
@@ -73,24 +73,34 @@ function ourConditions(parents) {
 }
 
 /**
+ * Returns the worst problem of an object.
+ * @param {Condition[]} conditions
+ * @param {Finding} [failure]
+ * @returns {{tone: Tone, reason: string, message: string} | undefined}
+ */
+function worstProblem(conditions, failure) {
+  const [bad, warning] = ["bad", "warn"].map((tone) => conditions.find((c) => p.conditionTone(c) === tone));
+  const references = bad?.message.endsWith("see ResolvedRefs") && conditions.find((c) => c.type === "ResolvedRefs");
+  if (bad) return { tone: "bad", reason: bad.reason, message: (references || bad).message };
+  if (failure) return { tone: "bad", reason: failure.reason, message: p.describe(failure) };
+  return warning && { tone: "warn", reason: warning.reason, message: warning.message };
+}
+
+/**
  * Returns the worst problem of an object with its message, or else a word that says that it has none.
  * @param {Condition[]} conditions
  * @param {Finding | undefined} failure
  * @param {string} fine "" = the object has no status
  */
 function state(conditions, failure, fine) {
-  const [bad, warning] = ["bad", "warn"].map((tone) => conditions.find((c) => p.conditionTone(c) === tone));
-  const references = bad?.message.endsWith("see ResolvedRefs") && conditions.find((c) => c.type === "ResolvedRefs");
-  if (bad) return [p.badge("bad", bad.reason), h("p.message", (references || bad).message)];
-  if (failure) return [p.badge("bad", failure.reason), h("p.message", p.describe(failure))];
-  if (warning) return [p.badge("warn", warning.reason), h("p.message", warning.message)];
+  const problem = worstProblem(conditions, failure);
+  if (problem) return [p.badge(problem.tone, problem.reason), h("p.message", problem.message)];
   return fine ? p.badge("good", fine) : p.badge("plain", "No status");
 }
 
 /** @param {ListenerOwner} set */
-function setState({ listeners, conditions, failure }) {
-  const all = [...listeners.flatMap((l) => l.conditions), ...conditions];
-  return state(all, failure, all.length > 0 ? "Served" : "");
+function setConditions({ listeners, conditions }) {
+  return [...listeners.flatMap((l) => l.conditions), ...conditions];
 }
 
 /**
@@ -101,10 +111,10 @@ function setState({ listeners, conditions, failure }) {
 function certificates(owner, kind) {
   const all = owner.listeners.flatMap((l) => l.certificates ?? []);
   return [...new Map(all.map((c) => [`${c.secret} ${c.problem}`, c])).values()].map((c) => [
-    h("span.line", p.mark(p.certificateTone(c)), c.secret),
+    h("span.line", p.mark(p.certificateTone(c)), p.entry(p.certificateHref(owner.cluster, c.secret), c.secret)),
     c.names.join(", "),
     c.issuer,
-    [p.clock(new Date(c.notAfter)), " ", c.problem && p.badge(p.certificateTone(c), c.problem)],
+    [p.date(c.notAfter), " ", c.problem && p.badge(p.certificateTone(c), c.problem)],
     p.objectLink({ ...owner, kind }),
     p.clusterTag(owner.cluster),
   ]);
@@ -163,7 +173,6 @@ function tenantPage(set) {
   ]);
   const routes = p.href("objects", { cluster: set.cluster, namespace: set.namespace });
   return [
-    h("div.facts", setState(set)),
     p.panel(
       "Listeners",
       h(
@@ -197,11 +206,13 @@ export async function objectView({ params, get }) {
   if (kept.key !== key || (Array.isArray(kept.found) && kept.found[0]?.live?.state === "Waiting")) {
     kept = { key, found: await orRefusal(get("history", { ...p.refParameters(ref), limit: "5" })) };
   }
+  const problem = worstProblem(set ? setConditions(set) : ourConditions(policy?.ancestors ?? []), set?.failure);
   return [
     h("div.title", h("h1", h("span.kind", kind), " ", p.nameOf(ref)), p.clusterTag(cluster)),
+    problem && p.callout(problem.tone, problem.reason, problem.message),
     set && tenantPage(set),
     policy && conditionsPanel(policy.ancestors.map((a) => [`At ${a.parent}`, a.conditions])),
-    !set && !policy && h("div.callout.warn", p.mark("warn"), "This cluster has no such object, or no longer has it."),
+    !set && !policy && p.noSuchObject(),
     recentChanges(kept.found, p.refParameters(ref)),
   ];
 }

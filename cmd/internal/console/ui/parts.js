@@ -91,6 +91,28 @@ export function badge(tone, ...children) {
 }
 
 /**
+ * Returns a problem as a box of its own.
+ * @param {Tone} tone
+ * @param {string} reason
+ * @param {string} message
+ */
+export function callout(tone, reason, message) {
+  return h(`div.callout.${tone}`, mark(tone), h("p", h("b", reason), " ", message));
+}
+
+export function noSuchObject() {
+  return h("div.callout.warn", mark("warn"), "This cluster has no such object, or no longer has it.");
+}
+
+/**
+ * @param {Finding} finding
+ * @returns {Tone}
+ */
+export function findingTone({ severity }) {
+  return severity === "Error" ? "bad" : "warn";
+}
+
+/**
  * @param {Tally} tally
  * @returns {Tone}
  */
@@ -153,6 +175,14 @@ export function duration(seconds) {
 export function clock(at) {
   const today = at.toDateString() === new Date().toDateString();
   return today ? at.toLocaleTimeString("sv") : at.toLocaleString("sv"); // Swedish has the format of ISO 8601
+}
+
+/**
+ * Returns a local date and time.
+ * @param {string} time in RFC 3339
+ */
+export function date(time) {
+  return h("span.nowrap", new Date(time).toLocaleString("sv"));
 }
 
 /**
@@ -223,8 +253,11 @@ export function policyTone(policy) {
   return policy.problem ? "bad" : worst((policy.conditions ?? []).map(conditionTone));
 }
 
-/** @param {Policy[]} policies */
-export function policyTable(policies) {
+/**
+ * @param {Policy[]} policies
+ * @param {string} [cluster] whose pages they link to
+ */
+export function policyTable(policies, cluster) {
   return table(
     ["Policy", "Applies by", "Settings"],
     policies.map((p) => {
@@ -232,9 +265,14 @@ export function policyTable(policies) {
       const settings = (p.settings ?? []).map(({ field, value, overriddenBy }) =>
         h("div", h("code.path", field), " ", overriddenBy ? [h("s", value), ` overridden by ${overriddenBy}`] : value),
       );
-      const problems = [...new Set([p.problem, ...failing])].map((text) => text && h("div.problem", text));
+      const causes = p.problem ? [p.problem] : failing.filter((text) => !text.endsWith("see ResolvedRefs"));
+      const problems = [...new Set(causes)].map((text) => h("div.problem", text));
       const replaced = p.replacedBy && h("div.muted", `Replaced by ${p.replacedBy}`);
-      return [h("span.line", mark(policyTone(p)), objectLink(p)), p.target, [problems, replaced, settings]];
+      return [
+        h("span.line", mark(policyTone(p)), objectLink({ ...p, cluster })),
+        p.target,
+        [problems, replaced, settings],
+      ];
     }),
   );
 }
@@ -271,11 +309,22 @@ export function hostnamesOf({ hostnames, parents }) {
 }
 
 /**
- * Returns the message of a finding, after its subject.
+ * Returns the message of a finding, after its subject unless it begins with that.
  * @param {Finding} finding
  */
 export function describe({ subject, message }) {
-  return `${subject.kind} ${nameOf(subject)}: ${message}`;
+  const name = `${subject.kind} ${nameOf(subject)}`;
+  return message.startsWith(`${name}:`) ? message : `${name}: ${message}`;
+}
+
+/**
+ * Returns the address of the page of a certificate.
+ * @param {string | undefined} cluster
+ * @param {string} secret namespace/name
+ */
+export function certificateHref(cluster, secret) {
+  const [namespace, name] = secret.split("/");
+  return href("certificate", { cluster, namespace, name });
 }
 
 /**

@@ -52,10 +52,10 @@ function row(alike) {
   if (!hit) return [];
   const { finding } = hit;
   const state = finding
-    ? [p.badge(finding.severity === "Error" ? "bad" : "warn", finding.reason), h("p.message", finding.message)]
+    ? [p.badge(p.findingTone(finding), finding.reason), h("p.message", finding.message)]
     : p.isRoute(hit.kind) && p.badge("good", "Valid");
   return [
-    [h("code", hit.hostname || "*"), hit.match !== "Exact" && h("div.muted", matches[hit.match])],
+    [h("code", hit.hostname || "*"), hit.match !== "Exact" && h("div.muted.nowrap", matches[hit.match])],
     [p.objectLink(hit), hit.gateways && h("div.muted", `at ${hit.gateways.join(", ")}`)],
     state,
     p.clusterTags(

@@ -127,6 +127,26 @@ export type Graph = {
   routes: Route[];
   moreRoutes?: number;
   backends: Backend[];
+  /** The console adds this from the page "traffic". */
+  traffic?: Traffic;
+};
+
+export type Rate = { requests: number; errors: number };
+export type Traffic = {
+  proxies: Count;
+  seconds: number;
+  ports: Record<string, Rate>;
+  backends: Record<string, Rate>;
+  routes: Record<string, Rate>;
+};
+
+export type CertificateUse = {
+  certificate?: Certificate;
+  notBefore?: string;
+  findings: Finding[];
+  listeners: { owner: Ref; name: string; hostname?: string; port: number; problem?: string }[];
+  moreListeners?: number;
+  unchecked?: number;
 };
 
 export type Outcome = {
@@ -229,6 +249,8 @@ export type Pages = {
   overview: Overview;
   search: SearchResult;
   graph: Graph;
+  traffic: Traffic;
+  certificate: CertificateUse;
   explain: Explanation[];
   history: Change[];
   drift: Drift[];
@@ -242,6 +264,8 @@ export type Context = {
   params: URLSearchParams;
   overview: Promise<Overview>;
   get: <P extends keyof Pages>(page: P, parameters?: Parameters) => Promise<Pages[P]>;
+  /** Replaces what the view has returned, for a part that arrives later. */
+  amend: (content: Child) => void;
 };
 
 export type Child = Node | string | number | false | null | undefined | Child[];

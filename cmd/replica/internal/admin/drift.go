@@ -7,16 +7,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/changes"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
+// recordReader returns a record of the store, nil = there is none.
+type recordReader func(record.Key) (*store.Record, error)
+
 // drift returns the objects that are not served alike in all member clusters that have their namespace, sorted by
 // namespace, kind and name. If the query selects something whose namespace only one cluster has, all clusters count.
-func drift(ctx context.Context, state *assemble.State, q api.HistoryQuery) ([]api.Drift, error) {
+func drift(ctx context.Context, state *assemble.State, get recordReader, q api.HistoryQuery) ([]api.Drift, error) {
 	objects := map[record.Key]bool{}       // without their cluster
 	spaces := map[string]map[string]bool{} // the clusters that have a namespace
 	for _, k := range state.Keys(record.KindNamespace, record.KindRoute, record.KindGateway, record.KindListenerSet,
@@ -45,7 +50,7 @@ func drift(ctx context.Context, state *assemble.State, q api.HistoryQuery) ([]ap
 		if len(clusters) < 2 {
 			continue
 		}
-		d, err := driftOf(state, object, clusters)
+		d, err := driftOf(state, get, object, clusters)
 		if err != nil {
 			return nil, err
 		}
@@ -59,6 +64,7 @@ func drift(ctx context.Context, state *assemble.State, q api.HistoryQuery) ([]ap
 // variant is a version of an object, with the clusters that serve it.
 type variant struct {
 	changes.Version
+	hash     string // of the content in the first of the clusters
 	print    string
 	degraded bool
 	clusters []string
@@ -66,7 +72,7 @@ type variant struct {
 
 // variantOf returns the variant that a cluster serves.
 func variantOf(k record.Key, served assemble.InEffect) (v variant, err error) {
-	v.Cluster, v.degraded = k.Cluster, served.Degraded
+	v.Cluster, v.hash, v.degraded = k.Cluster, served.Hash, served.Degraded
 	if v.Payload, err = record.Marshal(served.Value); err == nil {
 		v.print, err = v.Fingerprint(k.Kind)
 	}
@@ -74,7 +80,7 @@ func variantOf(k record.Key, served assemble.InEffect) (v variant, err error) {
 }
 
 // driftOf compares what some clusters serve of one object.
-func driftOf(state *assemble.State, k record.Key, clusters []string) (out api.Drift, err error) {
+func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []string) (out api.Drift, err error) {
 	out.Kind, out.Namespace, out.Name = translate.ObjectOf(k)
 	out.Outdated = map[string]string{}
 	var variants []variant
@@ -106,12 +112,31 @@ func driftOf(state *assemble.State, k record.Key, clusters []string) (out api.Dr
 	slices.SortStableFunc(variants, func(a, b variant) int { return cmp.Compare(len(b.clusters), len(a.clusters)) })
 	out.Same = variants[0].clusters
 	for _, v := range variants[1:] {
-		out.Others = append(out.Others, api.DriftGroup{Clusters: v.clusters, Differences: across(k.Kind, variants[0], v)})
+		out.Others = append(out.Others, api.DriftGroup{Clusters: v.clusters,
+			Differences: across(k.Kind, variants[0].withSpec(get, k), v.withSpec(get, k))})
 	}
 	if len(missing) > 0 {
 		out.Others = append(out.Others, api.DriftGroup{Clusters: missing, Missing: true})
 	}
 	return out, nil
+}
+
+// withSpec returns the variant of a route with its payload from the store, because the state keeps no specs. If the
+// store no longer has that content, the variant stays as it is.
+func (v variant) withSpec(get recordReader, k record.Key) variant {
+	if k.Cluster = v.Cluster; k.Kind != record.KindRoute {
+		return v
+	}
+	r, err := get(k)
+	if err != nil || r == nil {
+		return v
+	}
+	for _, c := range []*store.Content{&r.Cur, r.Prev, converge.Served(r)} {
+		if c != nil && c.Hash == v.hash {
+			v.Payload = c.Payload
+		}
+	}
+	return v
 }
 
 func across(kind record.Kind, a, b variant) []string {

@@ -5,10 +5,32 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
+
+func noRecords(record.Key) (*store.Record, error) { return nil, nil }
+
+func TestDriftOfARouteNamesTheFieldsOfItsSpec(t *testing.T) {
+	state, stored := assemble.New(assemble.Config{}), map[record.Key]*store.Record{}
+	for cluster, service := range map[string]string{"a": "v1", "b": "v2"} {
+		k := record.Key{Cluster: cluster, Namespace: "shop", Kind: record.KindRoute, Name: "HTTPRoute/web"}
+		to := record.Key{Cluster: cluster, Namespace: "shop", Kind: record.KindBackend, Name: service + "/80/auto"}
+		content := record.NewContent(payloadFor(t, record.Route{
+			Spec:  []byte(`{"rules": [{"backendRefs": [{"name": "` + service + `"}]}]}`),
+			Rules: []record.Rule{{Stream: []record.Share{{Backend: &to, Weight: 1}}}}}), nil)
+		stored[k] = &store.Record{Cur: content}
+		state.Apply([]assemble.Change{{Key: k, Cur: &assemble.Content{Content: content, Index: 1}}})
+	}
+	found, err := drift(t.Context(), state, func(k record.Key) (*store.Record, error) { return stored[k], nil },
+		api.HistoryQuery{})
+	if err != nil || len(found) != 1 ||
+		!slices.Equal(found[0].Others[0].Differences, []string{"rules[0].backendRefs[0].name: v1 -> v2"}) {
+		t.Errorf("got %+v, %v", found, err)
+	}
+}
 
 func TestDrift(t *testing.T) {
 	var all []assemble.Change
@@ -55,7 +77,7 @@ func TestDrift(t *testing.T) {
 		{api.HistoryQuery{Namespace: "own"}, []string{alone}},
 		{api.HistoryQuery{Namespace: "elsewhere"}, nil},
 	} {
-		found, err := drift(t.Context(), state, c.q)
+		found, err := drift(t.Context(), state, noRecords, c.q)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,18 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/crashes"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/propagation"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/changes"
-	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -30,8 +28,7 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 	if q.Limit == 0 || q.Limit > api.MaxChanges {
 		q.Limit = api.MaxChanges
 	}
-	host := hostOf(q.Host)
-	used, err := usedFor(db, host)
+	forHost, err := newHostFilter(db, hostOf(q.Host))
 	if err != nil {
 		return nil, "", fmt.Errorf("reading the history: %w", err)
 	}
@@ -46,15 +43,15 @@ func (r Inspector) History(ctx context.Context, q api.HistoryQuery) (found []api
 		if q.Continue > 0 && p.End > q.Continue || !selects(q, c) {
 			return true
 		}
-		before, after := payloadOf(p.Was), payloadOf(became)
-		if host != "" && !used[p.Key] && !mayServe(p.Key.Kind, before, host) && !mayServe(p.Key.Kind, after, host) {
+		after := payloadOf(became)
+		if !forHost.selects(p.Key, payloadOf(p.Was), after) {
 			return true
 		}
 		if len(found) == q.Limit {
 			next = fmt.Sprint(p.End) // it is the same on every replica, and entries share their index
 			return false
 		}
-		found = append(found, described(c, p, after))
+		found = append(found, r.withCertificate(described(c, p, after), p.Key, after))
 		entries = append(entries, propagation.Change{Index: p.Index, Key: p.Key})
 		return true
 	})
@@ -141,28 +138,22 @@ func credentialsChange(p store.Past, after []byte) string {
 	return "credentials: changed"
 }
 
-// usedFor returns the records, such as certificates, backends and policies, that those which may serve a host refer to
-// now.
-func usedFor(db *store.Store, host string) (used map[store.Key]bool, err error) {
-	if host == "" {
-		return nil, nil
+// withCertificate adds the names and the end of the certificate that a change of a Secret wrote, and whether it was
+// valid then. Only the newest payload of a Secret is known.
+func (r Inspector) withCertificate(c api.Change, k record.Key, after []byte) api.Change {
+	var s record.Secret
+	if c.Kind != "Secret" || len(c.Differences) != 1 || r.Open == nil || record.Unmarshal(after, &s) != nil {
+		return c
 	}
-	used = map[store.Key]bool{}
-	err = db.Scan(func(r *store.Record) error {
-		payload := payloadOf(converge.Served(r))
-		if !mayServe(r.Key.Kind, payload, host) {
-			return nil
-		}
-		for ref := range r.Refs() {
-			used[ref] = true
-		}
-		value, _ := record.Decode(r.Key.Kind, payload) // mayServe has decoded it
-		for _, a := range record.PoliciesIn(value) {
-			used[a.Key(r.Key.Cluster)] = true
-		}
-		return nil
-	})
-	return used, err
+	cert, ok := problems.Unseal(k, &s, r.Open)
+	if !ok {
+		return c
+	}
+	c.Differences[0] += ": now " + cert.String()
+	if f := cert.At(c.Time); f != nil && f.Severity == api.SeverityError && !c.Time.IsZero() {
+		c.Differences = []string{"new problem: " + f.Message, c.Differences[0]}
+	}
+	return c
 }
 
 // differences describes a change. The history does not keep the payloads of secrets: only the newest one is known.
@@ -186,33 +177,4 @@ func payloadOf(c *store.Content) []byte {
 		return nil
 	}
 	return c.Payload
-}
-
-// mayServe reports whether a payload of a route, Gateway or ListenerSet has a hostname that matches a host, or one that
-// matches all.
-func mayServe(kind record.Kind, payload []byte, host string) bool {
-	var names []string
-	var listeners []record.Listener
-	switch kind {
-	case record.KindRoute:
-		var route record.Route
-		if record.Unmarshal(payload, &route) != nil {
-			return false
-		}
-		names = route.Hostnames
-	case record.KindGateway, record.KindListenerSet:
-		var g struct{ Listeners []record.Listener }
-		if record.Unmarshal(payload, &g) != nil {
-			return false
-		}
-		listeners = g.Listeners
-	default:
-		return false
-	}
-	for _, l := range listeners {
-		names = append(names, l.Hostname)
-	}
-	return len(names) == 0 && kind == record.KindRoute || slices.ContainsFunc(names, func(name string) bool {
-		return name == "" || explain.MatchesDomain(name, host)
-	})
 }

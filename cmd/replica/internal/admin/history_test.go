@@ -110,3 +110,47 @@ func TestHistorySelectsChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoryOfAHostLeavesOtherTenantsOut(t *testing.T) {
+	db, do := newStore(t)
+	do(store.Command{Table: &store.TableCommand{Shards: []store.Shard{{ID: 1, Cluster: "east", Owner: "a", Epoch: 1}}}})
+	key := func(kind record.Kind, name string) record.Key {
+		return record.Key{Cluster: "east", Namespace: "shop", Kind: kind, Name: name}
+	}
+	put := func(kind record.Kind, name string, v any, refs ...record.Key) {
+		do(store.Command{Put: &store.PutCommand{Proposer: "a", Shard: 1, Epoch: 1, Seq: db.Applied(),
+			Ops: []store.Op{{Key: key(kind, name), Content: new(record.NewContent(payloadFor(t, v), refs))}}}})
+	}
+	parent := func(kind, name, section string) record.Parent {
+		return record.Parent{Kind: kind, Namespace: "shop", Name: name, SectionName: section}
+	}
+	listeners, secrets := []record.Listener{{Name: "http"}, {Name: "db", Protocol: "TCP"}}, []record.Key{}
+	for _, name := range []string{"a", "b"} {
+		put(record.KindSecret, "tls-"+name, record.Secret{})
+		secrets = append(secrets, key(record.KindSecret, "tls-"+name))
+		listeners = append(listeners, record.Listener{Name: name, Hostname: name + ".example",
+			SecretKeys: secrets[len(secrets)-1:]})
+	}
+	put(record.KindGateway, "public", record.Gateway{Listeners: listeners}, secrets...)
+	put(record.KindGateway, "internal", record.Gateway{Listeners: listeners[:1]})
+	put(record.KindListenerSet, "tenant", record.ListenerSet{Parent: parent("Gateway", "public", ""),
+		Listeners: []record.Listener{{Name: "t", Hostname: "t.example"}}})
+	put(record.KindRoute, "HTTPRoute/of-a", record.Route{Parents: []record.Parent{parent("Gateway", "public", "a")}})
+	put(record.KindRoute, "HTTPRoute/of-t", record.Route{Parents: []record.Parent{parent("ListenerSet", "tenant", "")}})
+	put(record.KindRoute, "HTTPRoute/any", record.Route{Parents: []record.Parent{parent("Gateway", "public", "http")}})
+	put(record.KindRoute, "TCPRoute/db", record.Route{Parents: []record.Parent{parent("Gateway", "public", "db")}})
+	put(record.KindRoute, "HTTPRoute/wiki", record.Route{Hostnames: []string{"wiki.example"},
+		Parents: []record.Parent{parent("Gateway", "internal", "")}})
+	for host, want := range map[string]string{"a.example": "[any of-a public tls-a]",
+		"t.example": "[any of-t tenant public]", "wiki.example": "[wiki any internal public]",
+		"db.example": "[db any internal public]"} {
+		found, _, err := Inspector{Store: db}.History(t.Context(), api.HistoryQuery{Host: host})
+		var got []string
+		for _, c := range found {
+			got = append(got, c.Name)
+		}
+		if err != nil || fmt.Sprint(got) != want {
+			t.Errorf("%s: got %s (%v), want %s", host, got, err, want)
+		}
+	}
+}

@@ -20,6 +20,8 @@ type Inspector struct {
 	Serving Serving
 	// Liveness reports when changes went live; nil = that is unknown.
 	Liveness func(context.Context, []propagation.Change) []api.Liveness
+	// Open decrypts a Secret, so that the history can describe its certificate; nil = it does not.
+	Open func(sealed, additional []byte) ([]byte, error)
 }
 
 // Serving is what an Inspector needs of a *serving.Pipeline.
@@ -31,7 +33,7 @@ type Serving interface {
 
 // Drift returns the objects that member clusters do not serve alike.
 func (r Inspector) Drift(ctx context.Context, q api.HistoryQuery) ([]api.Drift, error) {
-	found, err := drift(ctx, r.Serving.Assembled(), q)
+	found, err := drift(ctx, r.Serving.Assembled(), r.Store.Get, q)
 	if err != nil {
 		return nil, fmt.Errorf("comparing the clusters: %w", err)
 	}

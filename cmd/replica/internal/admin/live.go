@@ -46,6 +46,24 @@ func (v *RouteViews) Read(basis string, all func() []record.Key, view func(recor
 	others []api.Route) {
 	v.reading.Lock()
 	defer v.reading.Unlock()
+	v.update(basis, all, view)
+	for _, k := range slices.SortedFunc(maps.Keys(v.others), record.Key.Compare) {
+		others = append(others, v.others[k])
+	}
+	return v.live, others
+}
+
+// Count is like Read, but only counts the routes.
+func (v *RouteViews) Count(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) api.Count {
+	v.reading.Lock()
+	defer v.reading.Unlock()
+	v.update(basis, all, view)
+	others := slices.AppendSeq(make([]api.Route, 0, len(v.others)), maps.Values(v.others))
+	return api.View{LiveRoutes: v.live, Routes: others}.Totals().Routes
+}
+
+// update examines the routes that were touched. The caller holds v.reading.
+func (v *RouteViews) update(basis string, all func() []record.Key, view func(record.Key) (api.Route, bool)) {
 	v.mu.Lock()
 	touched := v.touched
 	v.touched = map[record.Key]bool{} // routes that are touched from now on are examined next time
@@ -66,8 +84,4 @@ func (v *RouteViews) Read(basis string, all func() []record.Key, view func(recor
 			v.others[k] = route
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(v.others), record.Key.Compare) {
-		others = append(others, v.others[k])
-	}
-	return v.live, others
 }

@@ -107,16 +107,10 @@ func (s *Survey) notices(now time.Time) map[news]member.Notice {
 // Count calls add for each finding about an object, without the state of its proxies. It is for metrics.
 func (s *Survey) Count(add func(cluster, severity, reason string)) {
 	troubles, _ := s.current()
-	for _, t := range troubles {
-		add(t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown"))
-	}
 	s.examining.Lock()
-	defer s.examining.Unlock()
-	for k := range s.invalid { // the troubles lack the conditions of Gateways
-		for _, l := range s.listening[k].listeners {
-			if l.Invalid != nil {
-				add(k.Cluster, l.Invalid.Severity, l.Invalid.Reason)
-			}
-		}
+	troubles = append(troubles, s.invalidListeners()...)
+	s.examining.Unlock()
+	for _, t := range once(troubles) {
+		add(t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown"))
 	}
 }

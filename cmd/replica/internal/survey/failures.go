@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -141,10 +142,13 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	for n := 1; n < batchesPerView && left > 0; n++ {
 		left = s.examine()
 	}
-	if s.complete = s.complete || left == 0 && s.Leads(); !s.complete { // a later backlog is only a short delay
-		v.Unexamined = left
+	if s.complete = s.complete || left == 0 && (s.Leads() || v.Edge != nil && v.Edge.Ready); !s.complete {
+		v.Unexamined = left // a later backlog is only a short delay
 	}
 	all := s.failures(now)
+	if v.Edge != nil {
+		all = append(all, s.errorsOfConditions()...)
+	}
 	v.Failures = mostUrgent(all)
 	for _, t := range all {
 		if t.Severity == api.SeverityError {
@@ -152,6 +156,26 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 		}
 	}
 	v.MoreFailures = max(0, v.MoreFailures-len(v.Failures))
+}
+
+// errorsOfConditions returns the errors that the statuses of objects would show, for a replica that knows none. The
+// caller holds s.examining.
+func (s *Survey) errorsOfConditions() []*trouble {
+	all := slices.AppendSeq(s.invalidListeners(), maps.Values(s.troubles))
+	return slices.DeleteFunc(once(all), func(t *trouble) bool { return t.Severity != api.SeverityError })
+}
+
+// invalidListeners returns the troubles of the listeners of Gateways, which s.troubles lacks. The caller holds
+// s.examining.
+func (s *Survey) invalidListeners() (out []*trouble) {
+	for k := range s.invalid {
+		for _, l := range s.listening[k].listeners {
+			if l.Invalid != nil {
+				out = append(out, &trouble{Finding: *l.Invalid, key: k})
+			}
+		}
+	}
+	return out
 }
 
 // missingClasses returns the findings about the Gateways that a query names, and whose class does not exist. A view

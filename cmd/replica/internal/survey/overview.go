@@ -27,12 +27,15 @@ func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overvie
 	}
 	troubles, unchecked := s.current()
 	troubles = slices.DeleteFunc(troubles, func(t *trouble) bool { return v.Repeats(t.Finding) })
-	troubles = append(troubles, viewTroubles(v)...)
-	state := s.State()
+	state, totals := s.State(), v.Totals()
+	if v.RouteCount == nil {
+		totals.Routes = validRoutes(state, troubles)
+	}
+	troubles = once(append(troubles, viewTroubles(v)...))
 	out := api.Overview{Index: v.Index, Time: v.Knowledge.Time, Leader: v.Leader, Notice: v.Notice, Edge: v.Edge,
-		Unchecked: unchecked}
-	clusters := summarize(state, v, troubles)
-	count(&out, v, clusters, troubles, state.RouteCount())
+		Unchecked: unchecked, ClusterCount: totals.Clusters, Gateways: totals.Gateways, Routes: totals.Routes,
+		Proxies: totals.Proxies, Replicas: totals.Replicas}
+	clusters := summarize(state, v, totals.Fleets, troubles)
 	if q.Cluster != "" {
 		clusters = slices.DeleteFunc(clusters, func(c api.ClusterSummary) bool { return c.Name != q.Cluster })
 		troubles = slices.DeleteFunc(troubles, func(t *trouble) bool { return t.Subject.Cluster != q.Cluster })
@@ -52,8 +55,8 @@ func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overvie
 
 func viewTroubles(v api.View) (out []*trouble) {
 	for _, f := range v.Findings() {
-		f.Message = clip(f.Message)
-		t := &trouble{Finding: f}
+		t := &trouble{Finding: f, whole: f.Message}
+		t.Message = clip(f.Message)
 		if f.Graph != nil {
 			t.gateways = []record.Key{keyOf(*f.Graph)}
 		}
@@ -62,8 +65,9 @@ func viewTroubles(v api.View) (out []*trouble) {
 	return out
 }
 
-// summarize returns all member clusters with their Gateways, the worst first.
-func summarize(state *assemble.State, v api.View, troubles []*trouble) []api.ClusterSummary {
+// summarize returns all member clusters with their Gateways, the worst first. proxies is by fleet.
+func summarize(state *assemble.State, v api.View, proxies map[string]api.Count,
+	troubles []*trouble) []api.ClusterSummary {
 	clusters := map[string]*api.ClusterSummary{}
 	cluster := func(name string) *api.ClusterSummary {
 		if clusters[name] == nil { // only the leader knows the state of clusters
@@ -85,13 +89,11 @@ func summarize(state *assemble.State, v api.View, troubles []*trouble) []api.Clu
 			tallies[g] = tally
 		}
 	}
-	proxies := countProxies(v)
 	for _, g := range v.Gateways {
 		k, c := keyOf(api.Ref{Cluster: g.Cluster, Kind: "Gateway", Namespace: g.Namespace, Name: g.Name}),
 			cluster(g.Cluster)
 		_, routes := state.SizeOf(k)
 		n := proxies[fleetOf(k)]
-		n.Total = max(n.Total, g.Proxies) // some may never have connected
 		c.Gateways = append(c.Gateways, api.GatewaySummary{Namespace: g.Namespace, Name: g.Name, Tally: tallies[k],
 			Routes: routes, Proxies: n})
 		c.Proxies = api.Count{Good: c.Proxies.Good + n.Good, Total: c.Proxies.Total + n.Total}
@@ -106,24 +108,6 @@ func summarize(state *assemble.State, v api.View, troubles []*trouble) []api.Clu
 	return out
 }
 
-// countProxies counts the proxies of each fleet. The good ones are current.
-func countProxies(v api.View) map[string]api.Count {
-	out := map[string]api.Count{}
-	for _, p := range v.Proxies {
-		state, _ := api.ProxyState(p)
-		n := out[p.Fleet]
-		add(&n, state == "Current")
-		out[p.Fleet] = n
-	}
-	return out
-}
-
-func add(c *api.Count, good bool) {
-	if c.Total++; good {
-		c.Good++
-	}
-}
-
 // grade orders what has errors before what has warnings, and that before the rest. The numbers do not matter, so that
 // the order rarely changes while somebody looks at it.
 func grade(t api.Tally) int {
@@ -136,24 +120,16 @@ func grade(t api.Tally) int {
 	return 2
 }
 
-// count sets the totals of an overview.
-func count(out *api.Overview, v api.View, clusters []api.ClusterSummary, troubles []*trouble, routes int) {
-	for _, c := range clusters {
-		add(&out.ClusterCount, c.State == "Synced")
-		out.Proxies = api.Count{Good: out.Proxies.Good + c.Proxies.Good, Total: out.Proxies.Total + c.Proxies.Total}
-	}
-	for _, g := range v.Gateways {
-		add(&out.Gateways, g.Programmed == "True")
-	}
-	for _, r := range v.Replicas {
-		add(&out.Replicas, r.Live && r.Trouble == "")
-	}
-	out.Routes = api.Count{Good: routes, Total: routes}
+// validRoutes counts the routes without a trouble. It stands in for the count of live routes, which takes a leader.
+func validRoutes(state *assemble.State, troubles []*trouble) api.Count {
+	all := state.RouteCount()
+	n := api.Count{Good: all, Total: all}
 	for _, t := range troubles {
-		if t.key.Kind == record.KindRoute && out.Routes.Good > 0 {
-			out.Routes.Good--
+		if t.key.Kind == record.KindRoute && n.Good > 0 {
+			n.Good--
 		}
 	}
+	return n
 }
 
 // reach orders the kinds of subjects by how much a finding about them affects. Objects come before a cluster that is

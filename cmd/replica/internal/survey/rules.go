@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -68,7 +68,7 @@ func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bi
 		rule := api.GraphRule{Name: compiled.Name, Matches: written.matches(), Filters: written.filters()}
 		closed := false
 		for _, p := range record.WithoutNotices(served.Problems) {
-			closes := problems.IsClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
+			closes := effects.IsClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
 			if closed = closed || closes; closes || p.Rule == i {
 				rule.Problems = append(rule.Problems, clip(p.Message))
 			}

@@ -61,7 +61,7 @@ type Survey struct {
 	omitted   hostCounts                     // the hosts that the certificates in listening leave out
 	due       time.Time                      // when the finding about a certificate changes next, zero = never
 	revision  uint64                         // counts the changes of empty and listening, and those that come with time
-	complete  bool                           // a view of this replica as the leader has had no record left to examine
+	complete  bool                           // a view of the leader or of an edge replica has had nothing left to examine
 }
 
 // Observe notes what a change of the state may have affected.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -24,6 +25,18 @@ type trouble struct {
 	key      record.Key   // of its subject; zero if that has no record
 	index    uint64       // at which its subject changed last, 0 = unknown
 	gateways []record.Key // that it affects
+	whole    string       // its message before it was clipped; "" only if it cannot repeat another trouble
+}
+
+// once returns troubles without those that only repeat another one, which then names them.
+func once(all []*trouble) []*trouble {
+	return effects.Fold(all, func(t *trouble) effects.Finding {
+		return effects.Finding{Subject: effects.Object(t.Subject), Reason: t.Reason, Message: cmp.Or(t.whole, t.Message)}
+	}, func(cause, first *trouble, text string) *trouble {
+		out := *cause
+		out.Message, out.Hostnames = cause.Message+text, first.Hostnames
+		return &out
+	})
 }
 
 // examine brings the findings about a batch of changed records up to date, and returns how many are left. The caller
@@ -111,20 +124,46 @@ func troubleOf(state *assemble.State, k record.Key) *trouble {
 	return nil
 }
 
-// worst returns the trouble that the worst of an object's conditions shows, nil = none.
-func worst(k record.Key, conditions []api.Condition) (t *trouble) {
+// worst returns the worst trouble among the parts of an object, each of which has conditions; nil = none. That a policy
+// closes one part does not hide an error of another.
+func worst(k record.Key, parts ...[]api.Condition) (t *trouble) {
+	rank := func(t *trouble) int {
+		switch {
+		case t == nil:
+			return 0
+		case t.Severity != api.SeverityError:
+			return 1
+		case effects.IsClosed(t.Reason):
+			return 2
+		}
+		return 3
+	}
+	for _, conditions := range parts {
+		if next := firstError(k, conditions); rank(next) > rank(t) {
+			t = next
+		}
+	}
+	return t
+}
+
+// firstError returns the first error that conditions show, or else the first warning; nil = neither.
+func firstError(k record.Key, conditions []api.Condition) (warning *trouble) {
 	for i, c := range conditions {
 		if !c.Bad() {
 			continue
 		}
 		c = *api.Cause(conditions[i:])
-		f := api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason, Message: clip(c.Message)}
-		if f.Severity == api.SeverityError {
-			return &trouble{Finding: f, key: k}
+		t := &trouble{key: k,
+			Finding: api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason, Message: clip(c.Message)}}
+		if effects.IsClosed(c.Reason) {
+			t.whole = c.Message
 		}
-		t = cmp.Or(t, &trouble{Finding: f, key: k})
+		if t.Severity == api.SeverityError {
+			return t
+		}
+		warning = cmp.Or(warning, t)
 	}
-	return t
+	return warning
 }
 
 // caughtUp is the convergence with which objects are examined. Proxies that lag are a finding of their own, and not one
@@ -133,11 +172,11 @@ func caughtUp(string) status.Convergence { return statusview.CaughtUp }
 
 func routeTrouble(state *assemble.State, k record.Key) *trouble {
 	s, _ := state.RouteStatus(k)
-	var conditions []api.Condition
+	var parts [][]api.Condition
 	for _, p := range statusview.ComposedParents(s, caughtUp) {
-		conditions = append(conditions, p.Conditions...)
+		parts = append(parts, p.Conditions)
 	}
-	t := worst(k, conditions)
+	t := worst(k, parts...)
 	if t != nil {
 		t.Graph, t.index, t.gateways = &t.Subject, s.Index, gatewaysOf(k, s)
 		t.Hostnames, _ = head(s.Hostnames, 3)
@@ -186,11 +225,14 @@ func setTrouble(state *assemble.State, k record.Key) *trouble {
 		return nil
 	}
 	listeners, own := listenersOf(k, s)
-	var conditions []api.Condition
+	var parts [][]api.Condition
 	for _, l := range listeners { // they are more precise
-		conditions = append(conditions, l.Conditions...)
+		parts = append(parts, l.Conditions)
 	}
-	t := worst(k, append(conditions, own...))
+	t := worst(k, parts...)
+	if t == nil || t.Severity != api.SeverityError {
+		t = worst(k, append(parts, own)...)
+	}
 	if t != nil {
 		t.Graph, t.index, t.gateways = new(refOf(s.Gateway)), s.Index, []record.Key{s.Gateway}
 	}
@@ -232,13 +274,20 @@ func (s *Survey) emptyBackend(k record.Key) *trouble {
 	return t
 }
 
-// routeFinding returns what is wrong with a route or with one of its backends, nil = nothing.
+// routeFinding returns what is wrong with a route, its listeners or its backends, nil = nothing.
 func (s *Survey) routeFinding(k record.Key) *api.Finding {
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	t := routeTrouble(s.state, k)
 	if t != nil && t.Severity == api.SeverityError {
 		return &t.Finding
+	}
+	status, _ := s.state.RouteStatus(k)
+	bindings, now := s.state.Bindings(k), time.Now()
+	for _, p := range status.Parents {
+		if _, f := s.entrance(k, p, bindings, now); f != nil {
+			return f
+		}
 	}
 	if f := s.backendFailure(k); f != nil {
 		return f

@@ -33,9 +33,11 @@ func (b statusView) addObjects(v *api.View, q api.Query) {
 
 // addRoutes adds the routes that a query selects.
 func (b statusView) addRoutes(v *api.View, q api.Query, page *admin.Page) {
+	basis := func() string { return fmt.Sprint(b.Pipeline.LastRebuild(), b.detached) }
 	if q == (api.Query{OmitLive: true}) && b.Statuses.Leading() {
-		v.LiveRoutes, v.Routes = b.Statuses.RouteViews.Read(fmt.Sprint(b.Pipeline.LastRebuild(), b.detached),
-			b.Pipeline.Routes, b.viewRoute)
+		v.LiveRoutes, v.Routes = b.Statuses.RouteViews.Read(basis(), b.Pipeline.Routes, b.viewRoute)
+	} else if q == (api.Query{Only: api.Gateways, OmitLive: true}) && b.Statuses.Leading() {
+		v.RouteCount = new(b.Statuses.RouteViews.Count(basis(), b.Pipeline.Routes, b.viewRoute))
 	} else if q.Only == api.AllObjects || q.Only == api.Routes {
 		for k := range page.Keys(func() []record.Key { return b.routeKeys(q) }) {
 			if !selects(q, api.Routes, k) {

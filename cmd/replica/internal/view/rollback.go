@@ -1,7 +1,9 @@
 package view
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -33,7 +35,8 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 		if bad := api.FirstBad(others); bad != nil {
 			first.Message += "; that version has a problem: " + bad.Reason + ": " + bad.Message
 		}
-		first.Message += "; change the route, or run fleetgate rollback --undo"
+		first.Message += fmt.Sprintf("; change the route, or run fleetgate rollback %s/%s -n %s --cluster %s --undo",
+			strings.ToLower(route.Kind), route.Name, route.Namespace, route.Cluster)
 		route.Parents[i].Conditions = append([]api.Condition{first}, others...)
 	}
 	return route

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// answerQuestions tells a replica about Envoy's traffic whenever it asks, until ctx ends. A replica of an earlier
+// release refuses the stream.
+func (a *Agent) answerQuestions(ctx context.Context, conn *grpc.ClientConn) {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, xds.QuestionsMethod)
+	if err != nil {
+		return
+	}
+	for in := new(wrapperspb.BytesValue); stream.RecvMsg(in) == nil; {
+		var q traffic.Question
+		var answer traffic.Answer
+		if json.Unmarshal(in.Value, &q) == nil {
+			answer = a.recent.Answer(q)
+		}
+		body, _ := json.Marshal(answer)            // it has only strings and finite numbers
+		_ = stream.SendMsg(wrapperspb.Bytes(body)) // RecvMsg fails too
+	}
+}
+
+// adminTransport connects to the socket of Envoy's admin interface.
+func adminTransport(socket string) http.RoundTripper {
+	connect := func(ctx context.Context, _, _ string) (net.Conn, error) { return dialSocket(ctx, socket) }
+	return &http.Transport{DisableKeepAlives: true, DialContext: connect}
+}
+
+// dialSocket connects to a Unix socket, through a link if its path is too long.
+func dialSocket(ctx context.Context, path string) (net.Conn, error) {
+	if len(path) <= maxSocketPath {
+		return (&net.Dialer{}).DialContext(ctx, "unix", path)
+	}
+	target, err := filepath.Abs(path)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "fleetgate")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	link := filepath.Join(dir, "admin.sock")
+	if err := atomicfile.Symlink(target, link); err != nil {
+		return nil, err
+	}
+	return (&net.Dialer{}).DialContext(ctx, "unix", link)
+}

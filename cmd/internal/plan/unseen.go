@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/event"
+)
+
+// unseen returns notes on the objects whose changes a plan does not list, so that an empty plan is not taken for an
+// empty change. It leaves out those that are known to be the same in base.
+func unseen(manifests, base *gitops.Contents) (notes []string) {
+	before := map[event.Ref]member.Object{}
+	for _, o := range base.Objects {
+		before[event.Of(o).Ref()] = o
+	}
+	ignored, unlisted := map[string]int{}, map[string]int{}
+	maps.Copy(ignored, manifests.SkippedKinds)
+	for _, o := range manifests.Objects {
+		switch ref := event.Of(o).Ref(); {
+		case reflect.DeepEqual(before[ref], o):
+		case isWorkload(o):
+			ignored[ref.Kind]++
+		case translate.ByName(ref.Kind):
+			unlisted[ref.Kind]++
+		}
+	}
+	if len(unlisted) > 0 {
+		notes = append(notes, "used, but never listed as changed: "+byKind(unlisted))
+	}
+	if len(ignored) > 0 {
+		notes = append(notes, "ignored, as if nothing about them changed: "+byKind(ignored))
+	}
+	return notes
+}
+
+func byKind(counts map[string]int) string {
+	var parts []string
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%s (%d)", kind, counts[kind]))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// leaderView returns the view of a leader whose proxies have everything.
+func (w *world) leaderView(context.Context, api.Query) (api.View, error) {
+	v := api.View{Leader: "one"}
+	for _, k := range w.served.Keys(record.KindGateway, record.KindListenerSet, record.KindRoute, record.KindPolicy) {
+		switch r := refOf(k); k.Kind {
+		case record.KindGateway:
+			s, _ := w.served.GatewayStatus(k)
+			v.Gateways = append(v.Gateways, api.Gateway{Cluster: r.Cluster, Namespace: r.Namespace, Name: r.Name,
+				Programmed: "True", Conditions: api.Conditions(s.Conditions),
+				Listeners: api.Listeners(s.Listeners, s.Facts, s.Listeners)})
+		case record.KindListenerSet:
+			s, _ := w.served.ListenerSetStatus(k)
+			listeners, own := listenersOf(k, s)
+			v.ListenerSets = append(v.ListenerSets, api.ListenerSet{Cluster: r.Cluster, Namespace: r.Namespace,
+				Name: r.Name, Conditions: own, Listeners: listeners})
+		case record.KindRoute:
+			s, _ := w.served.RouteStatus(k)
+			v.Routes = append(v.Routes, api.Route{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name,
+				Parents: statusview.ComposedParents(s, caughtUp)})
+		default:
+			s, _ := w.served.PolicyStatus(k)
+			v.Policies = append(v.Policies, api.Policy{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace,
+				Name: r.Name, Ancestors: []api.Parent{{Conditions: statusview.PolicyConditions(s)}}})
+		}
+	}
+	return v, nil
+}
+
+// TestABrokenPolicyStandsOnce holds status, an edge replica, the overview and the metric to one list. It uses the real
+// compiler, because the effects of a policy are recognized by their messages.
+func TestABrokenPolicyStandsOnce(t *testing.T) {
+	const noSecret = "authentication: {basic: {secretRef: {name: users}}}"
+	broken := func(target, spec string) string { return policy("AccessPolicy", "door", target, spec) }
+	shared := object(v1, "Gateway", "shared", "gatewayClassName: envoy, allowedListeners: {namespaces: {from: All}}, "+
+		"listeners: [{name: http, protocol: HTTP, port: 81}]") +
+		strings.Replace(route("own", "", toWeb), "name: gw", "name: shared", 1) +
+		strings.ReplaceAll(object(v1, "ListenerSet", "tenant", "parentRef: {name: shared, namespace: OWNER}, "+
+			"listeners: [{name: http, protocol: HTTP, port: 81, hostname: t.example}]")+
+			policy("AccessPolicy", "valid", "ListenerSet/tenant", "addresses: {allow: [10.0.0.0/8]}"), "default", "team")
+	shared = strings.Replace(shared, "OWNER", "default", 1)
+	const named = "filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: AccessPolicy, name: door}}], "
+	var many []string // their problems are longer than a finding may be
+	for i := range 12 {
+		many = append(many, fmt.Sprintf("matches: [{path: {value: /%d}}], %s", i, toWeb))
+	}
+	long := strings.Join(many, "}, {")
+	w := newWorld(t)
+	w.View = w.leaderView
+	for _, c := range []struct {
+		name, manifests, ending string
+		others                  []string
+	}{
+		{"of a route", broken("HTTPRoute/web", noSecret), "create it; it closes HTTPRoute default/web", nil},
+		{"of many rules", route("a", "a.example", long) + broken("HTTPRoute/a", noSecret),
+			"it closes HTTPRoute default/a", nil},
+		{"in a filter", route("a", "a.example", named+toWeb) + broken("HTTPRoute/web", noSecret),
+			"it closes HTTPRoute default/a, and affects 1 more", nil},
+		{"of a Gateway with a tenant", shared + broken("Gateway/shared", noSecret),
+			"it closes Gateway default/shared, and affects 2 more", nil},
+		{"of a rule that does not exist", broken("HTTPRoute/web, sectionName: admin", "addresses: {allow: [10.0.0.0/8]}"),
+			"it closes HTTPRoute default/web", nil},
+		{"beside a mistake in a late rule", route("a", "a.example", long+"}, {"+toNothing) + broken("HTTPRoute/a", noSecret),
+			"create it", []string{"HTTPRoute default/a"}},
+		{"beside a missing parent", broken("HTTPRoute/a", noSecret) +
+			strings.Replace(route("a", "a.example", toWeb), "{name: gw}", "{name: gw}, {name: wg}", 1),
+			"", []string{"NoMatchingParent"}},
+	} {
+		w.put("a", web, c.manifests)
+		v, _ := w.leaderView(t.Context(), api.Query{})
+		edge := api.View{Edge: &api.EdgeReplica{Ready: true, Connected: true}}
+		w.AddFailures(&edge, api.Query{OmitLive: true})
+		lists := map[string][]string{"status": api.Summarize(v).Findings, "edge": api.Summarize(edge).Findings}
+		for _, f := range w.overview().Findings {
+			lists["overview"] = append(lists["overview"], f.String())
+		}
+		for where, got := range lists {
+			if len(got) != 1+len(c.others) || !strings.HasPrefix(got[0], "AccessPolicy default/door") ||
+				!strings.HasSuffix(got[0], c.ending) ||
+				slices.ContainsFunc(c.others, func(o string) bool { return !strings.Contains(got[1], o) }) {
+				t.Errorf("%s: %s finds %q", c.name, where, got)
+			}
+		}
+		counted := 0
+		if w.Count(func(_, _, _ string) { counted++ }); counted != 1+len(c.others) || len(lists) != 3 {
+			t.Errorf("%s: the metric counts %d, and the lists are %q", c.name, counted, lists)
+		}
+	}
+}
+
+func TestHostsOfAListenerWithoutAHostname(t *testing.T) {
+	site := web + certificate(t, "a.example", -1, 30) + object(v1, "Gateway", "secure", "gatewayClassName: envoy, "+
+		"listeners: [{name: http, protocol: HTTP, port: 81}, "+
+		"{name: tls, protocol: HTTPS, port: 443, tls: {certificateRefs: [{name: tls}]}}]")
+	at := func(name, parents string) string {
+		return strings.Replace(route(name, name+".example", toWeb), "{name: gw}", parents, 1)
+	}
+	const both, plain, secure = "{name: secure}", "{name: secure, sectionName: http}", "{name: secure, sectionName: tls}"
+	w := newWorld(t)
+	for _, c := range []struct{ routes, severity, host string }{
+		{at("a", secure) + at("b", plain), "", ""},
+		{at("b", secure), api.SeverityError, "b.example"},
+		{at("b", both), api.SeverityWarning, "b.example"},
+		{at("b", plain+", "+secure), api.SeverityError, "b.example"},
+		{at("b", both) + at("c", "{name: secure, port: 443}"), api.SeverityError, "c.example"},
+		{at("b", "{name: gw}, {name: only-tls}") + object(v1, "Gateway", "only-tls", "gatewayClassName: envoy, "+
+			"listeners: [{name: tls, protocol: HTTPS, port: 444, tls: {certificateRefs: [{name: tls}]}}]"),
+			api.SeverityError, "b.example"},
+		{"", "", ""},
+	} {
+		w.put("a", site, c.routes)
+		got := w.overview().Findings
+		if c.host == "" && len(got) > 0 || c.host != "" && (len(got) != 1 || got[0].Severity != c.severity ||
+			!strings.Contains(got[0].Message, "clients of "+c.host+" refuse it")) {
+			t.Errorf("%s: want %s for %q, got %+v", c.routes, c.severity, c.host, got)
+		}
+		for _, v := range []api.View{{Leader: "one"}, {Edge: &api.EdgeReplica{Ready: true, Connected: true}}} {
+			w.AddFailures(&v, api.Query{OmitLive: true})
+			if s := api.Summarize(v); s.Healthy == (c.severity == api.SeverityError) ||
+				len(s.Findings)+len(s.Notices) != len(got) {
+				t.Errorf("%s: status has the findings %q and the notices %q", c.routes, s.Findings, s.Notices)
+			}
+		}
+	}
+}
