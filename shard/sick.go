@@ -5,6 +5,7 @@ package shard
 import "time"
 
 // sickAfter is how long a session may apply nothing, although the leader has applied more, before its shards move.
+// While the group waits longer for slow replicas, such a session has as long as one that is silent.
 const sickAfter = 4 * time.Second
 
 // sickSessions finds the live sessions whose stores stand still. Such a session cannot compile: it learns of references
@@ -29,7 +30,7 @@ func (s *sickSessions) update(live map[string]Heartbeat, applied uint64) map[str
 			last = progress{b.Applied, b.Taken}
 		}
 		behind[session] = last
-		if b.Taken.Sub(last.at) >= sickAfter {
+		if b.Taken.Sub(last.at) >= max(sickAfter, Silence+b.Grace) {
 			sick[session] = true
 		}
 	}

@@ -21,6 +21,8 @@ func TestShardsLeaveSickSessions(t *testing.T) {
 		"well":            {func(*Heartbeat) {}, func(*Heartbeat) {}, -1},
 		"unfit":           {unfit, func(*Heartbeat) {}, 0},
 		"applies nothing": {func(b *Heartbeat) { b.Applied = 0 }, func(*Heartbeat) {}, sickAfter},
+		"applies nothing in a slow group": {func(b *Heartbeat) { b.Applied, b.Grace = 0, 7*time.Second },
+			func(*Heartbeat) {}, 9 * time.Second},
 		"repeats a heartbeat": {func(b *Heartbeat) { b.Applied, b.Taken = 0, time.Unix(1, 0) },
 			func(*Heartbeat) {}, -1},
 		"lost the cluster":    {lost, func(*Heartbeat) {}, lostFor},
