@@ -36,7 +36,8 @@ import (
 // then these two objects (Release). If no class is held, these objects have no finalizers either.
 //
 // Those finalizers make the deletion wait for a replica, even if none runs. The chart avoids that: it tells Helm to
-// keep the two objects, so they need no finalizers, and Release deletes the binding.
+// keep the two objects, so they need no finalizers, and Release deletes the binding. Without Helm, the manual's
+// uninstall removes them with the user's rights.
 type Lifecycle struct {
 	client    dynamic.Interface
 	namespace string

@@ -27,6 +27,11 @@ func TestUninstall(t *testing.T) {
 			deletesFile(b)
 		}},
 		{"the namespace before all else, the Gateways last", deletesNamespace},
+		{"as the manual says, with crashed replicas", func(b bench) {
+			crashesReplicas(b)
+			b.followsSection(section{page: "install.md", heading: "## Uninstall without Helm",
+				replace: []string{"install.yaml", "install-with-gateway-api.yaml"}})
+		}},
 	} {
 		if !t.Run(order.name, func(t *testing.T) {
 			b := bench{t, b.r, b.c}
@@ -94,6 +99,19 @@ func inUse(b bench) {
 
 func deletesFile(b bench) {
 	b.kubectl("delete", "-f", deploy+"install-with-gateway-api.yaml", patience)
+}
+
+// crashesReplicas replaces all replicas by ones that cannot start, so that only the user can remove the finalizers.
+func crashesReplicas(b bench) {
+	b.kubectl("-n", "fleetgate-system", "patch", "statefulset/fleetgate", "--type=json", "-p", `[
+		{"op": "replace", "path": "/spec/updateStrategy", "value": {"type": "OnDelete"}},
+		{"op": "add", "path": "/spec/template/spec/containers/0/args/-", "value": "--no-such-flag"}]`)
+	b.kubectl("-n", "fleetgate-system", "wait", "statefulset/fleetgate", "--for=jsonpath={.status.observedGeneration}=2",
+		patience)
+	b.kubectl("-n", "fleetgate-system", "delete", "pods", "--all", patience)
+	for _, held := range []string{"serviceaccount/fleetgate", "clusterrolebinding/fleetgate-release", "gc/fleetgate"} {
+		b.shows([]string{"finalizers:"}, "-n", "fleetgate-system", "get", held, "-o", "yaml")
+	}
 }
 
 // deletesNamespace: the fleet continues to serve, and later deletions do not wait for the missing replicas.

@@ -61,6 +61,7 @@ deploy/docs/install.md:
   "## Create a GatewayClass": TestPagesFromInstallToUninstall
   "### Change a release": TestPagesFromInstallToUninstall
   "## Uninstall": TestPagesFromInstallToUninstall
+  "## Uninstall without Helm": TestUninstall
   "## Delete the data": TestPagesFromInstallToUninstall
 
 deploy/docs/security.md:
