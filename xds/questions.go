@@ -9,7 +9,7 @@ import (
 
 // QuestionsMethod is the gRPC method of a second stream that an agent may open once its first one is accepted. On it,
 // the replica sends questions, and the agent answers each in turn. Both are a google.protobuf.BytesValue. The stream
-// is silent while nobody asks. It ends with the first one, unless an answer is still due.
+// is silent while nobody asks. It ends with the first one.
 const QuestionsMethod = "/fleetgate.Agent/Questions"
 
 var questionsService = grpc.ServiceDesc{ServiceName: "fleetgate.Agent", HandlerType: (*any)(nil),
@@ -46,12 +46,23 @@ func (s *Server) passQuestions(g grpc.ServerStream) error {
 	waiting := make(questions, maxQuestions)
 	proxy.agent.questions.Store(&waiting)
 	defer proxy.agent.questions.CompareAndSwap(&waiting, nil)
+	// Only the return of this handler interrupts a call that waits for the agent, so the calls need another goroutine.
+	ended := make(chan error, 1)
+	go func() { ended <- waiting.pass(g) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-agent.grpc.Context().Done():
+		return errElsewhere
+	}
+}
+
+// pass passes each question on, until the stream ends.
+func (waiting questions) pass(g grpc.ServerStream) error {
 	for {
 		select {
 		case <-g.Context().Done():
 			return nil
-		case <-agent.grpc.Context().Done():
-			return errElsewhere
 		case q := <-waiting:
 			if err := q.pass(g); err != nil {
 				return err

@@ -34,7 +34,7 @@ func (p *parrot) RecvMsg(m any) error {
 
 func openParrot(t *testing.T, s *Server) *parrot {
 	p := &parrot{pipe: newPipe()}
-	go func() { defer close(p.ended); p.err = s.passQuestions(p) }()
+	go func() { defer close(p.ended); defer p.cancel(); p.err = s.passQuestions(p) }()
 	t.Cleanup(func() { p.cancel(); <-p.ended })
 	synctest.Wait()
 	return p
@@ -69,11 +69,15 @@ func TestAgentsAreAskedOnlyForTheirFleet(t *testing.T) {
 		<-first.ended
 		ask(fleetName, "gone", 0, 0)
 
-		openAgent(t, s, nil)
-		openParrot(t, s)
+		agent = openAgent(t, s, nil)
+		silent := openParrot(t, s)
 		for range 1 + maxQuestions {
 			ask(fleetName, "hang", 0, time.Second)
 		}
 		ask(fleetName, "too many", 0, 0)
+		agent.cancel()
+		if synctest.Wait(); !errors.Is(silent.err, errElsewhere) {
+			t.Errorf("after the agent's first stream, the one that owes an answer has ended with %v", silent.err)
+		}
 	})
 }

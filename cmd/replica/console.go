@@ -36,7 +36,7 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 			About: "The [requests and errors](console.md#requests-and-errors) in a graph, since the " +
 				"first such query.",
 			Parameters: subject},
-		{Route: "GET /v1/certificate", Needs: admin.View,
+		{Route: "GET /v1/certificate", Needs: admin.View, Serial: true,
 			Handler: admin.Query(api.ParseCertificateQuery, r.survey.Certificate),
 			About:   "The certificate in a Secret, its problems, and the listeners that serve it.",
 			Parameters: admin.Parameters{
