@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/dev"
+	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/cmd/table"
@@ -100,25 +102,53 @@ func (f *translateFlags) run(t terminal) error {
 	return nil
 }
 
-// translationTable has one line for each object or part: its first bad condition, or that all are fine. What was
-// not checked comes last.
+// tableLine has the first bad condition of an object or of a part of it.
+type tableLine struct {
+	object, part string
+	bad          *api.Condition // nil = all are fine
+}
+
+func (l tableLine) finding() effects.Finding {
+	if l.bad == nil {
+		return effects.Finding{}
+	}
+	kind, name, _ := strings.Cut(l.object, " ")
+	namespace, name, _ := strings.Cut(name, "/")
+	return effects.Finding{Subject: effects.Object{Kind: kind, Namespace: namespace, Name: name},
+		Reason: l.bad.Reason, Message: l.bad.Message}
+}
+
+// tableLines returns one line for each object or part, except for those that only repeat another.
+func tableLines(t *translation.Translation) (all []tableLine) {
+	add := func(object, part string, conditions []api.Condition) {
+		all = append(all, tableLine{object, part, api.Cause(conditions)})
+	}
+	t.Each(add)
+	for _, r := range t.Routes {
+		for _, m := range r.MissingParents {
+			add(r.Kind+" "+r.Namespace+"/"+r.Name, "parent "+m, statusview.MissingParent(m, 0).Conditions)
+		}
+	}
+	return effects.Fold(all, tableLine.finding, func(cause, _ tableLine, text string) tableLine {
+		cause.bad = new(*cause.bad)
+		cause.bad.Message += text
+		return cause
+	})
+}
+
+// translationTable has the first bad condition of each object or part, or that all are fine. What was not checked
+// comes last.
 func translationTable(t *translation.Translation) *table.Table {
 	out := &table.Table{Head: []string{"OBJECT", "PART", "CONDITION", "STATUS", "REASON", "MESSAGE"}}
 	partly := map[string]string{}
 	for _, u := range t.Unchecked {
 		partly[u.Object] = "rest"
 	}
-	add := func(object, part string, conditions []api.Condition) {
-		if c := api.Cause(conditions); c != nil {
-			out.Add([]string{object, part, c.Type, c.Status, c.Reason, c.Message})
-			return
-		}
-		out.Add([]string{object, part, cmp.Or(partly[object], "all"), "fine", "", ""})
-	}
-	t.Each(add)
-	for _, r := range t.Routes {
-		for _, m := range r.MissingParents {
-			add(r.Kind+" "+r.Namespace+"/"+r.Name, "parent "+m, statusview.MissingParent(m, 0).Conditions)
+	for _, l := range tableLines(t) {
+		if c := l.bad; c != nil {
+			out.Add([]string{l.object, l.part, c.Type, c.Status, c.Reason, c.Message})
+		} else {
+			out.Add([]string{l.object, l.part, cmp.Or(partly[l.object], "all"), "fine", "", ""})
 		}
 	}
 	for _, u := range t.Unchecked {

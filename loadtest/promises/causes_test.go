@@ -126,6 +126,7 @@ func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
 	}
 	r.says(want.requests, "route", "list")
 	_, finding, _ = strings.Cut(finding, ": ") // without its reason
+	whole := finding
 	finding, _, _ = strings.Cut(finding, "; it closes ")
 	changed := func(old, next string) string {
 		file := filepath.Join(r.t.TempDir(), "site.yaml")
@@ -148,8 +149,8 @@ func (r *rig) checkEchoes(m mistake, manifests, finding string, port int) {
 			continue
 		}
 		program, _ := build() // the rig runs it
-		if out, _ := exec.Command(program, args...).CombinedOutput(); !strings.Contains(string(out), finding) {
-			r.t.Errorf("%s: translate does not say %q:\n%s", m.name, finding, out)
+		if out, _ := exec.Command(program, args...).CombinedOutput(); !strings.Contains(string(out), whole) {
+			r.t.Errorf("%s: translate does not say %q:\n%s", m.name, whole, out)
 		}
 	}
 }

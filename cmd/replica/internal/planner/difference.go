@@ -17,7 +17,7 @@ import (
 // differences reports whether a client or a backend can tell two answers apart, and names the settings that differ.
 // Which route answers makes no difference.
 func differences(a, b explain.Answer) (settings []string, differs bool) {
-	if !slices.Equal(effects(a.Outcomes, true), effects(b.Outcomes, true)) {
+	if !slices.Equal(summaries(a.Outcomes, true), summaries(b.Outcomes, true)) {
 		return nil, true
 	}
 	if a.Route != "" && b.Route != "" {
@@ -33,8 +33,8 @@ func differences(a, b explain.Answer) (settings []string, differs bool) {
 		!slices.Equal(slices.Sorted(slices.Values(a.Requires)), slices.Sorted(slices.Values(b.Requires)))
 }
 
-// effects describes outcomes without their reasons, sorted. targets adds what depends on the path of the request.
-func effects(outcomes []explain.Outcome, targets bool) (out []string) {
+// summaries describes outcomes without their reasons, sorted. targets adds what depends on the path of the request.
+func summaries(outcomes []explain.Outcome, targets bool) (out []string) {
 	for _, o := range outcomes {
 		text := fmt.Sprintf("%s %.4g %d", o.Action, o.Percent, o.Status)
 		if o.Action == explain.Forward {
@@ -139,8 +139,8 @@ const maxGroups = 100_000
 // addDifference counts requests in the group of those with the same routes and answers.
 func (c *comparison) addDifference(r plan.Request, count int, before, after plan.Answer, settings []string) {
 	c.result.Counts.Different += count
-	key := fmt.Sprint(r.Gateway, "\n", before.Route, "\n", after.Route, effects(before.Outcomes, false),
-		effects(after.Outcomes, false), settings)
+	key := fmt.Sprint(r.Gateway, "\n", before.Route, "\n", after.Route, summaries(before.Outcomes, false),
+		summaries(after.Outcomes, false), settings)
 	if len(before.Outcomes) == 0 {
 		key += before.Text
 	}

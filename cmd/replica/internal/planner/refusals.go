@@ -5,6 +5,7 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
@@ -12,8 +13,33 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// findRefusals lists all that would be wrong with the objects that change, and what would be newly wrong with others.
+// refusal is a plan.Refusal with its object.
+type refusal struct {
+	plan.Refusal
+	subject effects.Object
+}
+
+func (r refusal) finding() effects.Finding {
+	// A plan leaves out what is wrong already, so another problem of a listener must not stand for a closed one.
+	if r.subject.Kind != "AccessPolicy" && !effects.IsClosed(r.Reason) {
+		return effects.Finding{}
+	}
+	return effects.Finding{Subject: r.subject, Reason: r.Reason, Message: r.Message}
+}
+
+// findRefusals lists the refusals, each cause once.
 func (c *comparison) findRefusals() {
+	for _, r := range effects.Fold(c.refusals(), refusal.finding, func(cause, _ refusal, text string) refusal {
+		cause.Message += text
+		return cause
+	}) {
+		c.result.Refused.Add(r.Refusal)
+	}
+	c.findMissingClasses()
+}
+
+// refusals returns all that would be wrong with the objects that change, and what would be newly wrong with others.
+func (c *comparison) refusals() (out []refusal) {
 	keys := c.after.Objects()
 	slices.SortFunc(keys, record.Key.Compare)
 	for _, k := range keys {
@@ -29,12 +55,13 @@ func (c *comparison) findRefusals() {
 		}
 		for _, r := range now {
 			if !slices.Contains(old, r) {
-				c.result.Refused.Add(plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref),
-					Reason: r.Reason, Message: r.Message})
+				out = append(out, refusal{
+					plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref), Reason: r.Reason, Message: r.Message},
+					effects.Object{Cluster: k.Cluster, Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}})
 			}
 		}
 	}
-	c.findMissingClasses()
+	return out
 }
 
 func (c *comparison) placeOf(k record.Key, ref event.Ref) string {
