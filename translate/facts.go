@@ -22,7 +22,7 @@ import (
 )
 
 // Facts are the parts of objects that affect a record. An event that does not change an object's fact is ignored, so a
-// new resourceVersion, status, annotation or managed field does not compile anything.
+// new resourceVersion, status, managed field or unrelated annotation does not compile anything.
 
 // identity is the metadata that is copied from every object to its record.
 type identity struct {
@@ -40,12 +40,14 @@ type namespaceFact struct{ labels map[string]string }
 
 type gatewayFact struct {
 	identity
-	spec *gatewayv1.GatewaySpec
+	spec    *gatewayv1.GatewaySpec
+	issuing bool // see asksCertManager
 }
 
 type listenerSetFact struct {
 	identity
-	spec *gatewayv1.ListenerSetSpec
+	spec    *gatewayv1.ListenerSetSpec
+	issuing bool // see asksCertManager
 }
 
 // routeFact holds exactly one of these specs. The conversion to a common shape happens during compilation, under the
@@ -143,9 +145,9 @@ func factOf(kind string, o event.Object) any {
 	case *corev1.Namespace:
 		return &namespaceFact{o.Labels}
 	case *gatewayv1.Gateway:
-		return &gatewayFact{identityOf(kind, o), new(o.Spec)}
+		return &gatewayFact{identityOf(kind, o), new(o.Spec), asksCertManager(o)}
 	case *gatewayv1.ListenerSet:
-		return &listenerSetFact{identityOf(kind, o), new(o.Spec)}
+		return &listenerSetFact{identityOf(kind, o), new(o.Spec), asksCertManager(o)}
 	case *gatewayv1.HTTPRoute:
 		return &routeFact{identity: identityOf(kind, o), http: new(o.Spec)}
 	case *gatewayv1.GRPCRoute:

@@ -319,6 +319,9 @@ func (w *world) make(kind string) event.Object {
 	o.SetUID(types.UID(pick(r, "1", "2")))
 	o.SetGeneration(int64(r.IntN(3)))
 	o.SetCreationTimestamp(metav1.NewTime(time.Unix(int64(1_700_000_000+r.IntN(2)), 0)))
+	if o.GetGeneration() == 1 {
+		o.SetAnnotations(map[string]string{"cert-manager.io/issuer": "acme"})
+	}
 	switch o := o.(type) {
 	case *mcsv1beta1.ServiceExport, *mcsv1beta1.ServiceImport:
 		o.SetName(pick(r, "v1", "v2"))

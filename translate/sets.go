@@ -27,6 +27,14 @@ func setsOf(namespace string, fact any) (out []input) {
 				add(inputGrants, grantedUse(string(from.Namespace), name))
 			}
 		}
+	case *gatewayFact:
+		if f.issuing {
+			return issuedSets("Gateway", namespace, f)
+		}
+	case *listenerSetFact:
+		if f.issuing {
+			return issuedSets("ListenerSet", namespace, f)
+		}
 	case *attach.Policy:
 		for _, t := range f.Targets {
 			out = append(out, candidatesOf(f.Object.Kind, namespace, t))
