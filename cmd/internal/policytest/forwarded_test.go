@@ -57,7 +57,6 @@ func TestClientAddressHoweverItIsSpelled(t *testing.T) {
 }
 
 func TestMeasureClientAddressCPU(t *testing.T) {
-	onlyWhenMeasuringLimits(t)
 	for _, trusted := range []string{"numTrustedHops: 1", "trustedCIDRs: [127.0.0.0/8]"} {
 		t.Run(trusted, func(t *testing.T) {
 			r := start(t, behind(trusted)+route("a"))

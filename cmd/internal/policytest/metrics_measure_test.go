@@ -17,18 +17,22 @@ import (
 // TestMeasureTrafficMetrics compares Envoys with and without the metrics of routes. Each route has its own hostname and
 // Service, and one request.
 func TestMeasureTrafficMetrics(t *testing.T) {
-	onlyWhenMeasuringLimits(t)
-	for _, c := range []struct {
+	cases := []struct {
 		routes int
 		fields string
 	}{
 		{1000, "disabled: true"}, {1000, "limit: 1000"},
 		{10_000, "disabled: true"}, {10_000, "limit: 1000"}, {10_000, "limit: 10000"},
-	} {
+	}
+	if !measuring() {
+		cases = cases[:2]
+		cases[0].routes, cases[1].routes, cases[1].fields = 2, 2, "limit: 2"
+	}
+	for _, c := range cases {
 		t.Run(fmt.Sprint(c.routes, " routes, ", c.fields), func(t *testing.T) {
 			r := startWithServices(t, c.routes, withRouteMetrics(c.fields))
 			for i := range c.routes {
-				r.answers("200", fmt.Sprintf("GET r%d.example/", i))
+				r.load(fmt.Sprintf("GET r%d.example/", i))
 			}
 			t.Logf("heap %.1f MiB", r.heapAfterFlush()/(1<<20))
 			r.logScrape("/metrics", func() string { return r.scrape("") })
@@ -43,8 +47,7 @@ func TestMeasureTrafficMetrics(t *testing.T) {
 
 // TestMeasureRouteMetricsOfTenants measures what the logger costs in the connection manager of each HTTPS listener.
 func TestMeasureRouteMetricsOfTenants(t *testing.T) {
-	onlyWhenMeasuringLimits(t)
-	const tenants = 1000
+	tenants := size(1000, 2)
 	_, manifests := selfSigned(t, "a")
 	for i := range tenants {
 		manifests += fmt.Sprintf(`---
@@ -78,10 +81,11 @@ func startWithServices(t *testing.T, routes int, fleet string) *rig {
 	return start(t, fleet+manifests.String())
 }
 
-// heapAfterFlush returns the bytes that Envoy has allocated, once it has merged the histograms of its worker.
+// heapAfterFlush returns the bytes that Envoy has allocated, once it has merged the histograms of its worker. The
+// small form does not wait for that.
 func (r *rig) heapAfterFlush() (heap float64) {
 	const uptime = "/stats?filter=^server.uptime$" // is set by each flush
-	for range 2 {
+	for range size(2, 0) {
 		before := r.adminPage(uptime)
 		r.until("Envoy flushes", func() bool { time.Sleep(time.Second); return r.adminPage(uptime) != before })
 	}
@@ -92,7 +96,8 @@ func (r *rig) heapAfterFlush() (heap float64) {
 
 // logRequestCPU switches the metrics of routes off and on in turns, so that other load on the machine affects both.
 func (r *rig) logRequestCPU(on string) {
-	const rounds, clients, requests = 9, 2, 1000
+	const clients = 2
+	rounds, requests := size(9, 1), size(1000, 2)
 	var took [2][]time.Duration
 	r.apply(route("kept"))
 	for round := range 2 * rounds {
@@ -108,12 +113,12 @@ func (r *rig) logRequestCPU(on string) {
 		for range clients {
 			work.Go(func() {
 				for range requests {
-					r.answers("200", "GET kept.example/")
+					r.load("GET kept.example/")
 				}
 			})
 		}
 		work.Wait()
-		took[round%2] = append(took[round%2], (r.envoyUsage().CPU-before)/(clients*requests))
+		took[round%2] = append(took[round%2], (r.envoyUsage().CPU-before)/time.Duration(clients*requests))
 	}
 	slices.Sort(took[0])
 	slices.Sort(took[1])

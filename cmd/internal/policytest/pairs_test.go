@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -67,11 +66,9 @@ func TestPairs(t *testing.T) {
 	runPairs(t, append(cases, rest[:sampledPairs]...))
 }
 
-func measuringPairs() bool { return os.Getenv("FLEETGATE_MEASURE") == "1" }
-
 func TestMeasurePairs(t *testing.T) {
-	if !measuringPairs() {
-		t.Skip("make measure runs it")
+	if !measuring() {
+		t.Skip("make measure runs it; TestPairs is its small form")
 	}
 	runPairs(t, allPairs(rand.New(rand.NewPCG(*pairsSeed, 0))))
 }
@@ -321,7 +318,7 @@ func (tr *trial) runJobs(r *pairResult, complaints string) {
 			}
 		case !strings.Contains(strings.ToLower(tr.limited), ": "+strings.ToLower(word)+" "):
 			tr.jobs[i]()
-		case !measuringPairs() || failureOf(tr.jobs[i]) != "": // such a job may fail only when its patience ends
+		case !measuring() || failureOf(tr.jobs[i]) != "": // such a job may fail only when its patience ends
 			r.outcome = "one is limited, as the route says"
 		}
 	}

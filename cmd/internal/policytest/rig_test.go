@@ -52,6 +52,7 @@ type rig struct {
 	cluster  string
 	port     int
 	admin    int    // Envoy's admin port
+	pid      int    // of Envoy; 0 = not looked up yet
 	xds      string // the address of server
 	server   *xds.Server
 	compiler *translate.Compiler

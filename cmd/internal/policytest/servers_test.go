@@ -8,7 +8,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -158,18 +157,7 @@ func TestClientsThatLeaveAtOnceEndNoOtherCheck(t *testing.T) {
 	}
 }
 
-// requestCPU returns Envoy's CPU time for one request.
-func (r *rig) requestCPU(line string, headers ...string) time.Duration {
-	const requests = 1000
-	return r.medianCPU(func(int) {
-		for range requests {
-			r.answers("200", line, headers...)
-		}
-	}) / requests
-}
-
 func TestMeasureAuthorizationCPU(t *testing.T) {
-	onlyWhenMeasuringLimits(t)
 	r := start(t, route("plain")+route("forward")+policy("AccessPolicy", "forward", "HTTPRoute/forward", askAuth))
 	r.apply(r.service("auth", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) + externalAuth("filter",
 		""))
