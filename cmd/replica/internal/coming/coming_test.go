@@ -6,13 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/fleetgate/fleetgate/cluster/member/directory"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
-	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -30,22 +28,13 @@ func (g *group) Get(k record.Key) (*store.Record, error) { return g.records[k], 
 // compiled returns a group at a level whose clusters all have the same manifests.
 func compiled(t *testing.T, level int, keepSpecs bool, manifests string, clusters ...string) *group {
 	t.Helper()
-	objects, problems := directory.Decode(map[string][]byte{"in.yaml": []byte(manifests)})
-	if len(problems) > 0 {
-		t.Fatal(problems)
-	}
-	var events []event.Event
-	for _, o := range objects {
-		events = append(events, event.Of(o))
-	}
 	controllers := []string{replicatest.Controller}
 	g := &group{level, map[record.Key]*store.Record{}, assemble.New(assemble.Config{ControllerNames: controllers})}
 	var changes []assemble.Change
 	for _, cluster := range clusters {
-		c := translate.New(translate.Config{Cluster: cluster, ControllerNames: controllers, Level: level,
-			KeepSpecs: keepSpecs, Owns: func(string) bool { return true }, Version: record.Hash,
-			Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }})
-		for _, put := range c.Apply(events).Puts {
+		config := translate.Config{Cluster: cluster, Level: level, KeepSpecs: keepSpecs, Version: record.Hash,
+			Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}
+		for _, put := range replicatest.Compile(t, config, manifests) {
 			g.records[put.Key] = &store.Record{Key: put.Key, Cur: put.Content()}
 			changes = append(changes, assemble.Change{Key: put.Key,
 				Cur: &assemble.Content{Content: put.Content()}})

@@ -52,35 +52,40 @@ func (c *Committed) Apply(cmd store.Command) {
 	}
 }
 
-// Put commits the records compiled from these manifests, and deletes all others.
-func (c *Committed) Put(manifests string) {
-	c.t.Helper()
+// Compile returns the records of manifests, as the owner of all namespaces compiles them for Controller.
+func Compile(t testing.TB, config translate.Config, manifests string) map[record.Key]translate.Put {
+	t.Helper()
 	objects, problems := directory.Decode(map[string][]byte{"in.yaml": []byte(manifests)})
 	if len(problems) > 0 {
-		c.t.Fatal(problems)
+		t.Fatal(problems)
 	}
-	compiler := translate.New(translate.Config{Cluster: Cluster, ControllerNames: []string{Controller},
-		Owns: func(string) bool { return true }})
 	events := make([]event.Event, len(objects))
 	for i, o := range objects {
 		events[i] = event.Of(o)
 	}
+	config.ControllerNames, config.Owns = []string{Controller}, func(string) bool { return true }
+	compiler := translate.New(config)
 	compiler.Apply(events)
-	named := map[record.Key]bool{}
+	referenced := map[record.Key]bool{}
 	for _, p := range compiler.Records() {
 		for _, k := range p.Refs {
-			named[k] = true
+			referenced[k] = true
 		}
 	}
-	compiler.UpdateReferenced(named)
+	compiler.UpdateReferenced(referenced)
+	return compiler.Records()
+}
+
+// Put commits the records compiled from these manifests, and deletes all others.
+func (c *Committed) Put(manifests string) {
+	c.t.Helper()
+	records := Compile(c.t, translate.Config{Cluster: Cluster}, manifests)
 	put := &store.PutCommand{}
-	there := map[store.Key]bool{}
-	for k, p := range compiler.Records() {
-		there[k] = true
+	for k, p := range records {
 		put.Ops = append(put.Ops, store.Op{Key: k, Content: new(p.Content())})
 	}
 	if err := c.DB.Scan(func(r *store.Record) error {
-		if !there[r.Key] {
+		if _, there := records[r.Key]; !there {
 			put.Ops = append(put.Ops, store.Op{Key: r.Key})
 		}
 		return nil

@@ -12,13 +12,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/fleetgate/fleetgate/cluster/member/directory"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
-	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -66,29 +64,12 @@ func (w *world) view(_ context.Context, q api.Query) (api.View, error) {
 func (w *world) put(cluster string, manifests ...string) {
 	w.t.Helper()
 	text := replicatest.GatewayWith("80") + strings.Join(manifests, "")
-	objects, problems := directory.Decode(map[string][]byte{"in.yaml": []byte(text)})
-	if len(problems) > 0 {
-		w.t.Fatal(problems)
-	}
-	compiler := translate.New(translate.Config{Cluster: cluster, ControllerNames: []string{replicatest.Controller},
-		KeepSpecs: true, Owns: func(string) bool { return true }, Version: record.Hash,
-		Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }})
-	var events []event.Event
-	for _, o := range objects {
-		events = append(events, event.Of(o))
-	}
-	compiler.Apply(events)
-	referenced := map[record.Key]bool{}
-	for _, p := range compiler.Records() {
-		for _, k := range p.Refs {
-			referenced[k] = true
-		}
-	}
-	compiler.UpdateReferenced(referenced)
+	records := replicatest.Compile(w.t, translate.Config{Cluster: cluster, KeepSpecs: true, Version: record.Hash,
+		Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}, text)
 	w.index++
 	var changes []assemble.Change
 	gone := maps.Clone(w.contents)
-	for k, p := range compiler.Records() {
+	for k, p := range records {
 		if delete(gone, k); w.contents[k].Hash != p.Content().Hash {
 			w.contents[k] = p.Content()
 			changes = append(changes, assemble.Change{Key: k,
