@@ -3,15 +3,15 @@
 package faults
 
 import (
-	"crypto/rand"
+	"crypto"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"path/filepath"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 )
 
@@ -89,9 +89,9 @@ func (k keys) shorten(base, authority string, end time.Time) error {
 		return err
 	}
 	leaf.Leaf.NotAfter = end
-	raw, err := x509.CreateCertificate(rand.Reader, leaf.Leaf, ca.Leaf, leaf.Leaf.PublicKey, ca.PrivateKey)
+	shorter, err := certs.ForKey(leaf.Leaf, leaf.PrivateKey.(crypto.Signer), &ca)
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(base+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: raw}), 0o644)
+	return atomicfile.Write(base+".crt", shorter.PEM, 0o644)
 }

@@ -3,14 +3,9 @@
 package controlplane
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -18,7 +13,9 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	"k8s.io/client-go/util/keyutil"
 
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
@@ -26,74 +23,24 @@ import (
 const validity = 365 * 24 * time.Hour
 
 // authority is a cluster's certificate authority.
-type authority struct {
-	certificate *x509.Certificate
-	key         *ecdsa.PrivateKey
-	pem         []byte
-}
+type authority struct{ certs.Pair }
 
-func newAuthority(name string, now time.Time) (*authority, error) {
-	template := &x509.Certificate{
+func newAuthority(name string, now time.Time) (authority, error) {
+	p, err := certs.New(&x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: now.Add(-time.Minute), NotAfter: now.Add(validity),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
-	}
-	a := &authority{certificate: template}
-	var err error
-	if a.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-		return nil, fmt.Errorf("create a certificate authority: %w", err)
-	}
-	if a.pem, err = a.sign(template, a.key); err != nil {
-		return nil, err
-	}
-	block, _ := pem.Decode(a.pem)
-	if a.certificate, err = x509.ParseCertificate(block.Bytes); err != nil {
-		return nil, fmt.Errorf("create a certificate authority: %w", err)
-	}
-	return a, nil
+	}, nil)
+	return authority{p}, err
 }
-
-func (a *authority) sign(template *x509.Certificate, key *ecdsa.PrivateKey) ([]byte, error) {
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return nil, fmt.Errorf("create a serial number: %w", err)
-	}
-	template.SerialNumber = serial
-	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, key.Public(), a.key)
-	if err != nil {
-		return nil, fmt.Errorf("sign the certificate of %s: %w", template.Subject.CommonName, err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), nil
-}
-
-// pair is a certificate and its key, both in PEM.
-type pair struct{ certificate, key []byte }
 
 // issue returns a certificate for the user and groups. A server can use it for the given addresses and names.
-func (a *authority) issue(user string, groups []string, ips []net.IP, names []string) (pair, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return pair{}, fmt.Errorf("create a key: %w", err)
-	}
-	certificate, err := a.sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: user, Organization: groups}, NotBefore: a.certificate.NotBefore,
-		NotAfter:    a.certificate.NotAfter,
-		IPAddresses: ips, DNSNames: names,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth,
-			x509.ExtKeyUsageServerAuth},
-	}, key)
-	if err != nil {
-		return pair{}, err
-	}
-	encoded, err := encodeKey(key)
-	return pair{certificate, encoded}, err
-}
-
-func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
-	der, err := x509.MarshalECPrivateKey(key)
-	if err != nil {
-		return nil, fmt.Errorf("encode a key: %w", err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), nil
+func (a authority) issue(user string, groups []string, ips []net.IP, names []string) (certs.Pair, error) {
+	return certs.New(&x509.Certificate{
+		Subject:   pkix.Name{CommonName: user, Organization: groups},
+		NotBefore: a.Leaf.NotBefore, NotAfter: a.Leaf.NotAfter, IPAddresses: ips, DNSNames: names,
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
+	}, &a.Certificate)
 }
 
 // keys is the directory of the files with which a cluster's components authenticate.
@@ -111,19 +58,11 @@ func writeKeys(c rig.Cluster, now time.Time) (keys, error) {
 	if err != nil {
 		return k, err
 	}
-	authorityKey, err := encodeKey(ca.key)
-	if err != nil {
-		return k, err
-	}
-	serviceAccounts, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	serviceAccountKey, err := keyutil.MakeEllipticPrivateKeyPEM()
 	if err != nil {
 		return k, fmt.Errorf("create the key of service accounts: %w", err)
 	}
-	serviceAccountKey, err := encodeKey(serviceAccounts)
-	if err != nil {
-		return k, err
-	}
-	for name, data := range map[string][]byte{"ca.crt": ca.pem, "ca.key": authorityKey, "sa.key": serviceAccountKey} {
+	for name, data := range map[string][]byte{"ca.crt": ca.PEM, "ca.key": ca.KeyPEM, "sa.key": serviceAccountKey} {
 		if err := os.WriteFile(k.path(name), data, 0o600); err != nil {
 			return k, fmt.Errorf("write a key: %w", err)
 		}
@@ -132,7 +71,7 @@ func writeKeys(c rig.Cluster, now time.Time) (keys, error) {
 }
 
 // writeIdentities writes the certificate, the key and the kubeconfigs of each component.
-func (k keys) writeIdentities(c rig.Cluster, ca *authority) error {
+func (k keys) writeIdentities(c rig.Cluster, ca authority) error {
 	node := c.NodeIP.AsSlice()
 	service := c.ServiceCIDR.Addr().Next().AsSlice() // the Service "kubernetes" always has the first address
 	names := []string{"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc",
@@ -159,11 +98,11 @@ func (k keys) writeIdentities(c rig.Cluster, ca *authority) error {
 			return err
 		}
 		for path, server := range i.kubeconfig {
-			if err := writeKubeconfig(path, c.Name, server, ca.pem, p); err != nil {
+			if err := writeKubeconfig(path, c.Name, server, ca.PEM, p); err != nil {
 				return err
 			}
 		}
-		for name, data := range map[string][]byte{i.name + ".crt": p.certificate, i.name + ".key": p.key} {
+		for name, data := range map[string][]byte{i.name + ".crt": p.PEM, i.name + ".key": p.KeyPEM} {
 			if err := os.WriteFile(k.path(name), data, 0o600); err != nil {
 				return fmt.Errorf("write a certificate: %w", err)
 			}
@@ -172,10 +111,10 @@ func (k keys) writeIdentities(c rig.Cluster, ca *authority) error {
 	return nil
 }
 
-func writeKubeconfig(path, name, server string, ca []byte, p pair) error {
+func writeKubeconfig(path, name, server string, ca []byte, p certs.Pair) error {
 	config := clientcmdapi.NewConfig()
 	config.Clusters[name] = &clientcmdapi.Cluster{Server: server, CertificateAuthorityData: ca}
-	config.AuthInfos[name] = &clientcmdapi.AuthInfo{ClientCertificateData: p.certificate, ClientKeyData: p.key}
+	config.AuthInfos[name] = &clientcmdapi.AuthInfo{ClientCertificateData: p.PEM, ClientKeyData: p.KeyPEM}
 	config.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: name}
 	config.CurrentContext = name
 	if err := clientcmd.WriteToFile(*config, path); err != nil {
