@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,18 +23,14 @@ import (
 // TestMeasureHTTPSGuide follows https.md on an empty cluster, with cert-manager, Pebble and an OpenID provider. Its
 // steps build on each other, so it ends with the first that fails.
 func TestMeasureHTTPSGuide(t *testing.T) {
+	published := publishedChart(t)
 	if !measuring {
+		guideExamples(t, nil)
 		t.Skip("builds cert-manager and Pebble: make measure runs it")
 	}
 	o := startOutside(startClusters(t, 1, func(o *rig.Options) error { return addACMEImages(t.Context(), o) }))
-	version, chart := o.chart()
-	published := "oci://quay.io/jetstack/charts/cert-manager --version " + version
-	page, err := os.ReadFile(deploy + "docs/https.md")
-	if err != nil || !strings.Contains(string(page), published) {
-		t.Fatalf("https.md does not install %s, the version in %s/go.mod: %v", published, acmeModule, err)
-	}
-	values := slices.Concat(helmInstall.replace, []string{"deploy/examples/https", o.examples(),
-		published, chart, "app.example.com", appHost, "--context home", "--context " + o.c.Name})
+	values := slices.Concat(helmInstall.replace, []string{"deploy/examples/https", guideExamples(t, o.authority),
+		published, o.chart(), "app.example.com", appHost, "--context home", "--context " + o.c.Name})
 	for _, step := range []struct {
 		name string
 		do   func(guide)
@@ -52,6 +49,20 @@ func TestMeasureHTTPSGuide(t *testing.T) {
 			t.Fatal(objects, "\n", log)
 		}
 	}
+}
+
+// publishedChart returns the chart that https.md installs, whose version must be the one that the test builds.
+func publishedChart(t *testing.T) string {
+	module, err := os.ReadFile(deploy + "../" + acmeModule + "/go.mod")
+	version := regexp.MustCompile(`cert-manager/cert-manager (v\S+)`).FindSubmatch(module)
+	if version == nil {
+		t.Fatalf("%s/go.mod has no version of cert-manager: %v", acmeModule, err)
+	}
+	chart := "oci://quay.io/jetstack/charts/cert-manager --version " + string(version[1])
+	if page, err := os.ReadFile(deploy + "docs/https.md"); !strings.Contains(string(page), chart) {
+		t.Fatalf("https.md does not install %s, the version in %s/go.mod: %v", chart, acmeModule, err)
+	}
+	return chart
 }
 
 // guide is the reader of https.md.

@@ -88,13 +88,17 @@ func (b bench) curl(ctx context.Context, address, host string) (*http.Response, 
 	if err != nil {
 		return nil, "", err
 	}
-	response, err := (&http.Client{Transport: transport}).Do(request)
+	return pageOf((&http.Client{Transport: transport}).Do(request))
+}
+
+// pageOf reads the body of a response.
+func pageOf(r *http.Response, err error) (*http.Response, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	return response, string(body), err
+	defer r.Body.Close()
+	body, err := io.ReadAll(r.Body)
+	return r, string(body), err
 }
 
 // eventually sends requests until the response is as expected, and returns how long that took.
@@ -179,6 +183,7 @@ func firstLab(t *testing.T, b bench) {
 		{"curl of the address returns the welcome page", serves},
 		{"the console has the permissions of its user", opensConsole},
 		{"two bindings let an on-call user in", bench.letsInOnCallUsers},
+		{"plan tells what a policy would change", plansChanges},
 		{"policies say whether they are enforced", showsPolicies},
 		{"kubectl edit moves the port", movesPort},
 		{"a split is 90 to 10", splits},

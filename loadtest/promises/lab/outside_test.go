@@ -8,13 +8,13 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
 	"os"
 	"path/filepath"
 	"strings"
+	"testing"
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/deploy/image"
@@ -118,21 +118,11 @@ func (o outside) browser() *http.Client {
 		}}}
 }
 
-// pageOf reads the body of a response.
-func pageOf(r *http.Response, err error) (*http.Response, string, error) {
-	if err != nil {
-		return nil, "", err
-	}
-	defer r.Body.Close()
-	body, err := io.ReadAll(r.Body)
-	return r, string(body), err
-}
-
-// chart returns the version of cert-manager, and a copy of its chart without the programs that are not built.
-func (o outside) chart() (version, dir string) {
+// chart returns a copy of cert-manager's chart without the programs that are not built.
+func (o outside) chart() string {
 	module, err := build.Source(o.Context(), acmeModule, "github.com/cert-manager/cert-manager")
 	o.check(err)
-	dir = o.TempDir()
+	dir := o.TempDir()
 	o.check(os.CopyFS(dir, os.DirFS(filepath.Join(module.Dir, "deploy/charts/cert-manager"))))
 	for _, program := range []string{"webhook", "cainjector", "startupapicheck"} {
 		files, err := filepath.Glob(filepath.Join(dir, "templates", program+"-*"))
@@ -141,29 +131,33 @@ func (o outside) chart() (version, dir string) {
 			o.check(os.Remove(file))
 		}
 	}
-	return module.Version, dir
+	return dir
 }
 
-// examples returns a copy of deploy/examples/https with the values of this test.
-func (o outside) examples() string {
-	dir := o.TempDir()
+// guideExamples returns a copy of deploy/examples/https with the values of this test. authority is Pebble's, in PEM.
+func guideExamples(t *testing.T, authority []byte) string {
+	dir := t.TempDir()
 	for name, values := range map[string]map[string]string{
 		"gateway.yaml": {"app.example.com": appHost},
 		"issuer.yaml": {"https://acme-v02.api.letsencrypt.org/directory": "https://" + pebbleHost + ":14000/dir\n" +
-			"    caBundle: " + base64.StdEncoding.EncodeToString(o.authority)},
+			"    caBundle: " + base64.StdEncoding.EncodeToString(authority)},
 		"app.yaml": {"you@example.com": invitedUser + "@zitadel.ch",
 			"login.example.com": providerHost + "\n      caConfigMapRef: {name: outside}"},
 	} {
 		file, err := os.ReadFile(deploy + "examples/https/" + name)
-		o.check(err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		text := string(file)
 		for example, value := range values {
 			if !strings.Contains(text, example) {
-				o.Fatalf("%s has no %s any more", name, example)
+				t.Fatalf("%s has no %s any more", name, example)
 			}
 			text = strings.ReplaceAll(text, example, value)
 		}
-		o.check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return dir
 }

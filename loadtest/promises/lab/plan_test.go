@@ -3,13 +3,11 @@
 package lab
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
-
-	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
 const plannedPolicy = `apiVersion: fleetgate.io/v1alpha1
@@ -20,21 +18,14 @@ spec:
   authentication: {basic: {secretRef: {name: users}}}
 `
 
-// TestMeasurePlanOnKubernetes plans with objects that have the defaults of an API server, and with a Secret that no
-// replica has read yet.
-func TestMeasurePlanOnKubernetes(t *testing.T) {
-	if !measuring {
-		t.Skip("make measure runs it")
-	}
-	b := start(t)
-	for _, step := range []func(bench){installs, acceptsClass, programs, serves} {
-		step(b)
-	}
-	dir, live := t.TempDir(), ""
+// plansChanges plans with objects that have the defaults of an API server, and with a Secret that no replica has read
+// yet. It leaves the examples as they were.
+func plansChanges(b bench) {
+	dir, live := b.TempDir(), ""
 	for _, name := range []string{"app.yaml", "gateway.yaml", "route.yaml"} {
 		text, err := os.ReadFile(examples + name)
 		if err != nil {
-			t.Fatal(err)
+			b.Fatal(err)
 		}
 		live += string(text) + "\n---\n"
 	}
@@ -43,7 +34,7 @@ func TestMeasurePlanOnKubernetes(t *testing.T) {
 		"policy.yaml": plannedPolicy, "typo.yaml": strings.Replace(plannedPolicy, "users", "usres", 1),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
+			b.Fatal(err)
 		}
 	}
 	person := " --context " + b.c.Name
@@ -56,21 +47,23 @@ func TestMeasurePlanOnKubernetes(t *testing.T) {
 			return err == nil && r.StatusCode == http.StatusUnauthorized
 		})
 	b.plans(dir, "-f live.yaml --base new.yaml"+person, 2, "AccessPolicy default/staff: authentication.basic")
+	b.kubectl("delete", "accesspolicy/staff", "secret/users")
+	b.eventually("the welcome page", b.address("nginx-gateway")+":8080", "localhost", isWelcome)
 }
 
-// plans runs `fleetgate plan` in a directory, and checks its exit code and its output.
+// plans runs `fleetgate plan` in a directory until it has an exit code and an output. The replica that answers may
+// read the latest change later than the one that has served it.
 func (b bench) plans(dir, arguments string, want int, says string) {
 	b.Helper()
-	out, err := os.Create(filepath.Join(dir, "output"))
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer func() { _ = out.Close() }()
-	program := filepath.Join(b.r.State().Images["fleetgate"].Root, "usr/local/bin/fleetgate")
-	code, err := b.r.Run(b.Context(), rig.Command{Args: []string{"sh", "-c", program + " plan " + arguments}, Dir: dir,
-		Env: b.r.State().Environment(), Stdout: out, Stderr: out})
-	said, _ := os.ReadFile(out.Name())
-	if err != nil || code != want || !strings.Contains(string(said), says) {
-		b.Errorf("plan %s ends with %d, %v; want %d and %q:\n%s", arguments, code, err, want, says, said)
-	}
+	var said string
+	defer func() {
+		if b.Failed() {
+			b.Log(said)
+		}
+	}()
+	b.until(fmt.Sprintf("plan %s ends with %d and says %q", arguments, want, says), func() bool {
+		var code int
+		said, code = desk{campaign{bench: b}, dir}.run("fleetgate plan " + arguments)
+		return code == want && strings.Contains(said, says)
+	})
 }
