@@ -222,9 +222,13 @@ func tail(s string, n int) string {
 	return s
 }
 
-// until polls a condition, because other processes send no events. It fails the test when the limit is exceeded.
+// until polls a condition, because other processes send no events. It fails the test when the limit is exceeded. The
+// measurements of this package take their times from it.
 func (r *rig) until(what string, limit time.Duration, ok func() bool) time.Duration {
 	r.t.Helper()
+	if full {
+		return devtest.Time(r.t, what, limit, ok)
+	}
 	return devtest.Until(r.t, what, limit, ok)
 }
 

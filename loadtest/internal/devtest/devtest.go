@@ -83,18 +83,38 @@ func (c *Command) Stop(s syscall.Signal) {
 	if err := c.process.Stop(); err != nil {
 		c.t.Errorf("the command ended with %v", err)
 	}
+	c.logIfFailed()
+}
+
+// Kill is like Stop, for a command that has no orderly shutdown.
+func (c *Command) Kill() {
+	c.t.Helper()
+	c.process.Kill()
+	c.logIfFailed()
+}
+
+func (c *Command) logIfFailed() {
+	c.t.Helper()
 	if output := c.Output(); c.t.Failed() {
 		c.t.Logf("the output of the command ends with:\n%s", output[max(0, len(output)-6000):])
 	}
 }
 
-// measuring is set when somebody reads the times that Until returns.
-var measuring = os.Getenv("FLEETGATE_MEASURE") == "1"
-
-// Until polls a condition, because other processes send no events, and returns how long it took. The test fails after
-// the limit. Outside of measurements, it asks less often the longer it waits and the longer an answer takes, since a
-// condition that starts a program would otherwise take the CPU from what it waits for.
+// Until polls a condition, because other processes send no events. The test fails after the limit. It asks less often
+// the longer it waits and the longer an answer takes, since a condition that starts a program would otherwise take the
+// CPU from what it waits for. The time that it returns may therefore be a second too long.
 func Until(t testing.TB, what string, limit time.Duration, ok func() bool) time.Duration {
+	t.Helper()
+	return poll(t, what, limit, time.Second, ok)
+}
+
+// Time is like Until, for callers that measure the time. It pauses only 2 ms between two questions.
+func Time(t testing.TB, what string, limit time.Duration, ok func() bool) time.Duration {
+	t.Helper()
+	return poll(t, what, limit, 0, ok)
+}
+
+func poll(t testing.TB, what string, limit, maxBackoff time.Duration, ok func() bool) time.Duration {
 	t.Helper()
 	for began := time.Now(); ; {
 		asked := time.Now()
@@ -104,10 +124,7 @@ func Until(t testing.TB, what string, limit time.Duration, ok func() bool) time.
 		if time.Since(began) > limit {
 			t.Fatalf("not within %v: %s", limit, what)
 		}
-		pause := 2 * time.Millisecond
-		if !measuring {
-			pause += min(time.Since(began)/4, max(100*time.Millisecond, 3*time.Since(asked)), time.Second)
-		}
-		time.Sleep(pause)
+		backoff := min(time.Since(began)/4, max(100*time.Millisecond, 3*time.Since(asked)), maxBackoff)
+		time.Sleep(2*time.Millisecond + backoff)
 	}
 }

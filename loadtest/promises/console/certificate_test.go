@@ -1,34 +1,23 @@
 package console
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"testing"
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 )
 
 // certificate returns a Secret of the namespace shop that is valid for a host until some days from today.
 func certificate(t *testing.T, name, host string, days int) string {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "Example CA"},
-		DNSNames: []string{host}, NotBefore: time.Now().AddDate(0, 0, days-90), NotAfter: time.Now().AddDate(0, 0, days)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	must(t, err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
+	pair, err := certs.New(&x509.Certificate{Subject: pkix.Name{CommonName: "Example CA"}, DNSNames: []string{host},
+		NotBefore: time.Now().AddDate(0, 0, days-90), NotAfter: time.Now().AddDate(0, 0, days)}, nil)
 	must(t, err)
 	return fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, "+
-		"metadata: {name: %s, namespace: shop}, stringData: {tls.crt: %q, tls.key: %q}}\n", name,
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
+		"metadata: {name: %s, namespace: shop}, stringData: {tls.crt: %q, tls.key: %q}}\n", name, pair.PEM, pair.KeyPEM)
 }
 
 // tenant returns a ListenerSet that serves NAME.example.com with the Secret NAME.

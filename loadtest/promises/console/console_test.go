@@ -9,13 +9,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/loadtest/internal/browser"
-	"github.com/fleetgate/fleetgate/loadtest/local"
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 )
 
 // markup would add an element and run a script if a page parsed it.
@@ -24,7 +25,7 @@ const markup = `<img src=x onerror=alert(1)>`
 // installation is `fleetgate dev` with the clusters east and west, and `fleetgate console` for it.
 type installation struct {
 	browser       *browser.Browser
-	dev           *local.Process
+	dev           *devtest.Command
 	east, west    string // directories of manifests
 	eastPort      int    // of its Gateway
 	admin         string // host:port
@@ -267,7 +268,7 @@ func (in installation) followAndGoStale(t *testing.T) {
 			"downloadThroughput": -1, "uploadThroughput": -1})
 		p.See("#freshness", map[bool]string{true: "Stale", false: "Live"}[offline])
 	}
-	_ = in.dev.Stop()
+	in.dev.Stop(syscall.SIGTERM)
 	p.See("#notice", "no replica could be reached")
 	p.See("#notice", "This page is stale")
 	p.See(".tile", "west") // what was known stays

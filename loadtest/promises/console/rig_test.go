@@ -8,14 +8,14 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
-	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/loadtest/internal/browser"
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 	kubebuild "github.com/fleetgate/fleetgate/loadtest/kube/build"
-	"github.com/fleetgate/fleetgate/loadtest/local"
 )
 
 func must(t *testing.T, err error) {
@@ -32,15 +32,7 @@ func build(t *testing.T) string {
 	return program
 }
 
-// until polls a condition, because other processes send no events.
-func until(t *testing.T, what string, limit time.Duration, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(limit); !ok(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", limit, what)
-		}
-	}
-}
+var until = devtest.Until
 
 func save(t *testing.T, dir, name, text string) {
 	t.Helper()
@@ -75,25 +67,16 @@ func to(service string) string { return "backendRefs: [{name: " + service + ", p
 var printed = regexp.MustCompile(`Console:? +(http://\S+)\n`)
 
 // serveConsole runs a command until the test ends, and returns the address of the console that it prints.
-func serveConsole(t *testing.T, program string, args ...string) (url string, p *local.Process) {
+func serveConsole(t *testing.T, program string, args ...string) (url string, c *devtest.Command) {
 	t.Helper()
-	log := filepath.Join(t.TempDir(), "output")
-	p, err := local.StartProcess(exec.Command(program, args...), log)
-	must(t, err)
-	t.Cleanup(func() {
-		_ = p.Stop()
-		if output, _ := os.ReadFile(log); t.Failed() {
-			t.Logf("output of fleetgate %s:\n%s", args[0], output)
-		}
-	})
-	until(t, "fleetgate "+args[0]+" prints the address of the console", 5*time.Minute, func() bool {
-		output, _ := os.ReadFile(log)
-		if found := printed.FindSubmatch(output); found != nil {
-			url = string(found[1])
-		}
-		return url != ""
-	})
-	return url, p
+	c = devtest.Start(t, exec.Command(program, args...), filepath.Join(t.TempDir(), "output"))
+	if args[0] == "dev" {
+		t.Cleanup(func() { c.Stop(syscall.SIGTERM) })
+	} else {
+		t.Cleanup(c.Kill)
+	}
+	c.Await(printed.String())
+	return printed.FindStringSubmatch(c.Output())[1], c
 }
 
 // open opens a page of the console, which must not throw or be blocked by its own security policy.

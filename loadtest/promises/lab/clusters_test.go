@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 	"github.com/fleetgate/fleetgate/loadtest/kube/install"
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
@@ -215,7 +216,7 @@ func (c campaign) cutsOff(in rig.Cluster) {
 	c.network("sh", "-c", "ip rule add pref 20 lookup local && ip rule del pref 0") // after those of cut
 	begin := time.Now()
 	cut("add")
-	c.until("the cluster is missed", func() bool {
+	devtest.Time(c.T, "the cluster is missed", bound, func() bool {
 		out, _ := c.replica("fleetgate-0", "cluster", "list")
 		return strings.Contains(out, "Degraded") || strings.Contains(out, "Unread")
 	})
