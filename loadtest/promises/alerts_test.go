@@ -21,18 +21,19 @@ type alerting struct {
 }
 
 // TestMeasureAlertsFire causes real faults, and sees the chart's alerts fire and end. Their expressions are unchanged,
-// but each waits 5 s instead of its "for".
+// but each waits 5 s instead of its "for". The small form has only the faults that stop no process, and its alerts do
+// not wait.
 func TestMeasureAlertsFire(t *testing.T) {
 	long(t)
-	if !full {
-		t.Skip("takes some minutes: make measure runs it")
-	}
 	a := startAlerting(t)
-	if fired := a.prometheus.Fired(t, "10s"); len(fired) > 0 { // before its first scrape, FleetgateNoMetrics does
-		t.Fatalf("without a fault, these fire: %v", fired)
+	if full { // A busy machine is a fault itself.
+		a.isQuiet()
 	}
 	a.badObjects()
 	a.forgottenActions()
+	if !full {
+		return
+	}
 	a.frozenEnvoy()
 	a.signal(a.pidsOf("default/")[0], syscall.SIGSEGV)
 	a.fires("FleetgateEnvoyCrashed", `gateway="gw"`)
@@ -41,20 +42,34 @@ func TestMeasureAlertsFire(t *testing.T) {
 }
 
 func startAlerting(t *testing.T) alerting {
+	wait, replicas := "0s", "1"
+	if full {
+		wait, replicas = "5s", "3"
+	}
 	r := start(t, map[string]string{"gateway.yaml": base, "shop.yaml": route("default", "shop", "/shop", "a"),
-		"backends.yaml": backend("default", "a") + backend("default", "b")}, "--test-re2-program", "100")
-	r.allVote()
+		"backends.yaml": backend("default", "a") + backend("default", "b")}, "--test-re2-program", "100",
+		"--replicas", replicas)
+	if full {
+		r.allVote()
+	}
+	r.waitLive("default", "shop", 1, soon)
 	targets, err := json.Marshal(r.adminAddresses())
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := alerting{r, prometheus.Start(t, fmt.Sprintf(`
+	return alerting{r, prometheus.Start(t, fmt.Sprintf(`
 global: {scrape_interval: 2s, evaluation_interval: 2s}
 rule_files: [%q]
 scrape_configs: [{job_name: fleetgate-replicas, static_configs: [{targets: %s}]}]`,
-		prometheus.ImpatientRules(t, "5s"), targets))}
-	a.prometheus.Await(t, `count_over_time(fleetgate_objects{kind="Route", state="live"}[1m]) > 10`)
-	return a
+		prometheus.ImpatientRules(t, wait), targets))}
+}
+
+// isQuiet checks that nothing fires without a fault.
+func (a alerting) isQuiet() {
+	a.prometheus.Await(a.t, `count_over_time(fleetgate_objects{kind="Route", state="live"}[1m]) > 10`)
+	if fired := a.prometheus.Fired(a.t, "10s"); len(fired) > 0 { // before its first scrape, FleetgateNoMetrics does
+		a.t.Fatalf("without a fault, these fire: %v", fired)
+	}
 }
 
 // fires waits until an alert fires with some labels.

@@ -2,6 +2,7 @@ package promises
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/loadtest/internal/devtest"
 )
 
 // TestServeWaitsForItsName: a replica whose name does not resolve stays alive, unready, and open to proxies.
@@ -55,15 +57,12 @@ func TestServeWaitsForItsName(t *testing.T) {
 }
 
 // TestMeasureSlowReplicas runs real processes through what TestDistantVoters and TestStallingReplicas of package sim
-// check in virtual time.
+// check in virtual time. Its small form has a tenth of their delays, and waits only for one change.
 func TestMeasureSlowReplicas(t *testing.T) {
 	long(t)
-	if !full {
-		t.Skip("takes two minutes: make measure runs it")
-	}
 	t.Run("distant", func(t *testing.T) {
 		t.Parallel()
-		all, leader, id := threeReplicas(t, 150*time.Millisecond)
+		all, leader, id := threeReplicas(t, scaled(150*time.Millisecond))
 		if err := all[leader].cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
@@ -81,16 +80,19 @@ func TestMeasureSlowReplicas(t *testing.T) {
 	})
 }
 
+// scaled is like times, for a duration.
+func scaled(d time.Duration) time.Duration { return time.Duration(times(int(d))) }
+
 // threeReplicas starts a group whose replicas reach each other with a delay in each direction, and returns the number
 // and the ID of the leader.
 func threeReplicas(t *testing.T, delay time.Duration) (all []*serving, leader int, id string) {
-	var peers []string
+	var peers, admins []string
 	for i := range 3 {
 		s := newServing(t)
 		all = append(all, s)
 		s.trust(all[0])
 		s.flags["pod"], s.flags["advertise"] = fmt.Sprint("replica-", i), delayed(t, s.flags["raft-listen"], delay)
-		peers = append(peers, s.flags["advertise"])
+		peers, admins = append(peers, s.flags["advertise"]), append(admins, s.flags["admin-listen"])
 	}
 	for _, s := range all {
 		s.flags["peers"] = strings.Join(peers, ",")
@@ -99,14 +101,16 @@ func threeReplicas(t *testing.T, delay time.Duration) (all []*serving, leader in
 	for _, s := range all {
 		s.up()
 	}
-	v, err := viewOf(all[0].flags["admin-listen"])
-	if err == nil {
-		_, err = fmt.Sscanf(v.Leader, "replica-%d", &leader)
-	}
-	if err != nil {
-		t.Fatalf("finding the leader: %v", err)
-	}
-	return all, leader, v.Leader
+	(&rig{t: t, admins: admins}).allVote()
+	devtest.Until(t, "the group has a leader", soon, func() bool {
+		v, err := viewOf(admins[0])
+		if err == nil {
+			id = v.Leader
+			_, err = fmt.Sscanf(id, "replica-%d", &leader)
+		}
+		return err == nil
+	})
+	return all, leader, id
 }
 
 // delayed returns an address that leads to another one, with a delay in each direction.
@@ -156,17 +160,33 @@ func (s *serving) stall(r *rand.Rand) {
 		select {
 		case <-s.t.Context().Done():
 			return
-		case <-time.After(time.Duration(r.Int64N(int64(12 * time.Second)))):
+		case <-time.After(time.Duration(r.Int64N(int64(scaled(12 * time.Second))))):
 		}
 		_ = s.cmd.Process.Signal(syscall.SIGSTOP)
-		time.Sleep(time.Duration(r.Int64N(int64(3 * time.Second))))
+		time.Sleep(time.Duration(r.Int64N(int64(scaled(3 * time.Second)))))
 		_ = s.cmd.Process.Signal(syscall.SIGCONT)
 	}
 }
 
+// undrain ends the maintenance of the replica with an ID, which writes to the log and has no other effect.
+func (s *serving) undrain(id string) error {
+	resp, err := patient.Post("http://"+s.flags["admin-listen"]+"/v1/replicas/drain", "application/json",
+		strings.NewReader(fmt.Sprintf(`{"replica": %q, "drained": false}`, id)))
+	if err != nil {
+		return err
+	}
+	if resp.Body.Close(); resp.StatusCode/100 != 2 {
+		return errors.New(resp.Status)
+	}
+	return nil
+}
+
 // measureSettling gives a group a minute to settle. In the next minute it must keep its leader and accept all changes.
-// These end the maintenance of the replica with the given ID, which writes to the log and has no other effect.
 func measureSettling(t *testing.T, name string, all []*serving, through *serving, id string) {
+	if !full {
+		devtest.Until(t, "the group accepts a change", soon, func() bool { return through.undrain(id) == nil })
+		return
+	}
 	leaders := func() (n int) {
 		for _, s := range all {
 			n += strings.Count(s.out.String(), "this replica leads the group")
@@ -179,13 +199,8 @@ func measureSettling(t *testing.T, name string, all []*serving, through *serving
 	var took []time.Duration
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Second / 2) {
 		began := time.Now()
-		resp, err := patient.Post("http://"+through.flags["admin-listen"]+"/v1/replicas/drain", "application/json",
-			strings.NewReader(fmt.Sprintf(`{"replica": %q, "drained": false}`, id)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if resp.Body.Close(); resp.StatusCode/100 != 2 {
-			t.Errorf("a change got %s", resp.Status)
+		if err := through.undrain(id); err != nil {
+			t.Errorf("a change: %v", err)
 		}
 		took = append(took, time.Since(began))
 	}

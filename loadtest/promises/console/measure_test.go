@@ -21,15 +21,26 @@ import (
 )
 
 const (
-	clusters   = 10
-	brokenEach = 50 // one in so many routes names a Service that does not exist
-
-	loads           = 21
-	changesInWindow = 100
-	changeEvery     = 200 * time.Millisecond
+	brokenEach  = 50 // one in so many routes names a Service that does not exist
+	changeEvery = 200 * time.Millisecond
 )
 
-// sized is one replica with some routes, spread over the Gateways of ten clusters. Each has a simulated proxy.
+var measuring = os.Getenv("FLEETGATE_MEASURE") == "1"
+
+// size returns the size of the measurement, or that of its small form.
+func size(full, small int) int {
+	if measuring {
+		return full
+	}
+	return small
+}
+
+var clusters, loads, changesInWindow = size(10, 1), size(21, 1), size(100, 1)
+
+// patience ends a wait for something that never happens.
+var patience = time.Duration(size(30, 5)) * time.Minute
+
+// sized is one replica with some routes, spread over the Gateways of the clusters. Each has a simulated proxy.
 type sized struct {
 	routes  int
 	group   *local.Group
@@ -39,13 +50,17 @@ type sized struct {
 }
 
 // TestMeasureConsole compares the first page with 1,000 and with 100,000 routes, and the CPU time that a replica spends
-// on changes with and without an open console.
+// on changes with and without an open console. Its small form compares 50 routes with themselves, and judges no time.
 func TestMeasureConsole(t *testing.T) {
-	if os.Getenv("FLEETGATE_MEASURE") != "1" {
-		t.Skip("it takes half an hour or more: make measure runs it")
+	if testing.Short() {
+		t.Skip("short: make test runs it")
 	}
 	program := build(t)
-	small, large := startSized(t, program, 1_000), startSized(t, program, 100_000)
+	small := startSized(t, program, size(1_000, brokenEach))
+	large := small
+	if measuring {
+		large = startSized(t, program, 100_000)
+	}
 	b := browser.Start(t)
 	t.Run("first page", func(t *testing.T) {
 		small.load(t, b) // the browser's own first page is slow
@@ -53,18 +68,18 @@ func TestMeasureConsole(t *testing.T) {
 		var bytes [2]int
 		for range loads {
 			for i, s := range []*sized{small, large} {
-				took, size := s.load(t, b)
-				times[i], bytes[i] = append(times[i], took), max(bytes[i], size)
+				took, n := s.load(t, b)
+				times[i], bytes[i] = append(times[i], took), max(bytes[i], n)
 			}
 		}
 		ratio := median(times[1]) / median(times[0])
-		t.Logf("1,000 routes: %d bytes, %.0f ms; 100,000 routes: %d bytes, %.0f ms (%.0f ms at first): %.2fx",
-			bytes[0], median(times[0]), bytes[1], median(times[1]), times[1][0], ratio)
-		if bytes[1] >= 500_000 || ratio > 2 {
+		t.Logf("%d routes: %d bytes, %.0f ms; %d routes: %d bytes, %.0f ms (%.0f ms at first): %.2fx",
+			small.routes, bytes[0], median(times[0]), large.routes, bytes[1], median(times[1]), times[1][0], ratio)
+		if bytes[1] >= 500_000 || measuring && ratio > 2 {
 			t.Error("want less than 500 KB, and at most twice the time")
 		}
 	})
-	for _, s := range []*sized{small, large} {
+	for _, s := range slices.Compact([]*sized{small, large}) {
 		t.Run(fmt.Sprintf("changes with %d routes", s.routes), func(t *testing.T) { s.compareChanges(t, b) })
 	}
 }
@@ -93,7 +108,7 @@ func startSized(t *testing.T, program string, routes int) *sized {
 			save(t, dirs[c], fmt.Sprintf("routes-%d.yaml", from), text.String())
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	group, err := local.Start(ctx, local.Config{Program: program, Manifests: dirs, State: filepath.Join(root, "state")})
 	must(t, err)
@@ -112,18 +127,19 @@ func startSized(t *testing.T, program string, routes int) *sized {
 	return s
 }
 
-// awaitStatuses waits until as many statuses have been written as there are routes, and then none for five seconds.
+// awaitStatuses waits until as many statuses have been written as there are routes. A measurement then waits until
+// none has been written for five seconds.
 func (s *sized) awaitStatuses(t *testing.T) {
 	written, since := 0.0, time.Now()
 	admin := client.Client{Timeout: time.Minute}
-	until(t, "all routes have their status", 30*time.Minute, func() bool {
+	until(t, "all routes have their status", patience, func() bool {
 		metrics, err := admin.Get(t.Context(), s.group.Replicas[0].Admin, "/metrics")
 		must(t, err)
 		if now, _ := strconv.ParseFloat(string(statusWrites.FindSubmatch(metrics)[1]), 64); now != written {
 			written, since = now, time.Now()
 		}
 		time.Sleep(time.Second) // scraping competes with the replica
-		return written >= float64(s.routes) && time.Since(since) > 5*time.Second
+		return written >= float64(s.routes) && (!measuring || time.Since(since) > 5*time.Second)
 	})
 }
 
@@ -140,7 +156,8 @@ const shown = `new MutationObserver((_, observer) => {
 
 func (s *sized) url() string { return "http://" + s.group.Replicas[0].Admin + "/ui/" }
 
-// load opens the first page with an empty cache. It must count all broken routes at once.
+// load opens the first page with an empty cache. It must count all broken routes, and in a measurement
+// at once.
 func (s *sized) load(t *testing.T, b *browser.Browser) (milliseconds float64, bytes int) {
 	p := b.NewPage(t)
 	defer p.Close()
@@ -153,8 +170,10 @@ func (s *sized) load(t *testing.T, b *browser.Browser) (milliseconds float64, by
 		Text         string
 	}
 	p.Eval("window.shown", &got)
-	want := fmt.Sprint(s.routes/brokenEach, " errors")
-	if !strings.HasPrefix(strings.ReplaceAll(got.Text, ",", ""), want) {
+	want := fmt.Sprint(s.routes/brokenEach, " error")
+	if !measuring {
+		p.See("h1", want)
+	} else if !strings.HasPrefix(strings.ReplaceAll(got.Text, ",", ""), want) {
 		t.Fatalf("the page does not begin with %q:\n%.1000s", want, got.Text)
 	}
 	return got.Milliseconds, got.Bytes
@@ -163,7 +182,7 @@ func (s *sized) load(t *testing.T, b *browser.Browser) (milliseconds float64, by
 // compareChanges alternates windows with and without the first page, in an order that cancels a trend.
 func (s *sized) compareChanges(t *testing.T, b *browser.Browser) {
 	s.window(t) // warms up
-	windows := []bool{false, true, true, false, true, false, false, true}
+	windows := []bool{false, true, true, false, true, false, false, true}[:size(8, 2)]
 	cpu, updates := map[bool]time.Duration{}, 0
 	for _, open := range windows {
 		p := b.NewPage(t)
@@ -173,7 +192,11 @@ func (s *sized) compareChanges(t *testing.T, b *browser.Browser) {
 		}
 		took, n := s.window(t), 0
 		t.Logf("open: %t, %v", open, took)
-		p.Eval(`performance.getEntries().filter(e => e.name.endsWith("/v1/overview")).length`, &n)
+		const updated = `performance.getEntries().filter(e => e.name.endsWith("/v1/overview")).length`
+		if open && !measuring { // the window is shorter than the time between two updates
+			p.Wait(updated + " >= 2")
+		}
+		p.Eval(updated, &n)
 		if p.Close(); open && n < 2 {
 			t.Fatal("the console has not updated itself")
 		}
@@ -183,14 +206,14 @@ func (s *sized) compareChanges(t *testing.T, b *browser.Browser) {
 	added := 100 * (float64(cpu[true])/float64(cpu[false]) - 1)
 	t.Logf("CPU time of a change: %v without, %v with a console that updated %d times: %+.1f%%", cpu[false]/changes,
 		cpu[true]/changes, updates, added)
-	if added >= 10 {
+	if measuring && added >= 10 {
 		t.Error("want less than 10% more")
 	}
 }
 
 // window changes a route at a steady rate, each time until the proxy has it, and returns the replica's CPU time.
 func (s *sized) window(t *testing.T) time.Duration {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	before, err := s.group.Usage()
 	must(t, err)
