@@ -41,6 +41,7 @@ var everywhere = map[string]string{
 // otherwise.
 func TestMeasureConversion(t *testing.T) {
 	if os.Getenv("FLEETGATE_MEASURE") != "1" {
+		readCases(t, "192.0.2.1") // fails if a case cannot be read
 		t.Skip("make measure runs it: Envoy Gateway takes a quarter of an hour to build")
 	}
 	m := startBoth(t)

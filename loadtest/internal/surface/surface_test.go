@@ -136,9 +136,31 @@ func exceptions(t *testing.T) map[string]bool {
 	return names
 }
 
+// edits are replacements in the files that match a pattern, each with the item that it removes, if any.
+var edits = []struct{ files, old, new, lost string }{
+	{"cmd/fleetgate/*.go", "newHealthCommand(a),", "", "command fleetgate health"},
+	{"cmd/fleetgate/*.go", `"fresh"`, `"anew"`, "flag fleetgate dev --fresh"},
+	{"cmd/fleetgate/*.go", "return exitNoLeader", "return exitFailed", "exit NoLeader 4"},
+	{"cmd/api/*.go", `json:"stateHash"`, `json:"hash"`, "json view.stateHash string"},
+	{"cmd/internal/plan/plan.go", `json:"apiVersion"`, `json:"-"`, "json plan/report.apiVersion string"},
+	{"cmd/replica/*.go", `/v1/hash"`, `/v1/digest"`, "route GET /v1/hash"},
+	{"cmd/replica/internal/metrics/*.go", "fleetgate_xds_streams", "fleetgate_streams",
+		"metric fleetgate_xds_streams gauge"},
+	{"deploy/chart/*.json", `"className"`, `"class"`, "value .storage.className"},
+	{"deploy/crds/fleetgate.io_*", " connectionLimit:", " limit:", "crd EnvoyFleet v1alpha1 .spec.connectionLimit"},
+	{"cluster/enroll/*.go", "const Longest", "const Other", "go cluster/enroll Longest: removed"},
+	{"cmd/api/*.go", "type ReleaseAnswer struct {", "type ReleaseAnswer struct {\nAdded []string", ""},
+}
+
+const removedFile = "deploy/examples/west/route.yaml"
+
 // TestMeasureRemovalsAreFound removes one thing of each kind from a copy of the tree, and adds others. Exactly the
 // removals must be reported.
 func TestMeasureRemovalsAreFound(t *testing.T) {
+	containing(t, filepath.Join(root, removedFile), "")
+	for _, edit := range edits {
+		containing(t, filepath.Join(root, edit.files), edit.old) // fails if the source has changed in this place
+	}
 	if os.Getenv("FLEETGATE_MEASURE") != "1" {
 		t.Skip("compiles a changed copy of the tree: make measure does")
 	}
@@ -149,24 +171,11 @@ func TestMeasureRemovalsAreFound(t *testing.T) {
 	if out, err := cp.CombinedOutput(); err != nil {
 		t.Fatalf("copying the tree: %v\n%s", err, out)
 	}
-	removed := []string{"file deploy/examples/west/route.yaml"}
-	if err := os.Remove(filepath.Join(dir, "deploy/examples/west/route.yaml")); err != nil {
+	removed := []string{"file " + removedFile}
+	if err := os.Remove(filepath.Join(dir, removedFile)); err != nil {
 		t.Fatal(err)
 	}
-	for _, edit := range []struct{ files, old, new, lost string }{
-		{"cmd/fleetgate/*.go", "newHealthCommand(a),", "", "command fleetgate health"},
-		{"cmd/fleetgate/*.go", `"fresh"`, `"anew"`, "flag fleetgate dev --fresh"},
-		{"cmd/fleetgate/*.go", "return exitNoLeader", "return exitFailed", "exit NoLeader 4"},
-		{"cmd/api/*.go", `json:"stateHash"`, `json:"hash"`, "json view.stateHash string"},
-		{"cmd/internal/plan/plan.go", `json:"apiVersion"`, `json:"-"`, "json plan/report.apiVersion string"},
-		{"cmd/replica/*.go", `/v1/hash"`, `/v1/digest"`, "route GET /v1/hash"},
-		{"cmd/replica/internal/metrics/*.go", "fleetgate_xds_streams", "fleetgate_streams",
-			"metric fleetgate_xds_streams gauge"},
-		{"deploy/chart/*.json", `"className"`, `"class"`, "value .storage.className"},
-		{"deploy/crds/fleetgate.io_*", " connectionLimit:", " limit:", "crd EnvoyFleet v1alpha1 .spec.connectionLimit"},
-		{"cluster/enroll/*.go", "const Longest", "const Other", "go cluster/enroll Longest: removed"},
-		{"cmd/api/*.go", "type ReleaseAnswer struct {", "type ReleaseAnswer struct {\nAdded []string", ""},
-	} {
+	for _, edit := range edits {
 		replace(t, filepath.Join(dir, edit.files), edit.old, edit.new)
 		if edit.lost != "" {
 			removed = append(removed, edit.lost)
@@ -187,19 +196,28 @@ func TestMeasureRemovalsAreFound(t *testing.T) {
 
 // replace replaces a text in the files that match a pattern, of which at least one must contain it.
 func replace(t *testing.T, pattern, old, new string) {
+	for file, text := range containing(t, pattern, old) {
+		if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, old, new)), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// containing returns the contents of the files that match a pattern and contain a text. There must be one.
+func containing(t *testing.T, pattern, text string) map[string]string {
 	files, _ := filepath.Glob(pattern)
-	found := false
+	found := map[string]string{}
 	for _, file := range files {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		found = found || strings.Contains(string(b), old)
-		if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(b), old, new)), 0o644); err != nil {
-			t.Fatal(err)
+		if strings.Contains(string(b), text) {
+			found[file] = string(b)
 		}
 	}
-	if !found {
-		t.Fatalf("no file %s contains %q: choose another edit", pattern, old)
+	if len(found) == 0 {
+		t.Fatalf("no file %s contains %q: choose another edit", pattern, text)
 	}
+	return found
 }

@@ -10,11 +10,8 @@ import (
 
 // TestMeasureMistakesFindFaults: with one mechanism taken out at a time, the generator finds a mistake that does harm.
 func TestMeasureMistakesFindFaults(t *testing.T) {
-	if !full {
-		t.Skip("make measure runs it: each fault needs a build of its own")
-	}
 	found := regexp.MustCompile(`-mistakes.first (\d+): (.*)\n\s*(a route opens|one tenant harms another)`)
-	for _, f := range []seeded.Fault{
+	faults := []seeded.Fault{
 		{Name: "an invalid listener loses its hostname", File: "translate/assemble/listener.go",
 			Right: "l.claims = g.claims(l)", Wrong: ""},
 		{Name: "an invalid match is left out", File: "translate/claims.go",
@@ -23,7 +20,12 @@ func TestMeasureMistakesFindFaults(t *testing.T) {
 			Right: "if b.own > 0 || len(b.votes) < 2 {", Wrong: "if true {"},
 		{Name: "a fixed refusal does not match gRPC-Web", File: "translate/shape.go",
 			Right: "r.restricts() || ", Wrong: ""},
-	} {
+	}
+	seeded.Overlay(t, faults...) // fails if the source has changed in these places
+	if !full {
+		t.Skip("make measure runs it: each fault needs a build of its own")
+	}
+	for _, f := range faults {
 		t.Run(f.Name, func(t *testing.T) {
 			out, _ := exec.CommandContext(t.Context(), "go", "test", "-overlay", seeded.Overlay(t, f), "-vet=off",
 				"-count=1", "-timeout=1h", "-run=^TestMeasureMistakes$", ".").CombinedOutput() // it must fail

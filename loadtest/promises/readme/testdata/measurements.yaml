@@ -1,0 +1,37 @@
+# For each TestMeasure* that `make test` skips: the test that runs its steps in a small form, or "not run: REASON".
+# All others run with small sizes unless FLEETGATE_MEASURE is 1.
+
+TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
+TestMeasureFlippedBits: TestFlippedBits
+TestMeasureOldestVersions: TestFirstLab # on the newest versions
+TestMeasurePairs: TestPairs
+TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
+TestMeasureProof: TestOneAPIServer
+TestMeasureRestore: TestRestore # without daily backups, and without a cluster that a Secret registers
+
+# These check before they skip that their faults still fit the source.
+TestMeasureComparison: "not run: it compiles the program for each fault, and needs an idle machine"
+TestMeasureMistakesFindFaults: "not run: it compiles the tests for each fault"
+TestMeasureRemovalsAreFound: "not run: it compiles a changed copy of the tree"
+TestMeasureSeededFaults: "not run: it compiles the simulation for each fault"
+TestMeasureSeededLastingFaults: "not run: it compiles the simulation for each fault"
+TestMeasureSeededLevelFaults: "not run: it compiles the simulation for each fault"
+TestMeasureSeededServingFaults: "not run: it compiles the simulation for each fault"
+TestMeasureSeededShardFaults: "not run: it compiles the simulation for each fault"
+TestMeasureStudiesShowFaults: "not run: it compiles the program with faults, and runs every study"
+
+# These download or build other programs.
+TestMeasureConversion: "not run: it builds Envoy Gateway; it reads its cases before it skips"
+TestMeasureEnvoyGateway: "not run: it builds Envoy Gateway"
+TestMeasureGoInstall: "not run: it compiles in a new module cache; TestModuleCanBeInstalled checks go.mod"
+TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks the page's version and examples before it skips"
+TestMeasureMonitoring: "not run: it downloads the Prometheus Operator; TestDashboardsUseKnownMetrics checks its queries"
+TestMeasureNoAlertDuringChurn: "not run: it downloads the Prometheus Operator, and a busy machine would fire alerts"
+TestMeasureRelease: "not run: it compiles for four platforms; TestArchive builds one archive"
+TestMeasureUpgradeOfTheFirstRelease: "not run: it builds a third release, for a cluster of its own"
+
+# These need clusters of their own.
+TestMeasureAnotherNamespace: "not run: it needs two clusters with an installation in another namespace"
+TestMeasureClustersUnderLoad: "not run: it needs four clusters, and loses one"
+TestMeasureHomeComesBack: "not run: it needs two clusters, and stops one"
+TestMeasureKeysOfVoters: "not run: it needs three clusters; TestKeyRotations rotates the keys of replicas in one"
