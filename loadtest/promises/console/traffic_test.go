@@ -45,6 +45,13 @@ func (in installation) status(t *testing.T, host, path string) int {
 	return resp.StatusCode
 }
 
+// quarterFails returns an expression that is true if a rate with a selector and a scope shows that about 25% fail. It
+// is not exact, because an agent may read Envoy's counters in the middle of a batch of requests.
+func quarterFails(selector, scope string) string {
+	return fmt.Sprintf(`[...document.querySelectorAll(%s)].some(e => e.checkVisibility() &&
+		/ 2[45](\.\d)?%% 5xx/.test(e.innerText) && e.innerText.includes(%s))`, browser.Quote(selector), browser.Quote(scope))
+}
+
 // showRates must be the first to look at a graph of east, whose Envoy then begins to measure.
 func (in installation) showRates(t *testing.T) {
 	const host = "api.example.com"
@@ -55,19 +62,27 @@ func (in installation) showRates(t *testing.T) {
 	p.Eval(`location.hash = "#/graph?cluster=east&kind=HTTPRoute&namespace=shop&name=api"`, new(string))
 	p.See(".pair .rate", "no requests") // not those from before
 	p.See(".aside", "Requests of the last")
-	for _, path := range []string{"/", "/", "/fail", "/"} {
-		if got := in.status(t, host, path); got != http.StatusOK != (path == "/fail") {
-			t.Fatalf("%s has the status %d", path, got)
-		}
+	// An agent that is slow to read Envoy's counters begins anew, so the requests continue until the page shows them.
+	duringRequests := func(expression string) {
+		t.Helper()
+		until(t, expression, 5*time.Minute, func() (shown bool) {
+			for _, path := range []string{"/", "/", "/fail", "/"} {
+				if got := in.status(t, host, path); got != http.StatusOK != (path == "/fail") {
+					t.Fatalf("%s has the status %d", path, got)
+				}
+			}
+			p.Eval("Boolean("+expression+")", &shown)
+			return shown
+		})
 	}
-	p.See(".rate", "25% 5xx (port")
-	p.See(".lane:nth-child(2) .rate", "25% 5xx")
-	p.See(".pair .rate", "25% 5xx (all routes)")
+	duringRequests(quarterFails(".rate", "(port"))
+	duringRequests(quarterFails(".lane:nth-child(2) .rate", ""))
+	duringRequests(quarterFails(".pair .rate", "(all routes)"))
 
 	p.Click(".links a", "Gateway edge")
-	p.See(".node:has(a[href$='name=api']) .rate", "25% 5xx")
+	duringRequests(quarterFails(".node:has(a[href$='name=api']) .rate", ""))
 	p.See(".pair .rate", "no requests") // of the Service web
-	p.Wait(`document.querySelectorAll(".lane:nth-child(2) .rate").length === 1`)
+	duringRequests(`document.querySelectorAll(".lane:nth-child(2) .rate").length === 1`)
 
 	p.Call("Network.setBlockedURLs", browser.Params{"urls": []string{"*/v1/traffic?*"}}) // as if the replica had none
 	p.See(".aside", "Requests: no data")
