@@ -190,6 +190,7 @@ func (s *State) ListenerSetsOf(gateway record.Key) (out []record.Key) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if f := s.fleets[gateway]; f != nil {
+		out = slices.Grow(out, len(f.gateway.sets))
 		for _, set := range f.gateway.sets {
 			out = append(out, set.key)
 		}

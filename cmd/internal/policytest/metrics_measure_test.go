@@ -36,6 +36,7 @@ func TestMeasureTrafficMetrics(t *testing.T) {
 			}
 			t.Logf("heap %.1f MiB", r.heapAfterFlush()/(1<<20))
 			r.logScrape("/metrics", func() string { return r.scrape("") })
+			r.logScrape("the console's rates", func() string { return r.adminPage(pageOfRates()) })
 			if c.fields == "disabled: true" {
 				r.logScrape("/stats/prometheus", func() string { return r.adminPage("/stats/prometheus") })
 			} else if c.fields == fmt.Sprint("limit: ", c.routes) {

@@ -137,3 +137,29 @@ func TestRecentNeverExceedsTheTruth(t *testing.T) {
 		})
 	}
 }
+
+// BenchmarkRecent measures an agent whose tenants have all had requests since its last reading.
+func BenchmarkRecent(b *testing.B) {
+	for _, tenants := range []int{100, 10_000} {
+		envoy := &fakeEnvoy{counters: counters{}}
+		for i := range tenants {
+			envoy.counters[fmt.Sprintf("cluster.eu/tenant-%d/web/80/auto.upstream_rq_2xx", i)] = 1
+		}
+		r := NewRecent(envoy, "http://envoy")
+		q := Question{Keys: []Key{BackendKey("Service", "tenant-1", "web", "80")}}
+		b.Run(fmt.Sprint("reading/", tenants), func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				r.last, r.reading = counters{}, make(chan struct{})
+				r.read()
+			}
+		})
+		r.due = time.Now().Add(time.Hour)
+		b.Run(fmt.Sprint("answer/", tenants), func(b *testing.B) {
+			b.ReportAllocs()
+			for b.Loop() {
+				r.Answer(q)
+			}
+		})
+	}
+}

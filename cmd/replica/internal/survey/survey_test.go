@@ -24,14 +24,14 @@ import (
 // world is a Survey of compiled manifests. In its view, all Gateways are programmed.
 type world struct {
 	Survey
-	t        *testing.T
+	t        testing.TB
 	served   *assemble.State
 	index    uint64
 	contents map[record.Key]record.Content
 	proxies  []xds.Report
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t testing.TB) *world {
 	w := &world{t: t, contents: map[record.Key]record.Content{},
 		served: assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Source = Source{State: func() *assemble.State { return w.served }, View: w.view,
