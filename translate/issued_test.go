@@ -16,8 +16,10 @@ func TestAdviceForASecretThatCertManagerIssues(t *testing.T) {
 		missing  = "Secret shop/cert does not exist: create it"
 		listener = "listeners: [{name: a, port: 443, protocol: HTTPS, hostname: a.example, " +
 			"tls: {certificateRefs: [{name: cert}]}}]"
-		gateway = "kind: Gateway\nmetadata: {namespace: shop, name: gw}\nspec: {gatewayClassName: envoy, " + listener + "}"
-		set     = "kind: ListenerSet\nmetadata: {namespace: shop, name: gw}\nspec: {parentRef: {name: gw}, " + listener + "}"
+		gateway = "kind: Gateway\nmetadata: {namespace: shop, name: gw}\nspec: {gatewayClassName: envoy, " +
+			listener + "}"
+		set = "kind: ListenerSet\nmetadata: {namespace: shop, name: gw}\nspec: {parentRef: {name: gw}, " +
+			listener + "}"
 	)
 	asking := func(object, annotation string) string {
 		return strings.Replace(object, "name: gw}", "name: gw, annotations: {cert-manager.io/"+annotation+": acme}}", 1)

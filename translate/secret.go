@@ -37,8 +37,8 @@ func compileSecret(v *view, k record.Key) compiled {
 	} else if f := fact[secretFact](v, "Secret", k.Namespace, k.Name); f != nil {
 		plain, out.Hosts, reason = plainSecret(out.Name, f)
 	} else if reason == notFound && v.issued(k.Namespace, k.Name) {
-		reason = fmt.Sprintf("does not exist until cert-manager has issued it: see kubectl -n %s describe certificate %s",
-			k.Namespace, k.Name)
+		reason = fmt.Sprintf("does not exist until cert-manager has issued it: "+
+			"see kubectl -n %s describe certificate %s", k.Namespace, k.Name)
 	}
 	if reason == "" {
 		sealed, err := v.c.cfg.Seal(plain, SecretContext(k))

@@ -49,7 +49,8 @@ func (in installation) status(t *testing.T, host, path string) int {
 // is not exact, because an agent may read Envoy's counters in the middle of a batch of requests.
 func quarterFails(selector, scope string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll(%s)].some(e => e.checkVisibility() &&
-		/ 2[45](\.\d)?%% 5xx/.test(e.innerText) && e.innerText.includes(%s))`, browser.Quote(selector), browser.Quote(scope))
+		/ 2[45](\.\d)?%% 5xx/.test(e.innerText) && e.innerText.includes(%s))`,
+		browser.Quote(selector), browser.Quote(scope))
 }
 
 // showRates must be the first to look at a graph of east, whose Envoy then begins to measure.

@@ -56,7 +56,8 @@ func (c *comparison) refusals() (out []refusal) {
 		for _, r := range now {
 			if !slices.Contains(old, r) {
 				out = append(out, refusal{
-					plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref), Reason: r.Reason, Message: r.Message},
+					plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref), Reason: r.Reason,
+						Message: r.Message},
 					effects.Object{Cluster: k.Cluster, Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}})
 			}
 		}
