@@ -57,9 +57,9 @@ type View struct {
 
 	// Failures are the most urgent causes of failing requests that no condition shows, such as an expired certificate,
 	// followed by warnings. MoreFailures counts the other errors. Unexamined is the number of objects that the replica
-	// has not examined yet, as after its start. They are set if the query has nothing but OmitLive. If it has a name,
-	// Failures lists the Gateways of that name whose class does not exist. An edge replica knows no statuses, so it
-	// also lists the errors that conditions would show.
+	// has not examined yet, as after its start. They are set if the query has nothing but OmitLive. If it has a name or
+	// selects one kind, Failures lists the Gateways without a class and the ListenerSets without a Gateway. An edge
+	// replica knows no statuses, so it also lists the errors that conditions would show.
 	Failures     []Finding `json:"failures,omitempty"`
 	MoreFailures int       `json:"moreFailures,omitempty"`
 	Unexamined   int       `json:"unexamined,omitempty"`

@@ -29,7 +29,7 @@ type Explanation struct {
 	Outcomes []explain.Outcome     `json:"outcomes,omitempty"`
 	Requires []explain.Requirement `json:"requires,omitempty"`
 	Notes    []string              `json:"notes,omitempty"`
-	// Failure is why clients refuse the certificate of the listener, nil = they do not.
+	// Failure is why clients refuse the certificate of the listener, or cannot log in; nil = neither.
 	Failure *Finding `json:"failure,omitempty"`
 	// Policies apply to the request: from the Gateway's to the rule's, and then those of the backends.
 	Policies []explain.Policy `json:"policies,omitempty"`

@@ -137,9 +137,8 @@ func (v View) Findings() []Finding {
 	for _, p := range v.otherProblems() {
 		f := Finding{Severity: SeverityError, Subject: clusterRef(p.Cluster), Reason: "Problem",
 			Message: p.Where() + ": " + p.Message}
-		if p.isMissingClass() {
-			f.Reason, f.Subject.Kind = "ClassNotFound", "Gateway"
-			f.Subject.Namespace, f.Subject.Name, _ = strings.Cut(strings.TrimPrefix(p.Object, "Gateway "), "/")
+		if p.reason() != "" {
+			f.Reason, f.Subject = p.reason(), p.subject()
 		}
 		out = append(out, f)
 	}

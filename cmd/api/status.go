@@ -180,8 +180,8 @@ func (s *summary) failures(v View) {
 		}
 	}
 	for _, p := range v.Problems {
-		if p.isMissingClass() {
-			p.Message = "ClassNotFound: " + p.Message
+		if p.reason() != "" {
+			p.Message = p.reason() + ": " + p.Message
 			s.problem(p)
 		}
 	}
@@ -195,17 +195,29 @@ func (s *summary) failures(v View) {
 	}
 }
 
-// Repeats reports whether Problems has the same cause as a finding. A directory of manifests reports a missing class
+// Repeats reports whether Problems has the same cause as a finding. A directory of manifests reports some causes
 // itself, with the file and the line.
 func (v *View) Repeats(f Finding) bool {
-	return f.Reason == "ClassNotFound" && slices.ContainsFunc(v.Problems, func(p Problem) bool {
-		return p.Cluster == f.Subject.Cluster && p.isMissingClass() &&
-			p.Object == "Gateway "+f.Subject.Namespace+"/"+f.Subject.Name
+	return f.Reason != "" && slices.ContainsFunc(v.Problems, func(p Problem) bool {
+		return p.reason() == f.Reason && p.subject() == f.Subject
 	})
 }
 
-func (p Problem) isMissingClass() bool {
-	return p.Field == "spec.gatewayClassName" && strings.HasPrefix(p.Message, "GatewayClass ")
+// reason returns the reason of the finding that has the same cause as a problem, "" = there is none.
+func (p Problem) reason() string {
+	switch {
+	case p.Field == "spec.gatewayClassName" && strings.HasPrefix(p.Message, "GatewayClass "):
+		return "ClassNotFound"
+	case strings.HasSuffix(p.Field, "].backendRefs") && strings.HasPrefix(p.Message, "all weights are 0"):
+		return "NoBackend"
+	}
+	return ""
+}
+
+func (p Problem) subject() Ref {
+	kind, name, _ := strings.Cut(p.Object, " ")
+	namespace, name, _ := strings.Cut(name, "/")
+	return Ref{Cluster: p.Cluster, Kind: kind, Namespace: namespace, Name: name}
 }
 
 // gateways checks Gateways and ListenerSets. It reports no unprogrammed Gateway of a cluster that is no longer
@@ -323,7 +335,7 @@ func (s *summary) members(v View) {
 		s.member(c)
 	}
 	for _, p := range v.otherProblems() {
-		if !p.isMissingClass() { // it is among the failures
+		if p.reason() == "" { // it is among the failures
 			s.problem(p)
 		}
 	}

@@ -88,8 +88,8 @@ func (in *installation) places(v api.View) []string {
 	state := shown(in.State)
 	url := "http://localhost:8080"
 	for _, g := range v.Gateways {
-		if ports := listenerPorts(g); len(ports) > 0 {
-			url = fmt.Sprintf("http://localhost:%d", ports[0])
+		if i := slices.IndexFunc(g.Listeners, func(l api.Listener) bool { return l.Protocol == "HTTP" }); i >= 0 {
+			url = fmt.Sprintf("http://localhost:%d", g.Listeners[i].Port)
 			break
 		}
 	}

@@ -104,6 +104,11 @@ func (l listing[T]) command(a *replicaClient) *cobra.Command {
 		if err := l.print(a, f.format, s, found); err != nil {
 			return err
 		}
+		for _, orphan := range v.Failures {
+			if orphan.Subject.Kind+"List" == l.kind && f.selector == "" {
+				a.notice("not listed: %s", orphan)
+			}
+		}
 		return ledBy(v)
 	}
 	return cmd

@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -37,7 +38,7 @@ type Translation struct {
 	Exports      []Export      `json:"exports,omitempty"`
 	Fleets       []Fleet       `json:"fleets"`
 
-	// Findings are about the certificates in the manifests, at the time of the translation.
+	// Findings are what no condition shows, such as a certificate that has expired at the time of the translation.
 	Findings []api.Finding `json:"findings,omitempty"`
 
 	Unchecked    []Unchecked `json:"unchecked,omitempty"`
@@ -148,7 +149,7 @@ func Of(files gitops.Files, c Config) (*Translation, error) {
 	out.Exports = slices.DeleteFunc(out.Exports, func(e Export) bool {
 		return in.standIns[member.Ref{Kind: "ServiceExport", Namespace: e.Namespace, Name: e.Name}] != nil
 	})
-	out.Findings = certificateFindings(state, in, time.Now())
+	out.Findings = append(certificateFindings(state, in, time.Now()), problems.OfRoutes(state, state.Routes())...)
 	for _, p := range out.audit(in) {
 		out.Problems = append(out.Problems, api.Problem{Cluster: c.Cluster, File: p.File, Document: p.Document,
 			Line: p.Line, Object: p.Object, Field: p.Field, Message: p.Message})

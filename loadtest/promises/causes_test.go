@@ -2,6 +2,7 @@ package promises
 
 import (
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/json"
 	"fmt"
 	"math/big"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/loadtest/internal/certs"
 )
 
 // healthySite adds an HTTPS listener to base, with a route and a Service. Its arguments are their ports.
@@ -44,9 +46,44 @@ const closingPolicy = `---
 func (a *signer) secretBetween(host string, from, until int) string {
 	p := a.sign(&x509.Certificate{SerialNumber: big.NewInt(2), DNSNames: []string{host},
 		NotBefore: time.Now().AddDate(0, 0, from), NotAfter: time.Now().AddDate(0, 0, until)})
-	return fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, "+
-		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n", p.PEM, p.KeyPEM)
+	return tlsSecret(p.PEM, p.KeyPEM)
 }
+
+// secretWithChain returns the Secret tls, whose certificate is valid, and whose intermediate ends on a day.
+func (a *signer) secretWithChain(t *testing.T, host string, until int) string {
+	t.Helper()
+	from := time.Now().AddDate(0, 0, -9)
+	issuer := a.sign(&x509.Certificate{SerialNumber: big.NewInt(3), Subject: pkix.Name{CommonName: "intermediate"},
+		NotBefore: from, NotAfter: time.Now().AddDate(0, 0, until), IsCA: true, BasicConstraintsValid: true,
+		KeyUsage: x509.KeyUsageCertSign})
+	p, err := certs.New(&x509.Certificate{DNSNames: []string{host}, NotBefore: from,
+		NotAfter: time.Now().AddDate(0, 0, 9)}, &issuer.Certificate)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tlsSecret(append(p.PEM, issuer.PEM...), p.KeyPEM)
+}
+
+func tlsSecret(chain, key []byte) string {
+	return fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, type: kubernetes.io/tls, "+
+		"metadata: {name: tls, namespace: default}, stringData: {tls.crt: %q, tls.key: %q}}\n", chain, key)
+}
+
+// tlsToBackend asks for TLS to the Service of healthySite, with a ConfigMap that does not exist.
+const tlsToBackend = `---
+{apiVersion: gateway.networking.k8s.io/v1, kind: BackendTLSPolicy, metadata: {name: web, namespace: default}, spec: {
+  targetRefs: [{group: "", kind: Service, name: web}],
+  validation: {hostname: web, caCertificateRefs: [{group: "", kind: ConfigMap, name: ca}]}}}
+`
+
+// absentLogin lets the Gateway of healthySite ask a Service without pods.
+const absentLogin = `---
+{apiVersion: fleetgate.io/v1alpha1, kind: AccessPolicy, metadata: {name: login, namespace: default}, spec: {
+  targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: gw}],
+  authentication: {forward: {backendRef: {name: auth, port: 80}}}}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: auth, namespace: default}, spec: {ports: [{port: 80}]}}
+`
 
 // mistake replaces a text in the manifests.
 type mistake struct {
@@ -55,11 +92,12 @@ type mistake struct {
 	cause          string // in the first finding
 }
 
-func ordinaryMistakes(ca *signer, secret string) []mistake {
+func ordinaryMistakes(t *testing.T, ca *signer, secret string) []mistake {
 	const backend, parent, pod = "{name: web, port: 80}", "{name: gw, sectionName: https}", "[127.0.0.1]"
 	const ref = "certificateRefs: [{name: tls}]"
 	return []mistake{
 		{"expired certificate", secret, ca.secretBetween("shop.example", -9, -1), 0, "CertificateExpired"},
+		{"expired intermediate", secret, ca.secretWithChain(t, "shop.example", -1), 0, "intermediate certificate"},
 		{"early certificate", secret, ca.secretBetween("shop.example", 2, 9), 0, "CertificateNotYetValid"},
 		{"another host's certificate", secret, ca.secretBetween("blog.example", -1, 9), 0, "HostnameNotCovered"},
 		{"deleted Secret", secret, "", 0, "InvalidCertificateRef"},
@@ -75,6 +113,10 @@ func ordinaryMistakes(ca *signer, secret string) []mistake {
 		{"pod not ready", pod, pod + ", conditions: {ready: false}", 503, "NoEndpoints"},
 		{"no pods", "[{addresses: " + pod + "}]", "[]", 503, "NoEndpoints"},
 		{"pods of another Service", "service-name: web", "service-name: other", 503, "NoEndpoints"},
+		{"login without pods", secret, secret + absentLogin, 503, "authorization server of AccessPolicy default/login"},
+		{"TLS to the backend without its CA", secret, secret + tlsToBackend, 500, "NoValidCACertificate"},
+		{"rule without a backend", "backendRefs: [" + backend + "]", "name: all", 500, "NoBackend"},
+		{"weight 0", backend, "{name: web, port: 80, weight: 0}", 500, "NoBackend"},
 		{"misspelt Service", backend, "{name: wbe, port: 80}", 500, "BackendNotFound"},
 		{"renamed Service", "Service, metadata: {name: web", "Service, metadata: {name: www", 500, "BackendNotFound"},
 		{"wrong port in the route", backend, "{name: web, port: 81}", 500, "port 81"},
@@ -99,10 +141,13 @@ var echoes = map[string]struct {
 }{
 	"expired certificate": {"Failed:CertificateExpired", []string{"wait httproute/shop --timeout 0", "route show shop",
 		"gateway show gw", "explain https://shop.example:PORT", "translate -f DIR", "plan -f RENAMED"}},
-	"deleted Secret":            {"Failed:InvalidCertificateRef", []string{"wait httproute/shop --timeout 0"}},
-	"no pods":                   {"503:NoEndpoints", []string{"wait httproute/shop --timeout 0", "route show shop"}},
-	"misspelt Service":          {"500:BackendNotFound", []string{"wait httproute/shop --timeout 0", "route show shop"}},
-	"policy without its Secret": {"500:InvalidPolicy", []string{"wait accesspolicy/shop --timeout 0", "translate -f DIR"}},
+	"deleted Secret":                                   {"Failed:InvalidCertificateRef", []string{"wait httproute/shop --timeout 0"}},
+	"no pods":                                          {"503:NoEndpoints", []string{"wait httproute/shop --timeout 0", "route show shop"}},
+	"misspelt Service":                                 {"500:BackendNotFound", []string{"wait httproute/shop --timeout 0", "route show shop"}},
+	"policy without its Secret":                        {"500:InvalidPolicy", []string{"wait accesspolicy/shop --timeout 0", "translate -f DIR"}},
+	"login without pods":                               {"503:NoEndpoints", []string{"route show shop", "explain https://shop.example:PORT"}},
+	"TLS to the backend without its CA":                {"500:NoValidCACertificate", []string{"wait httproute/shop --timeout 0"}},
+	"rule without a backend":                           {"500:NoBackend", []string{"wait httproute/shop --timeout 0", "translate -f DIR"}},
 	"certificate for another host, without a hostname": {"Failed:HostnameNotCovered", []string{"translate -f DIR"}},
 	"certificate for another host of a wildcard": {"Failed:HostnameNotCovered", []string{
 		"wait httproute/shop --timeout 0", "translate -f DIR", "plan -f REROUTED"}},
@@ -242,7 +287,7 @@ func TestTheCauseComesFirst(t *testing.T) {
 	open := narrow
 	open.name, open.new = "certificate for another host, without a hostname", strings.Replace(narrow.new,
 		`hostname: "*.example",`, "", 1)
-	for _, m := range append(ordinaryMistakes(ca, secret), narrow, open) {
+	for _, m := range append(ordinaryMistakes(t, ca, secret), narrow, open) {
 		broken := strings.Replace(healthy, m.old, m.new, 1)
 		r.checkEchoes(m, broken, apply(m.name, broken, m.answer, m.cause), port)
 		apply("repaired: "+m.name, healthy, http.StatusOK, "")

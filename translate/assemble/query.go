@@ -171,6 +171,19 @@ func (s *State) ListenerSetStatus(k record.Key) (ListenerSetStatus, bool) {
 	return ListenerSetStatus{}, false
 }
 
+// ParentOf returns the Gateway that the newest content of a ListenerSet names, and whether that has a record. ok is
+// false if there is no such ListenerSet.
+func (s *State) ParentOf(set record.Key) (gateway record.Key, exists, ok bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if e := s.entries[set]; e != nil && set.Kind == record.KindListenerSet {
+		if all := setParents(e); len(all) > 0 {
+			return all[0], s.entries[all[0]] != nil, true
+		}
+	}
+	return gateway, false, false
+}
+
 // ListenerSets returns the records of the ListenerSets of managed Gateways, sorted.
 func (s *State) ListenerSets() []record.Key {
 	s.mu.RLock()

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/x509"
 	"encoding/pem"
@@ -25,6 +26,8 @@ type Certificate struct {
 	Names       []string
 	Issuer      string
 	From, Until time.Time
+	// Intermediate means that Until is the end of its issuer's certificate, which follows it in the Secret.
+	Intermediate bool
 }
 
 // String describes a certificate by its first names and its end.
@@ -40,17 +43,20 @@ func (c Certificate) Due() time.Time {
 
 // At returns the finding about a certificate that is not valid at a time or that expires soon, or nil.
 func (c Certificate) At(now time.Time) *api.Finding {
-	secret := refOf(c.Secret, "Secret")
+	secret, what := refOf(c.Secret, "Secret"), "its certificate"
+	if c.Intermediate {
+		what = "the intermediate certificate in its chain"
+	}
 	switch {
 	case now.After(c.Until):
-		return failure(secret, "CertificateExpired", "its certificate expired at "+clock(c.Until)+
+		return failure(secret, "CertificateExpired", what+" expired at "+clock(c.Until)+
 			", so clients refuse it: renew it")
 	case now.Before(c.From):
 		return failure(secret, "CertificateNotYetValid", "its certificate is valid only from "+clock(c.From)+
 			", so clients refuse it: check the clock of its issuer")
 	case now.After(c.Due()):
 		return &api.Finding{Severity: api.SeverityWarning, Subject: secret, Reason: "CertificateExpiresSoon",
-			Message: "its certificate expires at " + clock(c.Until) + ": renew it"}
+			Message: what + " expires at " + clock(c.Until) + ": renew it"}
 	}
 	return nil
 }
@@ -92,15 +98,38 @@ func Parse(plain []byte) (Certificate, bool) {
 	if proto.Unmarshal(plain, &secret) != nil {
 		return Certificate{}, false
 	}
-	chain := secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()
-	for block, rest := pem.Decode(chain); block != nil; block, rest = pem.Decode(rest) {
-		if leaf, err := x509.ParseCertificate(block.Bytes); err == nil {
-			const longest = 253 // of a DNS name
-			issuer := cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String())
-			return Certificate{Names: slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > longest }),
-				Issuer: strings.ToValidUTF8(issuer[:min(len(issuer), longest)], ""), From: leaf.NotBefore,
-				Until: leaf.NotAfter}, true
+	var chain []*x509.Certificate
+	text := secret.GetTlsCertificate().GetCertificateChain().GetInlineBytes()
+	for block, rest := pem.Decode(text); block != nil && len(chain) < maxChain; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			chain = append(chain, c)
 		}
 	}
-	return Certificate{}, false
+	if len(chain) == 0 {
+		return Certificate{}, false
+	}
+	const longest = 253 // of a DNS name
+	leaf := chain[0]
+	issuer := cmp.Or(leaf.Issuer.CommonName, leaf.Issuer.String())
+	out := Certificate{Names: slices.DeleteFunc(leaf.DNSNames, func(name string) bool { return len(name) > longest }),
+		Issuer: strings.ToValidUTF8(issuer[:min(len(issuer), longest)], ""), From: leaf.NotBefore, Until: leaf.NotAfter}
+	if end := endOfIssuer(chain); !end.IsZero() && end.Before(out.Until) {
+		out.Until, out.Intermediate = end, true
+	}
+	return out, true
+}
+
+// maxChain bounds the certificates of a Secret that are read.
+const maxChain = 16
+
+// endOfIssuer returns when the last intermediate certificate of a chain ends that may have issued its first, zero =
+// there is none. Roots and the certificates above the issuer do not count, since clients may have their own instead.
+func endOfIssuer(chain []*x509.Certificate) (end time.Time) {
+	for _, c := range chain[1:] {
+		if bytes.Equal(c.RawSubject, chain[0].RawIssuer) && !bytes.Equal(c.RawSubject, c.RawIssuer) &&
+			c.NotAfter.After(end) {
+			end = c.NotAfter
+		}
+	}
+	return end
 }

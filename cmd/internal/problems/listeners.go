@@ -11,6 +11,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -25,6 +26,19 @@ type Listener struct {
 	Certificates   []Certificate // nil if any of them cannot be read
 	// Invalid is why it does not forward requests, in the words of its conditions; nil = it does.
 	Invalid *api.Finding
+
+	kinds   []string // of the routes that it admits
+	fromAll bool     // it admits the routes of all namespaces
+	fromOwn bool     // it admits those of its own
+}
+
+// Admits reports whether a route with some hostnames, none = any, would certainly be attached if it names the listener.
+func (l Listener) Admits(route api.Ref, hostnames []string) bool {
+	meets := func(host string) bool {
+		return explain.MatchesDomain(l.Hostname, host) || explain.MatchesDomain(host, l.Hostname)
+	}
+	return slices.Contains(l.kinds, route.Kind) && (l.fromAll || l.fromOwn && route.Namespace == l.Owner.Namespace) &&
+		(l.Hostname == "" || len(hostnames) == 0 || slices.ContainsFunc(hostnames, meets))
 }
 
 // ListenersOf examines the listeners of a Gateway or a ListenerSet of Fleetgate. It returns those about which there may
@@ -36,7 +50,8 @@ func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listen
 		if i < 0 {
 			continue
 		}
-		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port}
+		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, kinds: l.Kinds,
+			fromAll: l.Allowed.From == "All", fromOwn: l.Allowed.From == "Same"}
 		if all := api.Conditions(statuses[i].Conditions); api.FindCondition(all, "Programmed").Status == "False" {
 			bad := api.FirstBad(all)
 			next.Invalid = failure(next.Owner, bad.Reason, "listener "+l.Name+": "+bad.Message)
@@ -134,9 +149,12 @@ func (l Listener) notCovered(host string) api.Finding {
 	for _, c := range l.Certificates {
 		names = append(names, c.Names[:min(len(c.Names), maxNames)]...)
 	}
+	has := fmt.Sprintf("is for %q", names[:min(len(names), 5)])
+	if len(names) == 0 {
+		has = "has no subject alternative name, and browsers ignore the common name"
+	}
 	return *failure(l.Owner, "HostnameNotCovered", fmt.Sprintf(
-		"listener %s: its certificate is for %q, so clients of %s refuse it: issue one for that hostname",
-		l.Name, names[:min(len(names), 5)], host))
+		"listener %s: its certificate %s, so clients of %s refuse it: issue one for that hostname", l.Name, has, host))
 }
 
 // Failure returns the first error among Findings, or nil.

@@ -1,6 +1,6 @@
-// Package problems finds the causes of failing requests that no condition shows: a certificate that clients refuse, a
-// backend without ready endpoints, and a Gateway whose class does not exist. It words each of them once, for all
-// commands, for events and for the console.
+// Package problems finds the causes of failing requests that no condition shows, such as a certificate that clients
+// refuse, a backend without ready endpoints, or a Gateway whose class does not exist. It words each of them once, for
+// all commands, for events and for the console.
 package problems
 
 import (
@@ -30,6 +30,54 @@ func OfClass(state *assemble.State, k record.Key) *api.Finding {
 	return nil
 }
 
+// OfOrphan returns the finding about a Gateway whose class, or a ListenerSet whose Gateway, does not exist; otherwise
+// nil. No controller gives such an object a status.
+func OfOrphan(state *assemble.State, k record.Key) *api.Finding {
+	gateway, exists, isSet := state.ParentOf(k)
+	switch {
+	case !isSet:
+		return OfClass(state, k)
+	case exists:
+		return nil
+	}
+	return failure(refOf(k, "ListenerSet"), "GatewayNotFound", fmt.Sprintf(
+		"Gateway %s/%s does not exist: create it, or correct parentRef", gateway.Namespace, gateway.Name))
+}
+
+// OfParent returns what OfOrphan finds for a parent of a route, or for the Gateway of that parent.
+func OfParent(state *assemble.State, cluster string, p record.Parent) *api.Finding {
+	k := record.Key{Cluster: cluster, Namespace: p.Namespace, Name: p.Name,
+		Kind: map[string]record.Kind{"Gateway": record.KindGateway, "ListenerSet": record.KindListenerSet}[p.Kind]}
+	if gateway, exists, _ := state.ParentOf(k); exists {
+		k = gateway
+	}
+	return OfOrphan(state, k)
+}
+
+// RefusingPolicies returns the BackendTLSPolicies of a backend that cannot be used because of one of them.
+func RefusingPolicies(state *assemble.State, k record.Key) (out []record.Key) {
+	served, _ := state.InEffect("", k)
+	if b, ok := served.Value.(*record.Backend); !ok || !b.Missing || b.TLS == nil || b.Problem != nil {
+		return nil
+	}
+	_, name := k.BackendObject()
+	for _, policy := range state.PoliciesOf(k.Cluster, k.Namespace) {
+		served, _ := state.InEffect("", policy)
+		if p, ok := served.Value.(*record.Policy); ok && p.Object.Kind == "BackendTLSPolicy" &&
+			slices.Contains(p.Services, name) {
+			out = append(out, policy)
+		}
+	}
+	return out
+}
+
+const checkPods = "check that its pods run, are ready, and have its targetPort"
+
+func backendRef(k record.Key) api.Ref {
+	b := explain.BackendOf(k)
+	return api.Ref{Cluster: k.Cluster, Kind: b.Kind, Namespace: b.Namespace, Name: b.Name}
+}
+
 // OfEmptyBackend returns the finding about a backend without a ready endpoint. first is one of the n routes that lead
 // to it.
 func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
@@ -37,15 +85,13 @@ func OfEmptyBackend(k record.Key, first api.Ref, n int) *api.Finding {
 	if n > 1 {
 		routes += fmt.Sprintf(" and %d more", n-1)
 	}
-	return &api.Finding{Severity: api.SeverityError, Graph: &first, Reason: "NoEndpoints",
-		Subject: api.Ref{Cluster: k.Cluster, Kind: b.Kind, Namespace: b.Namespace, Name: b.Name},
-		Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s: check that its pods run and are ready",
-			b, routes)}
+	return &api.Finding{Severity: api.SeverityError, Graph: &first, Reason: "NoEndpoints", Subject: backendRef(k),
+		Message: fmt.Sprintf("%s has no ready endpoint; it is a backend of %s: %s", b, routes, checkPods)}
 }
 
 // ownReasons are those of the errors that this package finds. An edge replica adds the errors of conditions.
 var ownReasons = []string{"NoEndpoints", "CertificateExpired", "CertificateNotYetValid", "HostnameNotCovered",
-	"ClassNotFound"}
+	"ClassNotFound", "GatewayNotFound", "NoBackend", "CredentialsRemoved"}
 
 // ForRollout returns a view in which the failures that no condition shows are warnings. Those who wait for an
 // installation or a rollout must not wait for a backend that its tenant has scaled to zero.

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -10,9 +11,12 @@ import (
 // answeredWith500 lists the reasons for which the proxies answer the requests of an HTTPRoute with 500.
 var answeredWith500 = []string{"BackendNotFound", "RefNotPermitted", "InvalidKind"}
 
+// statuses has the answers to the requests of an HTTPRoute for the failures that do not lead to 500.
+var statuses = map[string]string{"NoEndpoints": "503", "CredentialsRemoved": "401"}
+
 // Requests returns the value of api.Parent.Requests for a route of a kind. listener is the failure of a listener of the
-// parent, and backend that of a backend of the route; either may be nil. They are considered in the order in which a
-// request meets them.
+// parent, and backend one that comes after the listeners; either may be nil. They are considered in the order in which
+// a request meets them.
 func Requests(kind string, conditions []api.Condition, listener, backend *api.Finding) string {
 	accepted, programmed := api.FindCondition(conditions, "Accepted"),
 		api.FindCondition(conditions, api.ConditionProgrammed)
@@ -38,7 +42,7 @@ func Requests(kind string, conditions []api.Condition, listener, backend *api.Fi
 	case bad >= 0:
 		return "Failed:" + conditions[bad].Reason
 	case backend != nil:
-		return answer("503", backend.Reason)
+		return answer(cmp.Or(statuses[backend.Reason], "500"), backend.Reason)
 	case programmed.Status == "False":
 		return programmed.Reason
 	case programmed.Status != "True":

@@ -35,7 +35,8 @@ func Parent(ref gatewayv1.ParentReference, namespace string, conditions []metav1
 func MissingParent(name string, generation int64) api.Parent {
 	return api.Parent{Parent: name, Conditions: []api.Condition{{Type: "Accepted", Status: "False",
 		Reason: "NoMatchingParent", ObservedGeneration: generation, Message: "Gateway or ListenerSet " + name +
-			" does not exist, or Fleetgate does not manage its class; create it or correct parentRefs"}}}
+			" does not exist, or Fleetgate does not manage its class; create it or correct parentRefs, " +
+			"where a ListenerSet needs its kind"}}}
 }
 
 // Parents returns the entries of a route's status, followed by those of its missing parents. ours reports whether a

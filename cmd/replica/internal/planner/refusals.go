@@ -1,12 +1,14 @@
 package planner
 
 import (
+	"reflect"
 	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -76,7 +78,7 @@ func (c *comparison) placeOf(k record.Key, ref event.Ref) string {
 func (c *comparison) abandoned(k record.Key, ref event.Ref) []statusview.Refusal {
 	if _, known := statusview.Refusals(c.before.State, k); known {
 		return []statusview.Refusal{{Reason: "NotServed",
-			Message: "Fleetgate would no longer serve it: check the class of its Gateway"}}
+			Message: "Fleetgate would no longer serve it: check the name and the class of its Gateway"}}
 	}
 	if c.changed[ref.String()+c.where(k)] && (k.Kind == record.KindRoute || k.Kind == record.KindListenerSet) {
 		c.note("%s belongs to no Gateway of Fleetgate", ref)
@@ -96,5 +98,16 @@ func (c *comparison) findMissingClasses() {
 			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.places[e.Ref()], Reason: "NoClass",
 				Message: class.String() + " does not exist: correct the name, or create it"})
 		}
+	}
+}
+
+// noteRules notes the rules that would newly fail without a condition that says so.
+func (c *comparison) noteRules() {
+	routes := slices.DeleteFunc(c.after.Routes(), func(k record.Key) bool {
+		after := problems.OfRules(c.after.State, k)
+		return after == nil || reflect.DeepEqual(after, problems.OfRules(c.before.State, k))
+	})
+	for _, f := range problems.OfRoutes(c.after.State, routes) {
+		c.note("%s", f)
 	}
 }

@@ -83,7 +83,8 @@ func (s *Survey) annotateListeners(k record.Key, listeners []api.Listener, now t
 func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 	k := keyOf(api.Ref{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace, Name: r.Name})
 	status, _ := s.state.RouteStatus(k)
-	bindings, backend := s.state.Bindings(k), s.backendFailure(k)
+	bindings := s.state.Bindings(k)
+	backend := s.routeFailure(k, bindings)
 	for i, p := range r.Parents {
 		if p.Controller != "" {
 			continue
@@ -94,7 +95,7 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 				continue
 			}
 			var hostnames []string
-			if hostnames, listener = s.entrance(k, at, bindings, now); len(r.Hostnames) == 0 {
+			if hostnames, listener = s.entrance(k, status.Hostnames, at, bindings, now); len(r.Hostnames) == 0 {
 				r.Parents[i].Hostnames = hostnames
 			}
 		}
@@ -102,13 +103,13 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 		r.Failure = cmp.Or(r.Failure, listener)
 	}
 	if r.Failure = cmp.Or(r.Failure, backend); len(status.Parents) == 0 {
-		r.Failure = s.classFailure(k)
+		r.Failure = s.parentFailure(k)
 	}
 }
 
 // entrance returns the hostnames under which a route is reached at a parent, nil = any, and the first failure of its
-// listeners there.
-func (s *Survey) entrance(route record.Key, p assemble.ParentStatus, bindings []assemble.Binding,
+// listeners there. wanted are the hostnames in its spec.
+func (s *Survey) entrance(route record.Key, wanted []string, p assemble.ParentStatus, bindings []assemble.Binding,
 	now time.Time) (hostnames []string, failure *api.Finding) {
 	if api.FindCondition(api.Conditions(p.Conditions), "Accepted").Status != "True" {
 		return nil, nil
@@ -129,7 +130,8 @@ func (s *Survey) entrance(route record.Key, p assemble.ParentStatus, bindings []
 		for _, host := range bound[l.Name] {
 			failure = cmp.Or(failure, l.Invalid, l.Failure(host, now))
 		}
-		if len(bound) == 0 && l.Invalid != nil && named(l.Name, l.Port) { // it is not served, so nothing is bound
+		// Nothing is bound to a listener that is not served.
+		if l.Invalid != nil && named(l.Name, l.Port) && (len(bound) == 0 || l.Admits(refOf(route), wanted)) {
 			failure, hostnames = cmp.Or(failure, l.Invalid), append(hostnames, l.Hostname)
 		}
 	}
@@ -137,31 +139,4 @@ func (s *Survey) entrance(route record.Key, p assemble.ParentStatus, bindings []
 		return nil, failure
 	}
 	return appendNew(nil, hostnames, maxHostnames), failure
-}
-
-// backendFailure returns the finding about the first backend of a route that has no ready endpoint, or nil.
-func (s *Survey) backendFailure(route record.Key) *api.Finding {
-	for _, k := range s.state.BackendsOf(route) {
-		s.refresh(k)
-		if _, empty := s.empty[k]; empty && s.needs(route, k) {
-			return problems.OfEmptyBackend(k, refOf(route), 1)
-		}
-	}
-	return nil
-}
-
-// classFailure returns the finding about a Gateway of a route whose class does not exist, or nil.
-func (s *Survey) classFailure(route record.Key) *api.Finding {
-	served, _ := s.state.InEffect("", route)
-	r, ok := served.Value.(*record.Route)
-	if !ok {
-		return nil
-	}
-	for _, p := range r.Parents {
-		k := record.Key{Cluster: route.Cluster, Namespace: p.Namespace, Kind: record.KindGateway, Name: p.Name}
-		if f := problems.OfClass(s.state, k); f != nil && p.Kind == "Gateway" {
-			return f
-		}
-	}
-	return nil
 }

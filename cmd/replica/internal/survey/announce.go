@@ -96,6 +96,9 @@ func (s *Survey) notices(now time.Time) map[news]member.Notice {
 			add(k, f)
 		}
 	}
+	for _, t := range s.failingRules() {
+		add(t.key, t.Finding)
+	}
 	for k := range s.empty {
 		if t := s.emptyBackend(k); t != nil {
 			add(keyOf(*t.Graph), t.Finding)

@@ -1,8 +1,11 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,28 +19,58 @@ import (
 // Explainer says how Gateways answer a request.
 type Explainer = func(context.Context, api.ExplainQuery) ([]api.Explanation, error)
 
-// Explaining adds to the answers of an Explainer that clients refuse the certificate, which the proxies cannot tell.
+// Explaining adds to the answers of an Explainer what the proxies' configuration does not tell: that clients refuse the
+// certificate, or that a login cannot succeed.
 func (s *Survey) Explaining(next Explainer) Explainer {
 	return func(ctx context.Context, q api.ExplainQuery) ([]api.Explanation, error) {
 		all, err := next(ctx, q)
-		if err != nil || q.URL.Scheme != "https" && q.URL.Scheme != "tls" {
+		if err != nil {
 			return all, err
-		}
-		port, host := 443, strings.TrimSuffix(strings.ToLower(q.URL.Hostname()), ".")
-		if n, err := strconv.Atoi(q.URL.Port()); err == nil {
-			port = n
-		}
-		if _, err := netip.ParseAddr(host); err == nil { // a client sends no server name for an address
-			host = ""
 		}
 		s.examining.Lock()
 		defer s.examining.Unlock()
 		s.examine()
 		for i, e := range all {
-			all[i].Failure = s.listenerFor(e, port, host).Failure(host, time.Now())
+			guards := s.guardsIn(e)
+			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL), problems.OfGuards(e.Cluster, guards),
+				s.serverFailure(guards))
 		}
 		return all, nil
 	}
+}
+
+// certificateFailure returns why the client of a URL refuses the certificate, or nil. The caller holds s.examining.
+func (s *Survey) certificateFailure(e api.Explanation, u *url.URL) *api.Finding {
+	if u.Scheme != "https" && u.Scheme != "tls" {
+		return nil
+	}
+	port, host := 443, strings.TrimSuffix(strings.ToLower(u.Hostname()), ".")
+	if n, err := strconv.Atoi(u.Port()); err == nil {
+		port = n
+	}
+	if _, err := netip.ParseAddr(host); err == nil { // a client sends no server name for an address
+		host = ""
+	}
+	return s.listenerFor(e, port, host).Failure(host, time.Now())
+}
+
+// guardsIn returns the AccessPolicies that an explained request passes, in that order. The caller holds s.examining.
+func (s *Survey) guardsIn(e api.Explanation) (out []record.Attached) {
+	for _, p := range e.Policies {
+		kind, name, _ := strings.Cut(p.Target, " ")
+		name, _, _ = strings.Cut(name, ",")
+		namespace, name, _ := strings.Cut(name, "/")
+		owner := keyOf(api.Ref{Cluster: e.Cluster, Kind: kind, Namespace: namespace, Name: name})
+		served, _ := s.state.InEffect("", owner)
+		attached := record.PoliciesIn(served.Value)
+		if i := slices.IndexFunc(attached, func(a record.Attached) bool {
+			return a.Guard != nil && a.Policy.Kind == p.Kind && a.Policy.Namespace == p.Namespace &&
+				a.Policy.Name == p.Name
+		}); i >= 0 && p.ReplacedBy == "" {
+			out = append(out, attached[i])
+		}
+	}
+	return out
 }
 
 // listenerFor returns the listener whose certificates the client of a host gets, or the zero value. The caller holds

@@ -15,13 +15,13 @@ import (
 type listening struct {
 	gateway   record.Key
 	listeners []problems.Listener
-	class     *api.Finding
+	orphan    *api.Finding // its class or its Gateway does not exist
 }
 
 // findings returns the findings at a time that no condition shows. hosts are those of routes.
 func (l listening) findings(hosts []problems.Host, now time.Time) (out []api.Finding) {
-	if l.class != nil {
-		out = append(out, *l.class)
+	if l.orphan != nil {
+		out = append(out, *l.orphan)
 	}
 	for _, each := range l.listeners {
 		out = append(out, each.Findings(each.Hostname, now)...)
@@ -41,12 +41,12 @@ func (s *Survey) examineListeners(k record.Key) {
 	delete(s.invalid, k)
 	omitted := s.omitted[k]
 	delete(s.omitted, k)
-	l := listening{gateway: k, class: problems.OfClass(s.state, k),
+	l := listening{gateway: k, orphan: problems.OfOrphan(s.state, k),
 		listeners: problems.ListenersOf(s.state, k, problems.Served(s.state, s.Open))}
 	if set, ok := s.state.ListenerSetStatus(k); ok {
 		l.gateway = set.Gateway
 	}
-	if l.class != nil || l.listeners != nil {
+	if l.orphan != nil || l.listeners != nil {
 		s.listening[k] = l
 	}
 	if !reflect.DeepEqual(before, s.listening[k]) {
@@ -105,7 +105,9 @@ func (s *Survey) failures(now time.Time) (all []*trouble) {
 				t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))
 				continue
 			}
-			f.Graph, f.Message = new(refOf(l.gateway)), clip(f.Message)
+			if f.Message = clip(f.Message); l.gateway.Kind == record.KindGateway {
+				f.Graph = new(refOf(l.gateway))
+			}
 			t := &trouble{Finding: f, key: k, gateways: []record.Key{l.gateway}}
 			if all = append(all, t); f.Subject.Kind == "Secret" {
 				known[f.Subject] = t
@@ -119,7 +121,7 @@ func (s *Survey) failures(now time.Time) (all []*trouble) {
 			all = append(all, t)
 		}
 	}
-	return all
+	return append(all, s.failingRules()...)
 }
 
 // batchesPerView bounds the work that a view does for the survey. Run does the rest.
@@ -136,7 +138,7 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	now, left := time.Now(), s.examine()
 	if !whole {
 		s.passTime(now)
-		v.FailuresRevision, v.Failures = s.revision, s.missingClasses(q)
+		v.FailuresRevision, v.Failures = s.revision, s.orphans(q)
 		return
 	}
 	for n := 1; n < batchesPerView && left > 0; n++ {
@@ -178,17 +180,19 @@ func (s *Survey) invalidListeners() (out []*trouble) {
 	return out
 }
 
-// missingClasses returns the findings about the Gateways that a query names, and whose class does not exist. A view
-// does not list these. The caller holds s.examining.
-func (s *Survey) missingClasses(q api.Query) (out []api.Finding) {
-	if q.Name == "" {
-		return nil
-	}
-	var named []*trouble
+// orphans returns the findings about the Gateways and ListenerSets that a query selects, and that no controller serves.
+// A view does not list these. The caller holds s.examining.
+func (s *Survey) orphans(q api.Query) []api.Finding {
+	var selected []*trouble
 	for k := range s.suspect {
-		if f := s.listening[k].class; f != nil && q.Selects(api.Gateways, k.Cluster, k.Namespace, k.Name) {
-			named = append(named, &trouble{Finding: *f, key: k})
+		kind := api.Gateways
+		if k.Kind == record.KindListenerSet {
+			kind = api.ListenerSets
+		}
+		if f := s.listening[k].orphan; f != nil && q.Selects(kind, k.Cluster, k.Namespace, k.Name) &&
+			(q.Name != "" || q.Only == kind) {
+			selected = append(selected, &trouble{Finding: *f, key: k})
 		}
 	}
-	return mostUrgent(named)
+	return mostUrgent(selected)
 }

@@ -51,8 +51,11 @@ type Survey struct {
 	examining sync.Mutex // guards the fields below
 	state     *assemble.State
 	troubles  map[record.Key]*trouble
-	empty     map[record.Key]struct{} // backends without a ready endpoint
-	idle      map[record.Key]idleOf   // by route; only for those with a backend in empty
+	empty     map[record.Key]struct{}                     // backends without a ready endpoint
+	idle      map[record.Key]idleOf                       // by route; only for those with a backend that fails
+	failing   map[record.Key]*trouble                     // by route: a rule that serves no request, although no condition says so
+	servers   map[record.Key][]record.Key                 // the authorization servers of the policies of an object
+	asking    map[record.Key]map[record.Key]record.Object // by authorization server: those objects, with a policy
 	listening map[record.Key]listening
 	suspect   map[record.Key]struct{}        // the entries of listening that have a finding which no condition shows
 	invalid   map[record.Key]struct{}        // the Gateways in listening that have an invalid listener
@@ -60,7 +63,7 @@ type Survey struct {
 	hosts     hostCounts                     // of all routes
 	omitted   hostCounts                     // the hosts that the certificates in listening leave out
 	due       time.Time                      // when the finding about a certificate changes next, zero = never
-	revision  uint64                         // counts the changes of empty and listening, and those that come with time
+	revision  uint64                         // counts the changes of the findings that no condition shows
 	complete  bool                           // a view of the leader or of an edge replica has had nothing left to examine
 }
 
@@ -171,10 +174,12 @@ func refOf(k record.Key) api.Ref {
 	return api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: namespace, Name: name}
 }
 
-// keyOf returns the record of a Gateway or a route.
+// keyOf returns the record of a Gateway, a ListenerSet or a route.
 func keyOf(r api.Ref) record.Key {
 	k := record.Key{Cluster: r.Cluster, Namespace: r.Namespace, Kind: record.KindGateway, Name: r.Name}
-	if r.Kind != "Gateway" {
+	if r.Kind == "ListenerSet" {
+		k.Kind = record.KindListenerSet
+	} else if r.Kind != "Gateway" {
 		k.Kind, k.Name = record.KindRoute, record.Join(r.Kind, r.Name)
 	}
 	return k

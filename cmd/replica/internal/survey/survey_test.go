@@ -70,7 +70,7 @@ func (w *world) put(cluster string, manifests ...string) {
 	var changes []assemble.Change
 	gone := maps.Clone(w.contents)
 	for k, p := range records {
-		if delete(gone, k); w.contents[k].Hash != p.Content().Hash {
+		if delete(gone, k); w.contents[k].Hash != p.Content().Hash || !slices.Equal(w.contents[k].Refs, p.Refs) {
 			w.contents[k] = p.Content()
 			changes = append(changes, assemble.Change{Key: k,
 				Cur: &assemble.Content{Content: p.Content(), Index: w.index}})

@@ -46,7 +46,8 @@ func (s *Survey) examine() (left int) {
 	state := s.State() // after take: the state has all changes that marked these records
 	if s.state == nil {
 		s.troubles, s.empty = map[record.Key]*trouble{}, map[record.Key]struct{}{}
-		s.idle = map[record.Key]idleOf{}
+		s.idle, s.failing = map[record.Key]idleOf{}, map[record.Key]*trouble{}
+		s.servers, s.asking = map[record.Key][]record.Key{}, map[record.Key]map[record.Key]record.Object{}
 		s.hostsOf, s.hosts, s.omitted = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
 		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key]struct{}{},
 			map[record.Key]struct{}{}
@@ -54,6 +55,7 @@ func (s *Survey) examine() (left int) {
 	if state != s.state { // a rebuilt state does not report what it lacks
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.listening)), maps.Keys(s.hostsOf))
+		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.failing)), maps.Keys(s.servers))
 		s.state = state
 	}
 	for _, k := range keys {
@@ -74,6 +76,8 @@ func (s *Survey) examineOne(k record.Key) {
 		}
 		s.examineListeners(k)
 		s.examineHosts(k)
+		s.examineRules(k)
+		s.examineServers(k)
 		return troubleOf(s.state, k)
 	})
 	if t != nil {
@@ -261,9 +265,12 @@ func policyTrouble(state *assemble.State, k record.Key) *trouble {
 	return t
 }
 
-// emptyBackend returns the trouble of a backend without a ready endpoint, nil = no route needs it. The caller
+// emptyBackend returns the trouble of a backend without a ready endpoint, nil = nothing needs it. The caller
 // holds s.examining.
 func (s *Survey) emptyBackend(k record.Key) *trouble {
+	if t := s.emptyServer(k); t != nil {
+		return t
+	}
 	route, n := s.firstInNeed(k)
 	if n == 0 {
 		return nil
@@ -285,11 +292,11 @@ func (s *Survey) routeFinding(k record.Key) *api.Finding {
 	status, _ := s.state.RouteStatus(k)
 	bindings, now := s.state.Bindings(k), time.Now()
 	for _, p := range status.Parents {
-		if _, f := s.entrance(k, p, bindings, now); f != nil {
+		if _, f := s.entrance(k, status.Hostnames, p, bindings, now); f != nil {
 			return f
 		}
 	}
-	if f := s.backendFailure(k); f != nil {
+	if f := s.routeFailure(k, bindings); f != nil {
 		return f
 	}
 	if t == nil {

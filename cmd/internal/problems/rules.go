@@ -1,0 +1,74 @@
+package problems
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// OfRules returns the finding about the first rule of a route that serves no request although the route's conditions
+// are fine, or nil.
+func OfRules(state *assemble.State, k record.Key) *api.Finding {
+	served, _ := state.InEffect("", k)
+	route, ok := served.Value.(*record.Route)
+	if !ok {
+		return nil
+	}
+	bindings := state.Bindings(k)
+	if len(bindings) == 0 {
+		return nil
+	}
+	if f := ofLogins(state, route, bindings); f != nil {
+		return f
+	}
+	for i := range route.Rules {
+		if lacksBackend(route, i) {
+			kind, name, _ := strings.Cut(k.Name, "/")
+			return failure(api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: k.Namespace, Name: name}, "NoBackend",
+				fmt.Sprintf("rule %d has no backend with a weight above 0, so it serves no request: give it one, "+
+					"or remove the rule", i))
+		}
+	}
+	return nil
+}
+
+// lacksBackend reports whether a rule fails for want of a backend, and not for a reason that a condition names.
+func lacksBackend(route *record.Route, i int) bool {
+	explains := func(p record.Problem) bool { return p.Rule == i || p.Rule < 0 || p.Reason == record.ReasonNotEnforced }
+	if slices.ContainsFunc(record.WithoutNotices(route.Problems), explains) {
+		return false
+	}
+	rule := route.Rules[i]
+	if kind := route.Object.Kind; kind != "HTTPRoute" && kind != "GRPCRoute" {
+		return len(rule.Stream) == 0
+	}
+	responds := func(a record.Attached) bool { return slices.Contains(a.Rules, i) && has(a, "directResponse") }
+	if len(rule.Matches) == 0 || slices.ContainsFunc(route.Policies, responds) {
+		return false
+	}
+	var last routev3.Route // the earlier ones may be for the rule's filters
+	return proto.Unmarshal(rule.Matches[len(rule.Matches)-1].Bytes, &last) == nil &&
+		last.GetDirectResponse().GetStatus() >= 500
+}
+
+func has(a record.Attached, field string) bool {
+	return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == field })
+}
+
+// OfRoutes returns what OfRules finds for some routes, each cause once.
+func OfRoutes(state *assemble.State, routes []record.Key) (out []api.Finding) {
+	known := map[string]bool{}
+	for _, k := range routes {
+		if f := OfRules(state, k); f != nil && !known[f.String()] {
+			known[f.String()], out = true, append(out, *f)
+		}
+	}
+	return out
+}

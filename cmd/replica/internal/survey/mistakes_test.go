@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/explain"
+)
+
+// mistake replaces a text in the manifests of a tenant; if there is no such text, it adds one.
+type mistake struct {
+	old, new string
+	finding  string // kind, name and reason; "" = it is no mistake
+	requests string // of the route shop
+}
+
+func (m mistake) in(manifests string) string {
+	if m.old == "" {
+		return manifests + m.new
+	}
+	return strings.Replace(manifests, m.old, m.new, 1)
+}
+
+const (
+	users = "\n---\n{apiVersion: v1, kind: Secret, metadata: {name: users, namespace: default}, " +
+		"stringData: {auth: 'ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g='}}\n"
+	password = "authentication: {basic: {secretRef: {name: users}}}"
+	askAuth  = "authentication: {forward: {backendRef: {name: auth, port: 80}}}"
+)
+
+// tenantWithMistakes returns a tenant that is served on HTTP and HTTPS, and what can go wrong with it.
+func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
+	const rule = "backendRefs: [{name: shop, port: 80}]"
+	secret := certificate(t, "shop.example", -1, 30)
+	healthy = object(v1, "Gateway", "secure", "gatewayClassName: envoy, allowedListeners: {namespaces: {from: Same}}, "+
+		"listeners: [{name: own, protocol: HTTP, port: 81}]") +
+		object(v1, "ListenerSet", "tenant", "parentRef: {name: secure}, listeners: [{name: http, protocol: HTTP, "+
+			"port: 81, hostname: shop.example}, "+fmt.Sprintf(https, 443, "shop.example")+"]") +
+		object(v1, "HTTPRoute", "shop", "parentRefs: [{kind: ListenerSet, name: tenant}], rules: [{"+rule+"}]") +
+		strings.ReplaceAll(web[strings.Index(web, "\n---\napiVersion: v1"):], "web", "shop") +
+		object("v1", "Service", "auth", "ports: [{port: 80}]") + users + secret +
+		policy("AccessPolicy", "inner", "HTTPRoute/shop", password)
+	foreign := "\n---\n{apiVersion: " + v1 + ", kind: GatewayClass, metadata: {name: other}, " +
+		"spec: {controllerName: example.com/other}}\n" + object(v1, "Gateway", "theirs", "gatewayClassName: other, "+
+		"listeners: [{name: own, protocol: HTTP, port: 81}]") +
+		object(v1, "ListenerSet", "theirs", "parentRef: {name: theirs}, listeners: [{name: a, protocol: HTTP, port: 82}]")
+	closed := object("fleetgate.io/v1alpha1", "RouteFilter", "closed", "directResponse: {status: 503}") +
+		route("closed", "closed.example",
+			"filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: closed}}]")
+	return healthy, []mistake{
+		{"", foreign, "", "Served"},
+		{"", closed, "", "Served"},
+		{"", route("moved", "moved.example", "filters: [{type: RequestRedirect, requestRedirect: {port: 8}}]"), "", "Served"},
+		{"", policy("AccessPolicy", "passes", "Gateway/secure", strings.Replace(password, "}}}",
+			"}, forwardCredentials: true}}", 1)), "", "Served"},
+		{"parentRef: {name: secure}", "parentRef: {name: secrue}", "ListenerSet tenant GatewayNotFound", "GatewayNotFound"},
+		{"Gateway, metadata: {name: secure", "Gateway, metadata: {name: renamed", "ListenerSet tenant GatewayNotFound",
+			"GatewayNotFound"},
+		{"gatewayClassName: envoy, allowed", "gatewayClassName: envyo, allowed", "Gateway secure ClassNotFound",
+			"ClassNotFound"},
+		{rule, "matches: [{path: {value: /}}]", "HTTPRoute shop NoBackend", "500:NoBackend"},
+		{rule, "backendRefs: [{name: shop, port: 80, weight: 0}]", "HTTPRoute shop NoBackend", "500:NoBackend"},
+		{"{name: shop, port: 80}", "{name: sohp, port: 80}", "HTTPRoute shop BackendNotFound", "500:BackendNotFound"},
+		{"[10.0.0.1]", "[10.0.0.1], conditions: {ready: false}", "Service shop NoEndpoints", "503:NoEndpoints"},
+		{secret, "", "ListenerSet tenant InvalidCertificateRef", "Failed:InvalidCertificateRef"},
+		{secret, certificate(t, "shop.example", -9, -1), "Secret tls CertificateExpired", "Failed:CertificateExpired"},
+		{"", policy("AccessPolicy", "outer", "Gateway/secure", password), "AccessPolicy inner CredentialsRemoved",
+			"401:CredentialsRemoved"},
+		{"", policy("AccessPolicy", "middle", "ListenerSet/tenant", password), "AccessPolicy inner CredentialsRemoved",
+			"401:CredentialsRemoved"},
+		{"", policy("AccessPolicy", "twin", "HTTPRoute/shop", password), "AccessPolicy twin CredentialsRemoved",
+			"401:CredentialsRemoved"},
+		{"", policy("AccessPolicy", "a", "Gateway/secure", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
+		{"", policy("AccessPolicy", "b", "ListenerSet/tenant", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
+		{"", policy("AccessPolicy", "c", "HTTPRoute/shop", askAuth), "Service auth NoEndpoints", "503:NoEndpoints"},
+		{"", object(v1, "BackendTLSPolicy", "tls", `targetRefs: [{group: "", kind: Service, name: shop}], validation: `+
+			`{hostname: shop, caCertificateRefs: [{group: "", kind: ConfigMap, name: ca}]}`),
+			"BackendTLSPolicy tls NoValidCACertificate", "500:NoValidCACertificate"},
+	}
+}
+
+// seen returns the errors of the overview, sorted, and what route list shows for the requests of the route shop.
+func (w *world) seen() (findings []string, requests string) {
+	for _, f := range w.overview().Findings {
+		if f.Severity == api.SeverityError {
+			findings = append(findings, fmt.Sprint(f.Subject.Kind, " ", f.Subject.Name, " ", f.Reason))
+		}
+	}
+	slices.Sort(findings)
+	r := api.Route{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"}
+	s, _ := w.served.RouteStatus(keyOf(api.Ref{Cluster: "a", Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}))
+	r.Parents = statusview.ComposedParents(s, caughtUp)
+	v := api.View{Routes: []api.Route{r}}
+	if w.Annotate(&v, api.Query{}); len(r.Parents) > 0 {
+		return findings, v.Routes[0].Parents[0].Requests
+	} else if f := v.Routes[0].Failure; f != nil {
+		return findings, f.Reason
+	}
+	return findings, "Unknown"
+}
+
+func TestEachMistakeIsTheOnlyError(t *testing.T) {
+	healthy, all := tenantWithMistakes(t)
+	w := newWorld(t)
+	for _, m := range all {
+		w.put("a", healthy)
+		w.expect("after the repair")
+		w.put("a", m.in(healthy))
+		if findings, requests := w.seen(); strings.Join(findings, ", ") != m.finding || requests != m.requests {
+			t.Errorf("%.300s: findings %q and requests %q, want %q and %q", m.new, findings, requests, m.finding,
+				m.requests)
+		}
+	}
+}
+
+// TestMistakesComeAndGo goes from one random set of mistakes to the next. None may hide all others, and a survey that
+// has followed the changes must find what a new one finds.
+func TestMistakesComeAndGo(t *testing.T) {
+	healthy, all := tenantWithMistakes(t)
+	w, r := newWorld(t), rand.New(rand.NewPCG(1, 2))
+	for step := range 150 {
+		manifests, wrong := healthy, false
+		chosen := r.Perm(len(all))[:r.IntN(4)]
+		t.Log("step", step, "has the mistakes", chosen)
+		for _, i := range chosen {
+			manifests, wrong = all[i].in(manifests), wrong || all[i].finding != ""
+		}
+		fresh := newWorld(t)
+		w.put("a", manifests)
+		fresh.put("a", manifests)
+		findings, requests := w.seen()
+		if want, wanted := fresh.seen(); !slices.Equal(findings, want) || requests != wanted {
+			t.Fatalf("step %d: %q and %s, but a new survey has %q and %s", step, findings, requests, want, wanted)
+		}
+		if wrong != (len(findings) > 0) || wrong == (requests == "Served") || requests == "Unknown" {
+			t.Fatalf("step %d: findings %q and requests %s", step, findings, requests)
+		}
+	}
+}
+
+func TestExplainKnowsLoginsThatCannotSucceed(t *testing.T) {
+	healthy, all := tenantWithMistakes(t)
+	w, u := newWorld(t), &url.URL{Scheme: "http", Host: "shop.example:81"}
+	ask := w.Explaining(func(context.Context, api.ExplainQuery) ([]api.Explanation, error) {
+		route := keyOf(api.Ref{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"})
+		at := slices.MinFunc(w.served.Bindings(route), func(a, b assemble.Binding) int { return int(a.Port - b.Port) })
+		return []api.Explanation{{Cluster: "a", Policies: explain.RulePolicies(w.served, at, route, 0, nil)}}, nil
+	})
+	for _, m := range all {
+		if !strings.Contains(m.new, "AccessPolicy") {
+			continue
+		}
+		w.put("a", m.in(healthy))
+		got := ""
+		if answers, _ := ask(t.Context(), api.ExplainQuery{URL: u}); answers[0].Failure != nil {
+			f := answers[0].Failure
+			got = fmt.Sprint(f.Subject.Kind, " ", f.Subject.Name, " ", f.Reason)
+		}
+		if got != m.finding {
+			t.Errorf("%s: the failure is %q, want %q", m.new, got, m.finding)
+		}
+	}
+}
