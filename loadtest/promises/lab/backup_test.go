@@ -29,13 +29,14 @@ func TestRestore(t *testing.T) {
 	other := d.r.Cluster(1)
 	d.joins(other, other.Name)
 	d.getsEdge(other)
+	d.backsUpDaily()
 	d.losesAndRestores()
 }
 
-// TestMeasureRestore is like TestRestore, but with daily backups, and with a cluster whose Secret is lost too.
+// TestMeasureRestore is like TestRestore, but with a cluster whose Secret is lost too.
 func TestMeasureRestore(t *testing.T) {
 	if !measuring {
-		t.Skip("takes some minutes: make measure runs it")
+		t.Skip("needs two clusters: make measure runs it; TestRestore is its small form")
 	}
 	d := newDesk(t)
 	defer d.end()
@@ -43,7 +44,6 @@ func TestMeasureRestore(t *testing.T) {
 	bench{t, d.r, other}.kubectl("apply", "--server-side", "-f", deploy+"crds")
 	d.declares(other)
 	d.serves(other)
-	d.backsUpDaily()
 	d.losesAndRestores()
 	restored := func() bool {
 		return strings.Contains(d.person("cluster", "show", other.Name), "the backup of Secret")
@@ -183,13 +183,11 @@ func (d desk) backsUpDaily() {
 	}
 	d.follows("## Take one every day", "PUBLIC_KEY="+id.Recipient().String())
 	said := ""
-	d.until("the job has ended", func() bool {
-		said, _ = d.try("-n", "fleetgate-backup", "logs", "job/first")
-		return strings.Contains(said, "The backup is in /backups/") || strings.Contains(said, "fleetgate:")
+	defer func() { d.Log(said) }()
+	d.until("the job has taken a backup", func() bool { // it starts another pod if one fails
+		said, _ = d.try("-n", "fleetgate-backup", "logs", "-l", "job-name=first")
+		return strings.Contains(said, "The backup is in /backups/")
 	})
-	if strings.Contains(said, "fleetgate:") {
-		d.Errorf("the job has failed: %s", said)
-	}
 	d.kubectl("create", "clusterrolebinding", "viewer", "--clusterrole=fleetgate-view",
 		"--serviceaccount=default:default")
 	out, code := d.run(`kubectl --context home create token default > token &&
@@ -199,11 +197,17 @@ func (d desk) backsUpDaily() {
 		kubectl --context home -n fleetgate-system create role reach --verb=get,list,create \
 			--resource=configmaps,pods,pods/portforward &&
 		kubectl --context home -n fleetgate-system create rolebinding reach --role=reach \
-			--serviceaccount=default:default &&
-		fleetgate --kubeconfig viewer backup refused --recipient ` + id.Recipient().String())
-	if code != 1 || !strings.Contains(out, "may not post /v1/backup") {
-		d.Errorf("the backup of a viewer ends with exit code %d:\n%s", code, out)
+			--serviceaccount=default:default`)
+	if code != 0 {
+		d.Fatal(out)
 	}
+	d.until("a viewer is refused for want of the right to take backups", func() bool {
+		said, code = d.run("fleetgate --kubeconfig viewer backup refused --recipient " + id.Recipient().String())
+		if code == 0 {
+			d.Fatal("a viewer has taken a backup")
+		}
+		return code == 1 && strings.Contains(said, "may not post /v1/backup")
+	})
 }
 
 func (d desk) balancer() string {

@@ -101,7 +101,7 @@ deploy/docs/troubleshooting.md:
 
 deploy/docs/backup.md:
   "## Take a backup": TestRestore
-  "## Take one every day": TestMeasureRestore
+  "## Take one every day": TestRestore
   "## Restore on Kubernetes": TestRestore
   "## Back up and restore without Kubernetes": TestBackupOfDev
 

@@ -7,7 +7,7 @@ TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
 TestMeasureProof: TestOneAPIServer
-TestMeasureRestore: TestRestore # without daily backups, and without a cluster that a Secret registers
+TestMeasureRestore: TestRestore # without a cluster that a Secret registers
 
 # These check before they skip that their faults still fit the source.
 TestMeasureComparison: "not run: it compiles the program for each fault, and needs an idle machine"
