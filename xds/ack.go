@@ -100,6 +100,7 @@ func (s *stream) handleNack(r *response, message string, now time.Time) {
 	}
 	items := s.current(r)
 	s.log.Warn("a proxy rejected a response", "type", resource.URLs[r.typ], "resources", len(items), "message", message)
+	s.veto.begun += len(r.items) - len(items)
 	if len(r.items) == 1 {
 		if len(items) == 1 {
 			s.reject(r, message, now)
@@ -148,6 +149,7 @@ func (s *stream) reject(r *response, message string, now time.Time) {
 	rej := &rejection{version: it.version, message: message, parts: suspects(good, it)}
 	set(&sub.rejected, it.id, rej)
 	s.rejecting = true
+	s.veto.begun++
 	if s.srv.cfg.Trial != nil && len(it.parts.All()) > 1 {
 		rej.bad, rej.floor = it, r.floor
 		rej.search = newSearch(rej.parts, s.fleet.hint(s.served(r.typ), rej.parts, it))
@@ -374,7 +376,9 @@ func (s *stream) advance(now time.Time) {
 		s.wakeAt(until)
 		return
 	}
-	s.acked = max(s.acked, mark)
+	if !s.isVetoed(mark) {
+		s.acked = max(s.acked, mark)
+	}
 }
 
 func (s *stream) waiting(now time.Time) (out []Exception) {

@@ -78,6 +78,7 @@ type stream struct {
 
 	unsent    []*response // already registered, to be sent next
 	rejecting bool        // the client has rejected a resource at some time
+	veto      veto
 
 	// closed once the fleet's configuration is complete; nil = it was complete at the start, or completed has been called
 	incomplete <-chan struct{}

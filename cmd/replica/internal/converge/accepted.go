@@ -119,6 +119,8 @@ func (a *Acks) accepted(fleet string, k store.Key) (out acceptance) {
 		index := r.Acked
 		if blames(r.Rejected, k) { // its ACKs pass over what it rejects
 			index, out.blamed = r.clean, true
+		} else if len(r.Rejected) == 0 && r.Acked <= r.tainted { // it has ACKed nothing since a rejection
+			index = r.clean
 		}
 		indexes, out.rejects = append(indexes, index), out.rejects || len(r.Rejected) > 0
 	}

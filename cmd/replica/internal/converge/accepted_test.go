@@ -28,12 +28,15 @@ func TestLeaderStampsWhatProxiesHaveAccepted(t *testing.T) {
 		reports []xds.Report
 		want    []uint64
 	}{
-		"no proxy has reported":     {nil, nil},
-		"only another fleet has":    {[]xds.Report{{Fleet: "c/n/other", Connected: true, Acked: at}}, nil},
-		"the only proxy is gone":    {[]xds.Report{{Fleet: fleet, Acked: at}}, nil},
-		"one of two is stuck":       {[]xds.Report{acked(1, 1), acked(2, at)}, []uint64{0, at}},
-		"two of three lag":          {[]xds.Report{acked(1, 1), acked(2, 2), acked(3, at)}, []uint64{0, 2}},
-		"it is rejected":            {[]xds.Report{acked(1, 2), acked(1, at, route)}, []uint64{0, 2}},
+		"no proxy has reported":   {nil, nil},
+		"only another fleet has":  {[]xds.Report{{Fleet: "c/n/other", Connected: true, Acked: at}}, nil},
+		"the only proxy is gone":  {[]xds.Report{{Fleet: fleet, Acked: at}}, nil},
+		"one of two is stuck":     {[]xds.Report{acked(1, 1), acked(2, at)}, []uint64{0, at}},
+		"two of three lag":        {[]xds.Report{acked(1, 1), acked(2, 2), acked(3, at)}, []uint64{0, 2}},
+		"it is rejected":          {[]xds.Report{acked(1, 2), acked(1, at, route)}, []uint64{0, 2}},
+		"its rejection has ended": {[]xds.Report{acked(1, 2), acked(1, at, route), acked(1, at)}, []uint64{0, 2}},
+		"it is rejected again": {[]xds.Report{acked(1, 1), acked(1, 2, route), acked(1, 2), acked(1, at, route)},
+			[]uint64{0, 1}},
 		"another record is refused": {[]xds.Report{acked(1, 2), acked(1, at, gateway)}, []uint64{0, at}},
 	} {
 		acks := NewAcks(slog.New(slog.DiscardHandler), Hooks{Reported: func(string, bool) {}})

@@ -109,15 +109,18 @@ type proxyReport struct {
 	at      time.Time // when it was last reported, or was connected to a live replica
 	// last reports of its other streams, by session: a stream that broke silently is still reported as connected after
 	// the proxy has moved to another replica
-	others map[string]xds.Report
-	clean  uint64 // the highest index that it has ACKed while it rejected nothing
+	others  map[string]xds.Report
+	clean   uint64 // the highest index that it has ACKed while it rejected nothing
+	tainted uint64 // the highest index that it has ACKed while it rejected something
 }
 
 // with returns p updated by a session's report. The report of a stream that ended does not hide a live stream to
 // another replica.
 func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyReport {
 	delete(p.others, session)
-	if len(r.Rejected) == 0 && r.Connected {
+	if len(r.Rejected) > 0 {
+		p.tainted = max(p.tainted, r.Acked)
+	} else if r.Connected && r.Acked > p.tainted { // a rejection also ends when its resource is removed
 		p.clean = max(p.clean, r.Acked)
 	}
 	if r.Crashes.Valid() && (p.Crashes == nil || p.Crashes.Total <= r.Crashes.Total) {
@@ -135,9 +138,9 @@ func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyRepo
 		return p
 	case !r.Connected:
 		r.Acked = max(r.Acked, p.Acked)
-		return proxyReport{r, session, now, p.others, p.clean}.withoutStream()
+		return proxyReport{r, session, now, p.others, p.clean, p.tainted}.withoutStream()
 	}
-	return proxyReport{r, session, now, p.others, p.clean}
+	return proxyReport{r, session, now, p.others, p.clean, p.tainted}
 }
 
 // withoutStream returns p after its stream has ended: the report of another stream, if there is one.
