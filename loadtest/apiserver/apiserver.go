@@ -206,6 +206,7 @@ func (s *Server) start(c *exec.Cmd) *exec.Cmd {
 	if err != nil {
 		s.T.Fatal(err)
 	}
+	c.Env = append(c.Environ(), "GOGC=400") // an API server then starts with a fifth less CPU
 	c.Stdout, c.Stderr, c.SysProcAttr = log, log, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := c.Start(); err != nil {
 		s.T.Fatal(err)
