@@ -61,16 +61,16 @@ check: lint ## What a change must pass: lint, go vet, and the tests that start n
 	$(GO) vet ./...
 	$(GO) test -short ./...
 
-test: $(GO) $(LINT) $(SUM) $(ENVOY) ## All that must hold, and what CI runs: lint, unit tests, a tenth of `measure`, the conformance suite and the labs (PACKAGES=./xds/... for some)
-	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test $(PACKAGES)
+test: $(GO) $(LINT) $(SUM) $(ENVOY) ## Lint, the tests of the product's packages, and the conformance suite (PACKAGES=./xds/... for some)
+	@BASE=$(BASE) LINT=$(LINT) GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test test $(PACKAGES)
 
 tools: $(CACHE)/oauth2-proxy-7.15.1/oauth2-proxy $(ENVOY) $(KUBE) $(HELM) $(VALKEY) $(LIMITS) $(PROM) $(RULES) chromium ## Fetch or build the programs that tests start: Envoy, Kubernetes, helm and others
 
 chromium:
 	@.ci/chromium
 
-lab: $(GO) $(ENVOY) $(KUBE) ## The labs on a local Kubernetes, from install to uninstall
-	$(GO) test -v -timeout 30m ./loadtest/promises/lab
+lab: $(GO) $(SUM) $(ENVOY) ## All other tests: whole installations from install to uninstall, the harness, and small forms of `measure`. CI runs test and lab
+	@GOTESTSUM=$(SUM) RACE=$(RACE) .ci/test lab $(PACKAGES)
 
 oldest: $(GO) $(ENVOY) $(KUBE) ## The first lab on the oldest supported Kubernetes and Gateway API, which it fetches
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestMeasureOldestVersions$$' ./loadtest/promises/lab

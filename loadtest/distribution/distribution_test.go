@@ -60,7 +60,7 @@ func TestSteps(t *testing.T) {
 	} {
 		t.Run(c.step, func(t *testing.T) {
 			if testing.Short() && !strings.HasPrefix(c.step, "fanout") {
-				t.Skip("short: make test runs it")
+				t.Skip("short: make lab runs it")
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()

@@ -71,7 +71,7 @@ func TestPlanInCI(t *testing.T) {
 }
 
 // TestMeasurePlan plans changes of a Gateway with 10,000 routes, replays logs in which all requests differ, and
-// measures how long a real change takes meanwhile. `make test` runs it with 200 routes.
+// measures how long a real change takes meanwhile. `make lab` runs it with 200 routes.
 func TestMeasurePlan(t *testing.T) {
 	long(t)
 	hosts := 200

@@ -36,7 +36,7 @@ var full = os.Getenv("FLEETGATE_MEASURE") == "1"
 func long(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("short: make test runs it")
+		t.Skip("short: make lab runs it")
 	}
 	t.Parallel()
 }

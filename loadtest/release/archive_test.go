@@ -55,7 +55,7 @@ func head(t *testing.T) string { return strings.TrimSpace(output(t, root, "git",
 // TestArchive builds the archive for this machine, and uses it as a new user would.
 func TestArchive(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds fleetgate: make test runs it")
+		t.Skip("builds fleetgate: make lab runs it")
 	}
 	t.Setenv("CGO_ENABLED", "0") // as in the other builds, whose packages are in the cache
 	out := t.TempDir()

@@ -34,7 +34,7 @@ type installation struct {
 
 func TestConsole(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short: make test runs it")
+		t.Skip("short: make lab runs it")
 	}
 	dir, program := t.TempDir(), build(t)
 	in := installation{browser: browser.Start(t), east: filepath.Join(dir, "east"), west: filepath.Join(dir, "west")}

@@ -53,7 +53,7 @@ type sized struct {
 // on changes with and without an open console. Its small form compares 50 routes with themselves, and judges no time.
 func TestMeasureConsole(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short: make test runs it")
+		t.Skip("short: make lab runs it")
 	}
 	program := build(t)
 	small := startSized(t, program, size(1_000, brokenEach))

@@ -17,7 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/rig"
 )
 
-// rate is the number of requests a second to each cluster. `make test` sends a tenth of them.
+// rate is the number of requests a second to each cluster. `make lab` sends a tenth of them.
 var rate = times(300)
 
 // campaign is an installation with its member clusters, each with its own load.

@@ -19,7 +19,7 @@ import (
 
 const measurementsFile = "testdata/measurements.yaml"
 
-// TestEveryMeasurementHasASmallForm: `make test` runs each TestMeasure*, or measurements.yaml names the test that runs
+// TestEveryMeasurementHasASmallForm: CI runs each TestMeasure*, or measurements.yaml names the test that runs
 // its code, or says why none does.
 func TestEveryMeasurementHasASmallForm(t *testing.T) {
 	var listed map[string]string
@@ -36,7 +36,7 @@ func TestEveryMeasurementHasASmallForm(t *testing.T) {
 	}
 	for name, skips := range skipped {
 		if skips && strings.HasPrefix(name, "TestMeasure") && listed[name] == "" {
-			t.Errorf("make test skips %s: let it run with small sizes, or name its small form in "+
+			t.Errorf("CI skips %s: let it run with small sizes, or name its small form in "+
 				"loadtest/promises/readme/%s, or say there why it has none", name, measurementsFile)
 		}
 	}
@@ -45,7 +45,7 @@ func TestEveryMeasurementHasASmallForm(t *testing.T) {
 			t.Errorf("%s is not a test that is skipped: remove it from %s", name, measurementsFile)
 		}
 		if skips, exists := skipped[how]; !reason.MatchString(how) && (skips || !exists) {
-			t.Errorf(`%s: %q is neither "not run: REASON" nor a test that make test runs`, name, how)
+			t.Errorf(`%s: %q is neither "not run: REASON" nor a test that CI runs`, name, how)
 		}
 	}
 }

@@ -37,7 +37,7 @@ import (
 // Envoy: it lets no request through that explain does not. No edit holds up the other objects of its kind.
 func TestMeasureRealMistakes(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short: make test runs it")
+		t.Skip("short: make lab runs it")
 	}
 	c, backend := must(t, allCRDs), startBackend(t)
 	in := must(t, func() (installation, error) { return install(c, backend) })

@@ -1,4 +1,4 @@
-# For each TestMeasure* that `make test` skips: the test that runs its steps in a small form, or "not run: REASON".
+# For each TestMeasure* that CI skips: the test that runs its steps in a small form, or "not run: REASON".
 # All others run with small sizes unless FLEETGATE_MEASURE is 1.
 
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
