@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -91,25 +92,46 @@ func TestKeyRotations(t *testing.T) {
 // TestMeasureKeysOfVoters: a rotation reaches the Secrets of voters in other clusters, which start again with them.
 func TestMeasureKeysOfVoters(t *testing.T) {
 	if !measuring {
-		t.Skip("takes minutes: make measure runs it")
+		t.Skip("needs three clusters: make measure runs it; TestMeasureVoters rotates one key")
 	}
 	yards := installsFor(t, 3)
 	spreads(yards)
 	before := yards[0].keys()
-	for i, name := range []string{"peers", "seal", "proxies"} {
-		if out, err := yards[i].replica(yards[i].voter(), "keys", "rotate", name, patience); err != nil {
-			t.Fatal(err, out)
-		}
-	}
+	rotatesAmong(yards, "peers", "seal", "proxies")
 	for _, y := range yards {
 		for name, now := range y.keys() {
-			if bytes.Equal(now, before[name]) || name != "rotation" && !bytes.Equal(now, yards[0].keys()[name]) {
+			if bytes.Equal(now, before[name]) {
 				t.Errorf("%s has an old %s", y.c.Name, name)
 			}
 		}
 		y.kubectl("-n", install.Namespace, "delete", "pod", y.voter(), patience)
 		y.hasVoters()
 		y.serves("rotated")
+	}
+}
+
+// rotatesAmong rotates keys, each through the voter of another cluster, and waits until the Secrets of all clusters have
+// the same new keys.
+func rotatesAmong(yards []yard, names ...string) {
+	keysOf := func(y yard) map[string][]byte {
+		keys := y.keys()
+		delete(keys, "rotation")
+		return keys
+	}
+	for i, name := range names {
+		y := yards[(i+1)%len(yards)]
+		before := keysOf(y)
+		y.until(name+" is rotated", func() bool { // the command fails while the group has no leader
+			out, err := y.replica(y.voter(), "keys", "rotate", name, patience)
+			y.Log(out)
+			return err == nil
+		})
+		for _, other := range yards {
+			y.until(other.c.Name+" has the new key "+name, func() bool {
+				now := keysOf(other)
+				return maps.EqualFunc(now, keysOf(y), bytes.Equal) && !maps.EqualFunc(now, before, bytes.Equal)
+			})
+		}
 	}
 }
 

@@ -19,9 +19,10 @@ import (
 var wholeCluster = []string{"kube-controller-manager", "kube-scheduler", "kube-apiserver", "etcd"}
 
 // TestMeasureVoters: the replicas of an installation are spread over three clusters with the commands of the manual.
-// Then each whole cluster is lost, beginning with that of the leader, and comes back. The Envoys of the other clusters
-// keep serving, and a route that is created there is live within seconds. Finally, the cluster where Fleetgate was
-// installed is lost permanently, and a fourth one gets a voter in its place. As a test, it ends after the first loss.
+// A key is rotated. Then each whole cluster is lost, beginning with that of the leader, and comes back. The Envoys of
+// the other clusters keep serving, and a route that is created there is live within seconds. Finally, the cluster where
+// Fleetgate was installed is lost permanently, and a fourth one gets a voter in its place. As a test, it ends after the
+// first loss.
 func TestMeasureVoters(t *testing.T) {
 	t.Parallel()
 	clusters := 3
@@ -33,6 +34,7 @@ func TestMeasureVoters(t *testing.T) {
 	begin := time.Now()
 	spreads(yards)
 	t.Logf("| from three replicas in one cluster to one in each of three | %v |", time.Since(begin).Round(time.Second))
+	rotatesAmong(yards, "seal")
 	for _, y := range yards {
 		y.makeLoaded(votersRoutes)
 		y.allLive("load-")

@@ -3,6 +3,7 @@
 
 TestMeasureCommandsTellTheTruth: TestCommandsTellTheTruth
 TestMeasureFlippedBits: TestFlippedBits
+TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no voter
 TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
@@ -24,7 +25,7 @@ TestMeasureStudiesShowFaults: "not run: it compiles the program with faults, and
 TestMeasureConversion: "not run: it builds Envoy Gateway; it reads its cases before it skips"
 TestMeasureEnvoyGateway: "not run: it builds Envoy Gateway"
 TestMeasureGoInstall: "not run: it compiles in a new module cache; TestModuleCanBeInstalled checks go.mod"
-TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks the page's version and examples before it skips"
+TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks the page before it skips"
 TestMeasureMonitoring: "not run: it downloads the Prometheus Operator; TestDashboardsUseKnownMetrics checks its queries"
 TestMeasureNoAlertDuringChurn: "not run: it downloads the Prometheus Operator, and a busy machine would fire alerts"
 TestMeasureRelease: "not run: it compiles for four platforms; TestArchive builds one archive"
@@ -34,4 +35,3 @@ TestMeasureUpgradeOfTheFirstRelease: "not run: it builds a third release, for a 
 TestMeasureAnotherNamespace: "not run: it needs two clusters with an installation in another namespace"
 TestMeasureClustersUnderLoad: "not run: it needs four clusters, and loses one"
 TestMeasureHomeComesBack: "not run: it needs two clusters, and stops one"
-TestMeasureKeysOfVoters: "not run: it needs three clusters; TestKeyRotations rotates the keys of replicas in one"
