@@ -150,7 +150,7 @@ func parseRequest(b string) (request, error) {
 		case requestError:
 			r.nack = true
 			_, message, bad := parsePair(v) // google.rpc.Status: message is field 2, like a map entry's value
-			r.message, err = printable(message), bad
+			r.message, err = printable(strings.TrimSpace(message)), bad
 		}
 		return err
 	})

@@ -163,7 +163,7 @@ func assembled(objects []member.Object, c Config) *assemble.State {
 		Cluster: c.Cluster, ControllerNames: c.ControllerNames, Owns: func(string) bool { return true },
 		// Sealing is not necessary, since nothing leaves this process and secrets are not printed.
 		Seal:    func(plain, _ []byte) ([]byte, error) { return plain, nil },
-		Version: record.Hash,
+		Version: record.Hash, KeepSpecs: true,
 	})
 	events := make([]event.Event, len(objects))
 	for i, o := range objects {

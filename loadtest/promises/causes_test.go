@@ -134,23 +134,28 @@ func ordinaryMistakes(t *testing.T, ca *signer, secret string) []mistake {
 	}
 }
 
+const waitForShop = "wait httproute/shop --timeout 0"
+
 // echoes lists for some mistakes what route list shows, and the commands that must repeat the console's first finding.
 var echoes = map[string]struct {
 	requests string
 	commands []string
 }{
-	"expired certificate": {"Failed:CertificateExpired", []string{"wait httproute/shop --timeout 0", "route show shop",
+	"expired certificate": {"Failed:CertificateExpired", []string{waitForShop, "route show shop",
 		"gateway show gw", "explain https://shop.example:PORT", "translate -f DIR", "plan -f RENAMED"}},
-	"deleted Secret":                                   {"Failed:InvalidCertificateRef", []string{"wait httproute/shop --timeout 0"}},
-	"no pods":                                          {"503:NoEndpoints", []string{"wait httproute/shop --timeout 0", "route show shop"}},
-	"misspelt Service":                                 {"500:BackendNotFound", []string{"wait httproute/shop --timeout 0", "route show shop"}},
-	"policy without its Secret":                        {"500:InvalidPolicy", []string{"wait accesspolicy/shop --timeout 0", "translate -f DIR"}},
-	"login without pods":                               {"503:NoEndpoints", []string{"route show shop", "explain https://shop.example:PORT"}},
-	"TLS to the backend without its CA":                {"500:NoValidCACertificate", []string{"wait httproute/shop --timeout 0"}},
-	"rule without a backend":                           {"500:NoBackend", []string{"wait httproute/shop --timeout 0", "translate -f DIR"}},
+	"deleted Secret":   {"Failed:InvalidCertificateRef", []string{waitForShop}},
+	"no pods":          {"503:NoEndpoints", []string{waitForShop, "route show shop"}},
+	"misspelt Service": {"500:BackendNotFound", []string{waitForShop, "route show shop"}},
+	"policy without its Secret": {"500:InvalidPolicy", []string{
+		"wait accesspolicy/shop --timeout 0", "translate -f DIR"}},
+	"login without pods": {"503:NoEndpoints", []string{"route show shop", "explain https://shop.example:PORT"}},
+	"TLS to the backend without its CA": {"500:NoValidCACertificate", []string{
+		waitForShop}},
+	"rule without a backend": {"500:NoBackend", []string{waitForShop, "translate -f DIR"}},
+
 	"certificate for another host, without a hostname": {"Failed:HostnameNotCovered", []string{"translate -f DIR"}},
 	"certificate for another host of a wildcard": {"Failed:HostnameNotCovered", []string{
-		"wait httproute/shop --timeout 0", "translate -f DIR", "plan -f REROUTED"}},
+		waitForShop, "translate -f DIR", "plan -f REROUTED"}},
 }
 
 // checkEchoes checks the echoes of a mistake, which manifests have. finding is the console's first, and port is that

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -34,7 +35,7 @@ func ofLogins(state *assemble.State, route *record.Route, bindings []assemble.Bi
 					guards = append(guards, a)
 				}
 			}
-			if f := OfGuards(at.Gateway.Cluster, guards); f != nil {
+			if f := OfGuards(state, at.Gateway.Cluster, guards); f != nil {
 				return f
 			}
 		}
@@ -44,21 +45,32 @@ func ofLogins(state *assemble.State, route *record.Route, bindings []assemble.Bi
 
 // OfGuards returns the finding about a password that one of the policies of a request asks for after another has
 // removed it, or nil.
-func OfGuards(cluster string, guards []record.Attached) *api.Finding {
-	var removes *record.Object
-	for _, a := range guards {
-		switch p := a.Policy; {
-		case !has(a, "authentication.basic"):
-		case removes != nil:
+func OfGuards(state *assemble.State, cluster string, guards []record.Attached) *api.Finding {
+	logins := slices.DeleteFunc(slices.Clone(guards), func(a record.Attached) bool {
+		return !has(a, "authentication.basic")
+	})
+	for i := 1; i < len(logins); i++ {
+		if first, p := logins[i-1].Policy, logins[i].Policy; removesPassword(state, logins[i-1].Key(cluster)) {
 			return failure(api.Ref{Cluster: cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name},
 				"CredentialsRemoved", fmt.Sprintf("it asks for a password that AccessPolicy %s/%s has checked and "+
 					"removed, so it admits nobody: set forwardCredentials there, or keep only one of the two",
-					removes.Namespace, removes.Name))
-		case !has(a, "authentication.basic.forwardCredentials"):
-			removes = &p
+					first.Namespace, first.Name))
 		}
 	}
 	return nil
+}
+
+// removesPassword reports whether the record of a policy says that it does not pass on the password that it checks.
+func removesPassword(state *assemble.State, policy record.Key) bool {
+	served, _ := state.InEffect("", policy)
+	p, ok := served.Value.(*record.Policy)
+	var spec struct {
+		Authentication struct {
+			Basic *struct{ ForwardCredentials bool }
+		}
+	}
+	return ok && json.Unmarshal(p.Spec, &spec) == nil && spec.Authentication.Basic != nil &&
+		!spec.Authentication.Basic.ForwardCredentials
 }
 
 // ServerOf returns the authorization server of a policy, and false if it has none.

@@ -2,6 +2,7 @@ package problems
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -50,12 +51,17 @@ func lacksBackend(route *record.Route, i int) bool {
 		return len(rule.Stream) == 0
 	}
 	responds := func(a record.Attached) bool { return slices.Contains(a.Rules, i) && has(a, "directResponse") }
-	if len(rule.Matches) == 0 || slices.ContainsFunc(route.Policies, responds) {
+	if slices.ContainsFunc(route.Policies, responds) {
 		return false
 	}
-	var last routev3.Route // the earlier ones may be for the rule's filters
-	return proto.Unmarshal(rule.Matches[len(rule.Matches)-1].Bytes, &last) == nil &&
-		last.GetDirectResponse().GetStatus() >= 500
+	// Routes for the rule's filters come before its own, and the paths that a login answers itself come after them.
+	for _, m := range slices.Backward(rule.Matches) {
+		var r routev3.Route
+		if proto.Unmarshal(m.Bytes, &r) == nil && !strings.HasPrefix(path.Base(r.Name), "policy-") {
+			return r.GetDirectResponse().GetStatus() >= 500
+		}
+	}
+	return false
 }
 
 func has(a record.Attached, field string) bool {

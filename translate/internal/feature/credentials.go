@@ -36,9 +36,6 @@ func addBasic(g *Guard) error {
 		return badData("Secret %s: %v", in.SecretRef.Name, err)
 	}
 	g.describe("authentication.basic", "users of Secret "+in.SecretRef.Name)
-	if in.ForwardCredentials {
-		g.describe("authentication.basic.forwardCredentials", "true")
-	}
 	return g.askAgent(credential.CheckBasic, g.Seal("users", users.Bytes()), settings, headers...)
 }
 

@@ -116,13 +116,14 @@ func (a *Acks) accepted(fleet string, k store.Key) (out acceptance) {
 		if !r.Connected || r.at.Before(since) {
 			continue
 		}
-		index := r.Acked
-		if blames(r.Rejected, k) { // its ACKs pass over what it rejects
-			index, out.blamed = r.clean, true
-		} else if len(r.Rejected) == 0 && r.Acked <= r.tainted { // it has ACKed nothing since a rejection
-			index = r.clean
+		index, rejected := r.Acked, r.Rejected
+		if len(rejected) == 0 && r.Acked <= r.tainted { // it has ACKed nothing since its last rejection
+			rejected = r.refused
 		}
-		indexes, out.rejects = append(indexes, index), out.rejects || len(r.Rejected) > 0
+		if blames(rejected, k) { // its ACKs pass over what it rejects
+			index, out.blamed = r.clean, true
+		}
+		indexes, out.rejects = append(indexes, index), out.rejects || len(rejected) > 0
 	}
 	a.mu.Unlock()
 	if out.counts = len(indexes) > 0; out.counts {

@@ -37,6 +37,8 @@ func TestLeaderStampsWhatProxiesHaveAccepted(t *testing.T) {
 		"its rejection has ended": {[]xds.Report{acked(1, 2), acked(1, at, route), acked(1, at)}, []uint64{0, 2}},
 		"it is rejected again": {[]xds.Report{acked(1, 1), acked(1, 2, route), acked(1, 2), acked(1, at, route)},
 			[]uint64{0, 1}},
+		"another rejection has ended": {[]xds.Report{acked(1, 2), acked(1, at, gateway), acked(1, at)},
+			[]uint64{0, at}},
 		"another record is refused": {[]xds.Report{acked(1, 2), acked(1, at, gateway)}, []uint64{0, at}},
 	} {
 		acks := NewAcks(slog.New(slog.DiscardHandler), Hooks{Reported: func(string, bool) {}})

@@ -110,8 +110,9 @@ type proxyReport struct {
 	// last reports of its other streams, by session: a stream that broke silently is still reported as connected after
 	// the proxy has moved to another replica
 	others  map[string]xds.Report
-	clean   uint64 // the highest index that it has ACKed while it rejected nothing
-	tainted uint64 // the highest index that it has ACKed while it rejected something
+	clean   uint64          // the highest index that it has ACKed while it rejected nothing
+	tainted uint64          // the highest index that it has ACKed while it rejected something
+	refused []xds.Rejection // what it rejected last
 }
 
 // with returns p updated by a session's report. The report of a stream that ended does not hide a live stream to
@@ -119,7 +120,7 @@ type proxyReport struct {
 func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyReport {
 	delete(p.others, session)
 	if len(r.Rejected) > 0 {
-		p.tainted = max(p.tainted, r.Acked)
+		p.tainted, p.refused = max(p.tainted, r.Acked), r.Rejected
 	} else if r.Connected && r.Acked > p.tainted { // a rejection also ends when its resource is removed
 		p.clean = max(p.clean, r.Acked)
 	}
@@ -138,9 +139,9 @@ func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyRepo
 		return p
 	case !r.Connected:
 		r.Acked = max(r.Acked, p.Acked)
-		return proxyReport{r, session, now, p.others, p.clean, p.tainted}.withoutStream()
+		return proxyReport{r, session, now, p.others, p.clean, p.tainted, p.refused}.withoutStream()
 	}
-	return proxyReport{r, session, now, p.others, p.clean, p.tainted}
+	return proxyReport{r, session, now, p.others, p.clean, p.tainted, p.refused}
 }
 
 // withoutStream returns p after its stream has ended: the report of another stream, if there is one.

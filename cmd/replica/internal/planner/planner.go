@@ -84,7 +84,7 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	c.rewritten = routesAmong(newer, live.Records)
 	c.findRefusals()
 	c.noteCertificates(newer, time.Now())
-	c.noteRules()
+	c.noteRules(newer)
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {
 			return nil, fmt.Errorf("%s: %w", gateway, err)

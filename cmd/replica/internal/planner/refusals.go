@@ -102,8 +102,16 @@ func (c *comparison) findMissingClasses() {
 }
 
 // noteRules notes the rules that would newly fail without a condition that says so.
-func (c *comparison) noteRules() {
+// newer has the records that the change writes.
+func (c *comparison) noteRules(newer map[record.Key]*record.Content) {
+	listeners := false // whether any change, and with them perhaps the policies in front of all routes
+	for k := range newer {
+		listeners = listeners || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
+	}
 	routes := slices.DeleteFunc(c.after.Routes(), func(k record.Key) bool {
+		if !listeners && newer[k] == nil {
+			return true
+		}
 		after := problems.OfRules(c.after.State, k)
 		return after == nil || reflect.DeepEqual(after, problems.OfRules(c.before.State, k))
 	})

@@ -32,7 +32,7 @@ func (s *Survey) Explaining(next Explainer) Explainer {
 		s.examine()
 		for i, e := range all {
 			guards := s.guardsIn(e)
-			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL), problems.OfGuards(e.Cluster, guards),
+			all[i].Failure = cmp.Or(s.certificateFailure(e, q.URL), problems.OfGuards(s.state, e.Cluster, guards),
 				s.serverFailure(guards))
 		}
 		return all, nil

@@ -53,17 +53,27 @@ func tenantWithMistakes(t *testing.T) (healthy string, all []mistake) {
 	foreign := "\n---\n{apiVersion: " + v1 + ", kind: GatewayClass, metadata: {name: other}, " +
 		"spec: {controllerName: example.com/other}}\n" + object(v1, "Gateway", "theirs", "gatewayClassName: other, "+
 		"listeners: [{name: own, protocol: HTTP, port: 81}]") +
-		object(v1, "ListenerSet", "theirs", "parentRef: {name: theirs}, listeners: [{name: a, protocol: HTTP, port: 82}]")
+		object(v1, "ListenerSet", "theirs", "parentRef: {name: theirs}, "+
+			"listeners: [{name: a, protocol: HTTP, port: 82}]")
 	closed := object("fleetgate.io/v1alpha1", "RouteFilter", "closed", "directResponse: {status: 503}") +
 		route("closed", "closed.example",
 			"filters: [{type: ExtensionRef, extensionRef: {group: fleetgate.io, kind: RouteFilter, name: closed}}]")
+	login := route("portal", "portal.example", rule) + policy("AccessPolicy", "portal", "HTTPRoute/portal",
+		"authentication: {oidc: {issuer: 'https://id.example', clientID: portal, secretRef: {name: client}}}") +
+		"\n---\n{apiVersion: v1, kind: Secret, metadata: {name: client, namespace: default}, " +
+		"stringData: {client-secret: words}}\n"
 	return healthy, []mistake{
 		{"", foreign, "", "Served"},
 		{"", closed, "", "Served"},
-		{"", route("moved", "moved.example", "filters: [{type: RequestRedirect, requestRedirect: {port: 8}}]"), "", "Served"},
+		{"", login, "", "Served"},
+		{"", object(v1, "HTTPRoute", "unused", "rules: [{backendRefs: [{name: shop, port: 80}]}]") +
+			policy("AccessPolicy", "unused", "HTTPRoute/unused", askAuth), "", "Served"},
+		{"", route("moved", "moved.example", "filters: [{type: RequestRedirect, requestRedirect: {port: 8}}]"),
+			"", "Served"},
 		{"", policy("AccessPolicy", "passes", "Gateway/secure", strings.Replace(password, "}}}",
 			"}, forwardCredentials: true}}", 1)), "", "Served"},
-		{"parentRef: {name: secure}", "parentRef: {name: secrue}", "ListenerSet tenant GatewayNotFound", "GatewayNotFound"},
+		{"parentRef: {name: secure}", "parentRef: {name: secrue}", "ListenerSet tenant GatewayNotFound",
+			"GatewayNotFound"},
 		{"Gateway, metadata: {name: secure", "Gateway, metadata: {name: renamed", "ListenerSet tenant GatewayNotFound",
 			"GatewayNotFound"},
 		{"gatewayClassName: envoy, allowed", "gatewayClassName: envyo, allowed", "Gateway secure ClassNotFound",

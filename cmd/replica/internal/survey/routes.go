@@ -52,7 +52,8 @@ func (s *Survey) examineServers(owner record.Key) {
 	delete(s.servers, owner)
 	served, _ := s.state.InEffect("", owner)
 	for _, a := range record.PoliciesIn(served.Value) {
-		if server, ok := problems.ServerOf(a); ok {
+		server, ok := problems.ServerOf(a)
+		if ok && (owner.Kind != record.KindRoute || len(a.Rules) > 0 && len(s.state.Bindings(owner)) > 0) {
 			if s.asking[server] == nil {
 				s.asking[server] = map[record.Key]record.Object{}
 			}

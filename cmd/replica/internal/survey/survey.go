@@ -51,11 +51,8 @@ type Survey struct {
 	examining sync.Mutex // guards the fields below
 	state     *assemble.State
 	troubles  map[record.Key]*trouble
-	empty     map[record.Key]struct{}                     // backends without a ready endpoint
-	idle      map[record.Key]idleOf                       // by route; only for those with a backend that fails
-	failing   map[record.Key]*trouble                     // by route: a rule that serves no request, although no condition says so
-	servers   map[record.Key][]record.Key                 // the authorization servers of the policies of an object
-	asking    map[record.Key]map[record.Key]record.Object // by authorization server: those objects, with a policy
+	empty     map[record.Key]struct{} // backends without a ready endpoint
+	idle      map[record.Key]idleOf   // by route; only for those with a backend that fails
 	listening map[record.Key]listening
 	suspect   map[record.Key]struct{}        // the entries of listening that have a finding which no condition shows
 	invalid   map[record.Key]struct{}        // the Gateways in listening that have an invalid listener
@@ -64,7 +61,12 @@ type Survey struct {
 	omitted   hostCounts                     // the hosts that the certificates in listening leave out
 	due       time.Time                      // when the finding about a certificate changes next, zero = never
 	revision  uint64                         // counts the changes of the findings that no condition shows
-	complete  bool                           // a view of the leader or of an edge replica has had nothing left to examine
+	complete  bool                           // a view of the leader or of an edge replica had nothing left to examine
+
+	failing map[record.Key]*trouble     // by route: a rule that serves no request, although no condition says so
+	servers map[record.Key][]record.Key // the authorization servers of the policies of an object
+	// asking has for each authorization server those objects, each with one such policy.
+	asking map[record.Key]map[record.Key]record.Object
 }
 
 // Observe notes what a change of the state may have affected.
