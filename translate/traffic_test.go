@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -153,7 +154,8 @@ func serveSnapshots(t *testing.T, snapshots cache.Cache) (address string) {
 	t.Cleanup(func() {
 		cancel()
 		srv.Stop()
-		if err := <-done; err != nil {
+		// A test that skips may end before Serve has begun.
+		if err := <-done; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 			t.Error(err)
 		}
 	})

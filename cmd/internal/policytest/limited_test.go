@@ -12,6 +12,9 @@ import (
 
 // TestRoutesSayWhichSettingsAreLimited, and say nothing where both features work.
 func TestRoutesSayWhichSettingsAreLimited(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs Envoy: run without -short")
+	}
 	t.Parallel()
 	wants := map[string]string{
 		"RequestRedirect + CORS":                          "CORS has no effect beside RequestRedirect",
