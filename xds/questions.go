@@ -9,7 +9,7 @@ import (
 
 // QuestionsMethod is the gRPC method of a second stream that an agent may open once its first one is accepted. On it,
 // the replica sends questions, and the agent answers each in turn. Both are a google.protobuf.BytesValue. The stream
-// is silent while nobody asks. It ends with the first one.
+// is idle between questions. It ends when the agent's first stream ends.
 const QuestionsMethod = "/fleetgate.Agent/Questions"
 
 var questionsService = grpc.ServiceDesc{ServiceName: "fleetgate.Agent", HandlerType: (*any)(nil),

@@ -27,9 +27,8 @@ type Listener struct {
 	// Invalid is why it does not forward requests, in the words of its conditions; nil = it does.
 	Invalid *api.Finding
 
-	kinds   []string // of the routes that it admits
-	fromAll bool     // it admits the routes of all namespaces
-	fromOwn bool     // it admits those of its own
+	kinds []string // of the routes that it admits
+	from  string   // the namespaces of these routes, as in record.Allowed
 }
 
 // Admits reports whether a route with some hostnames, none = any, would certainly be attached if it names the listener.
@@ -37,7 +36,8 @@ func (l Listener) Admits(route api.Ref, hostnames []string) bool {
 	meets := func(host string) bool {
 		return explain.MatchesDomain(l.Hostname, host) || explain.MatchesDomain(host, l.Hostname)
 	}
-	return slices.Contains(l.kinds, route.Kind) && (l.fromAll || l.fromOwn && route.Namespace == l.Owner.Namespace) &&
+	return slices.Contains(l.kinds, route.Kind) &&
+		(l.from == "All" || l.from == "Same" && route.Namespace == l.Owner.Namespace) &&
 		(l.Hostname == "" || len(hostnames) == 0 || slices.ContainsFunc(hostnames, meets))
 }
 
@@ -51,7 +51,7 @@ func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listen
 			continue
 		}
 		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, kinds: l.Kinds,
-			fromAll: l.Allowed.From == "All", fromOwn: l.Allowed.From == "Same"}
+			from: l.Allowed.From}
 		if all := api.Conditions(statuses[i].Conditions); api.FindCondition(all, "Programmed").Status == "False" {
 			bad := api.FirstBad(all)
 			next.Invalid = failure(next.Owner, bad.Reason, "listener "+l.Name+": "+bad.Message)
@@ -69,17 +69,9 @@ func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listen
 // routes, each of them once.
 func OfCertificates(state *assemble.State, owners []record.Key, hosts []Host, read Reader,
 	now time.Time) (out []api.Finding) {
-	known := map[string]bool{}
-	add := func(findings []api.Finding) {
-		for _, f := range findings {
-			if line := f.String(); !known[line] {
-				known[line], out = true, append(out, f)
-			}
-		}
-	}
 	for _, k := range owners {
 		for _, l := range ListenersOf(state, k, read) {
-			add(l.Findings(l.Hostname, now))
+			out = append(out, l.Findings(l.Hostname, now)...)
 		}
 	}
 	byOwner := map[record.Key][]Host{}
@@ -88,10 +80,10 @@ func OfCertificates(state *assemble.State, owners []record.Key, hosts []Host, re
 	}
 	for _, k := range slices.SortedFunc(maps.Keys(byOwner), record.Key.Compare) {
 		for _, l := range ListenersOf(state, k, read) {
-			add(l.OfHosts(byOwner[k]))
+			out = append(out, l.OfHosts(byOwner[k])...)
 		}
 	}
-	return out
+	return distinct(out)
 }
 
 func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener, _ []gatewayv1.ListenerStatus) {

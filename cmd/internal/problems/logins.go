@@ -21,7 +21,7 @@ func HostGuards(state *assemble.State, at assemble.Binding) (out []record.Attach
 	return out
 }
 
-// ofLogins returns what OfGuards finds for the first rule of a route, or nil.
+// ofLogins returns the first finding of OfGuards among the rules of a route, or nil.
 func ofLogins(state *assemble.State, route *record.Route, bindings []assemble.Binding) *api.Finding {
 	for _, at := range bindings {
 		host := HostGuards(state, at)

@@ -105,6 +105,17 @@ func ForRollout(v api.View) api.View {
 	return v
 }
 
+// distinct removes the findings that read the same as an earlier one.
+func distinct(all []api.Finding) []api.Finding {
+	known := map[string]bool{}
+	return slices.DeleteFunc(all, func(f api.Finding) bool {
+		line := f.String()
+		repeats := known[line]
+		known[line] = true
+		return repeats
+	})
+}
+
 func failure(subject api.Ref, reason, message string) *api.Finding {
 	return &api.Finding{Severity: api.SeverityError, Subject: subject, Reason: reason, Message: message}
 }

@@ -70,11 +70,10 @@ func has(a record.Attached, field string) bool {
 
 // OfRoutes returns what OfRules finds for some routes, each cause once.
 func OfRoutes(state *assemble.State, routes []record.Key) (out []api.Finding) {
-	known := map[string]bool{}
 	for _, k := range routes {
-		if f := OfRules(state, k); f != nil && !known[f.String()] {
-			known[f.String()], out = true, append(out, *f)
+		if f := OfRules(state, k); f != nil {
+			out = append(out, *f)
 		}
 	}
-	return out
+	return distinct(out)
 }

@@ -104,7 +104,8 @@ func (c *comparison) findMissingClasses() {
 // noteRules notes the rules that would newly fail without a condition that says so.
 // newer has the records that the change writes.
 func (c *comparison) noteRules(newer map[record.Key]*record.Content) {
-	listeners := false // whether any change, and with them perhaps the policies in front of all routes
+	// A change of a Gateway or a ListenerSet can change the policies in front of any route.
+	listeners := false
 	for k := range newer {
 		listeners = listeners || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
 	}
