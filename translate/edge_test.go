@@ -146,7 +146,7 @@ func TestRealEnvoyTakesWhatClientsSend(t *testing.T) {
 	}
 	for _, c := range []struct{ request, want string }{
 		{"GET /a HTTP/1.1|Host: a|Connection: Upgrade|Upgrade: TLS/1.2", "200 GET~/a !upgrade"},
-		{"GET /a HTTP/1.1|Host: a|Connection: Upgrade|Upgrade: SPDY/3.1", "403"}, // unless a policy allows it
+		{"GET /a HTTP/1.1|Host: a|Connection: Upgrade|Upgrade: SPDY/3.1", "200 GET~/a !upgrade"},
 		{"GET /a HTTP/1.1|Host: a|Connection: Upgrade|Upgrade: tcp", "200 GET~/a !upgrade"},
 		{"GET /a HTTP/1.1|Host: a|Connection: Upgrade, HTTP2-Settings|Upgrade: h2c|HTTP2-Settings: AAMAAABk",
 			"200 GET~/a !upgrade"},

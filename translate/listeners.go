@@ -13,7 +13,7 @@ import (
 // withListenerFields adds the ListenerFields of validated parameters to an edge.
 func withListenerFields(e record.Edge, s v1alpha1.EnvoyFleetSpec) record.Edge {
 	if h := s.HTTP3; h != nil && !h.Disabled {
-		e.HTTP3 = &record.HTTP3{Advertised: map[int32]int32{}}
+		e.HTTP3 = &record.HTTP3{Advertised: map[int32]int32{}, BypassProxies: h.BypassProxies}
 		for _, p := range h.Ports {
 			e.HTTP3.Advertised[p.Port] = p.AdvertisedPort
 		}
@@ -72,6 +72,9 @@ func (v *view) edgeOfInvalid(g *gatewayFact) *record.Edge {
 func forwardingFields(s v1alpha1.EnvoyFleetSpec) (names []string) {
 	if value(s.ClientIPDetection).Trust != nil {
 		names = append(names, "spec.clientIPDetection.trust")
+	}
+	if value(s.HTTP3).BypassProxies {
+		names = append(names, "spec.http3.bypassProxies")
 	}
 	if value(s.Headers).KeepRequestID {
 		names = append(names, "spec.headers.keepRequestID")

@@ -331,6 +331,11 @@ spec:
                   header Alt-Svc. The condition fleetgate.io/HTTP3 of a listener says why it has none. A change keeps all TCP
                   connections.
                 properties:
+                  bypassProxies:
+                    description: |-
+                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops, for clients that may connect directly. Over
+                      QUIC, a client's address is then that of its connection, and X-Forwarded-For is not trusted.
+                    type: boolean
                   disabled:
                     description: disabled lets the EnvoyFleet of a Gateway switch
                       off what that of its GatewayClass switches on.

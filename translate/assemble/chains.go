@@ -54,6 +54,7 @@ type managerKey struct {
 	protocol string
 	port     int32
 	trusted  bool
+	ignoring bool // offers of envoy.Upgrades
 }
 
 // managerSettings are the marshalled settings that the connection managers of a port share.
@@ -65,7 +66,7 @@ type managerSettings struct {
 
 // settings returns the settings of a listener's connection manager, for connections from trusted proxies or others.
 func (g *gateway) settings(l *listener, edge envoy.Edge, trusted bool) managerSettings {
-	k := managerKey{l.Protocol, l.Port, trusted}
+	k := managerKey{l.Protocol, l.Port, trusted, g.ignoresUpgrades(l)}
 	out, known := g.managers[k]
 	if known {
 		return out
@@ -96,6 +97,9 @@ func (g *gateway) manager(l *listener, edge envoy.Edge, trusted bool) (resource.
 func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpConnectionManager, error) {
 	m, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
 		g.accessLog(g.config), g.tracing(), edge)
+	if err == nil && g.ignoresUpgrades(l) {
+		envoy.IgnoreUpgrades(m)
+	}
 	if err == nil && l.Protocol == protocolHTTPS && l.port.clients != nil {
 		err = edge.ForwardCertificate.Configure(m)
 	}
@@ -142,6 +146,9 @@ func (g *gateway) variants(l *listener, chain chainMaker) (out []*listenerv3.Fil
 // inlineChains returns filter chains of an HTTP or HTTPS listener that contain their connection managers.
 func (g *gateway) inlineChains(l *listener, scoped bool, over transport) ([]*listenerv3.FilterChain, error) {
 	return g.variants(l, func(part certified, edge envoy.Edge, _ bool) (*listenerv3.FilterChain, error) {
+		if over == overQUIC {
+			edge.TrustedHops = 0 // its clients have bypassed these proxies
+		}
 		hcm, err := g.connectionManager(l, edge)
 		if err == nil && scoped {
 			err = envoy.ScopeRoutes(hcm, configName(g.fleet, l))

@@ -127,7 +127,18 @@ func resize(r *rand.Rand, w *world, grow bool) Change {
 	if r.IntN(5) == 0 {
 		route.Policies = []record.Attached{{Policy: record.Object{Kind: record.TrafficPolicy, Name: name}}}
 	}
+	if r.IntN(4) == 0 { // on the listeners that it may drain, and on the plaintext port, which it shares with others
+		route.Policies = []record.Attached{upgrading(k)}
+		route.Parents[0].SectionName = "steady-http"
+		route.Parents = append(route.Parents, parentOf(setKey("a", fmt.Sprint("passing", r.IntN(40)))))
+		route.Parents[1].Kind = "ListenerSet"
+	}
 	return w.put(k, route, refsOf(backend)...)
+}
+
+func upgrading(target record.Key) record.Attached {
+	return record.Attached{Rules: []int{0}, Settings: []record.Setting{{Field: "upgrades", Value: "DERP"}},
+		Policy: record.Object{Kind: record.TrafficPolicy, Namespace: target.Namespace, Name: "p", Generation: 1}}
 }
 
 // runningProxy has the listeners that package xds would serve an Envoy.

@@ -200,7 +200,7 @@ func (s *State) exportedPort(k record.Key, g *gateway) (*entry, record.ExportedP
 func (s *State) exportNames(k record.Key, g *gateway) (export *entry, names []string) {
 	e, port := s.exportedPort(k, g)
 	b := liveAs[record.Backend](s.entries[k].forFleet(g.fleet))
-	if e == nil || b == nil || b.Missing && b.Problem == nil || b.Unverified() {
+	if e == nil || b == nil || b.Missing && !servesOnlyStreams(b) || b.Unverified() {
 		return nil, nil
 	}
 	names = []string{envoy.ExportName(k.Namespace, e.key.Name, port.Port, false)}

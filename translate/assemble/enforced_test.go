@@ -147,6 +147,9 @@ func randomRecord(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 	}
 	traffic := record.Attached{Rules: []int{0},
 		Policy: record.Object{Kind: record.TrafficPolicy, Namespace: k.Namespace, Name: "p", Generation: 1}}
+	if w.index%3 == 0 {
+		traffic = upgrading(k)
+	}
 	access := accessPolicy(k.Namespace, "p", pick[int64](r, 1, 1, 1, 2))
 	access.Section = pick(r, "", "", "l0")
 	switch r.IntN(5) {

@@ -56,6 +56,7 @@ func (f *fleet) refresh(d *changeSet, s *State) (out []resource.Resource) {
 		g.flushConfigs(s)
 	}
 	g.flushStreams(s)
+	g.flushUpgrades()
 	g.flushPorts()
 	if f.noteBackends(d, s); d.all {
 		out = f.replace(f.desired(s))

@@ -44,6 +44,7 @@ type gateway struct {
 	budget       certificateBudget
 	crowded      map[*listenerSet]struct{} // owners with a certificate that the budget had no room for
 	managers     map[managerKey]managerSettings
+	upgrading    upgradingRoutes
 
 	secrets        map[record.Key]int       // number of served listeners that use each; client counts as one
 	configs        map[string]*config       // by name
@@ -78,6 +79,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 		setsByKey: map[record.Key]*listenerSet{}, ports: map[string]*port{}, crowded: map[*listenerSet]struct{}{},
 		budget:   certificateBudget{max: s.config.MaxCertificates, taken: map[record.Key]int{}},
 		managers: map[managerKey]managerSettings{}, plaintext: map[*port]struct{}{},
+		upgrading: newUpgradingRoutes(),
 
 		secrets: map[record.Key]int{}, configs: map[string]*config{}, backends: map[record.Key][]*config{},
 		streams: map[string]*stream{}, streamBackends: map[record.Key][]*stream{},
@@ -258,6 +260,7 @@ func (l *listener) secretNames() []string {
 // route.
 func (g *gateway) place(k record.Key, s *served, old, bindings []binding) (touched, passed []record.Key) {
 	touched, passed = g.placeStreams(k, s, old, bindings)
+	g.placeUpgrades(k, s, bindings)
 	by := map[*config][]binding{}
 	for _, b := range old {
 		for _, c := range b.configs {

@@ -88,9 +88,10 @@ func (g *gateway) http3Settings(c *clients) http3Verdict {
 	case edge.ProxyProtocol != envoy.ProxyProtocolNone:
 		return http3Verdict{reason: "BehindProxy",
 			message: "the fleet has proxyProtocol, and QUIC cannot carry the address of a client that way"}
-	case edge.TrustedHops > 0:
+	case edge.TrustedHops > 0 && !g.http3().BypassProxies:
 		return http3Verdict{reason: "BehindProxy",
-			message: "the fleet has numTrustedHops, and QUIC clients would bypass these proxies; use trustedCIDRs"}
+			message: "the fleet has numTrustedHops, and QUIC clients would bypass these proxies; " +
+				"use trustedCIDRs, or set http3.bypassProxies"}
 	}
 	return http3Verdict{own: true, sets: true}
 }

@@ -313,11 +313,15 @@ func (s *State) withImported(backends []record.Key) []exporter {
 	return out
 }
 
-// reaches reports whether an import sends to the backend of a member. If a backend is missing and has a problem, only
-// its appProtocol prevents it from serving HTTP, which makes no difference to streams. A member whose TLS is
-// unverified is never reached, because the owner of another cluster's Gateway has not agreed to that.
+// reaches reports whether an import sends to the backend of a member. A member whose TLS is unverified is never
+// reached, because the owner of another cluster's Gateway has not agreed to that.
 func reaches(i *record.Import, member *record.Backend) bool {
-	return !member.Unverified() && (!member.Missing || i.Stream && member.Problem != nil)
+	return !member.Unverified() && (!member.Missing || i.Stream && servesOnlyStreams(member))
+}
+
+// servesOnlyStreams reports whether a backend is missing only because its appProtocol prevents it from serving HTTP.
+func servesOnlyStreams(b *record.Backend) bool {
+	return b.Problem != nil && b.Problem.Reason == string(gatewayv1.RouteReasonUnsupportedProtocol)
 }
 
 // withMembers adds the TLS settings for the endpoints of each member to the cluster of an import, and records what they

@@ -422,7 +422,7 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 		g := v.(record.Gateway)
 		g.Infrastructure = &record.Infrastructure{UnverifiedTLS: w.index%2 == 0}
 		if w.index%4 > 0 {
-			g.Level = format.Claims
+			g.Level = []int{format.Claims, format.Newest, format.Newest}[w.index%4-1]
 		}
 		if w.scoped {
 			g.Infrastructure.ScopedRoutes = pick(r, "", "", "On", "Off")

@@ -226,7 +226,7 @@ func (e Edge) limitClients(m *hcmv3.HttpConnectionManager) {
 	m.HttpProtocolOptions = &corev3.Http1ProtocolOptions{
 		AcceptHttp_10:         true, // health checks, nginx's proxy_pass, ab
 		DefaultHostForHttp_10: noHost,
-		IgnoreHttp_11Upgrade:  ignoredUpgrades(),
+		IgnoreHttp_11Upgrade:  ignoredUpgrades(Upgrades),
 		AllowCustomMethods:    true, // such as Vault's LIST; over HTTP/2 Envoy accepts any method
 	}
 	m.Http2ProtocolOptions = &corev3.Http2ProtocolOptions{

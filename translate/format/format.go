@@ -105,6 +105,8 @@ const (
 	ChecksOverTLS = 8
 	// CORSOfAnswers applies CORS to rules that redirect or have a fixed response.
 	CORSOfAnswers = 8
+	// IgnoredUpgrades lets a listener ignore offers of the upgrades that no policy allows.
+	IgnoredUpgrades = 8
 	// Newest is the highest level that this build supports.
 	Newest = 8
 )

@@ -8,6 +8,8 @@ const ConditionHTTP3 = "fleetgate.io/HTTP3"
 // HTTP3 asks for a QUIC listener beside each HTTPS port.
 type HTTP3 struct {
 	Advertised map[int32]int32 `json:",omitempty"` // the ports that clients see, where they differ from the listeners'
+	// BypassProxies serves it despite Edge.TrustedHops, which then applies only to TCP.
+	BypassProxies bool `json:",omitempty" level:"8"`
 }
 
 // TLS restricts the handshakes of clients. Empty fields have their defaults.

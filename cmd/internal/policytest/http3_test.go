@@ -200,3 +200,17 @@ func TestHTTP3IsWithheld(t *testing.T) {
 			"x-forwarded-for: 198.51.100.1")
 	}
 }
+
+// TestHTTP3ThatBypassesProxies trusts their header only over TCP.
+func TestHTTP3ThatBypassesProxies(t *testing.T) {
+	t.Parallel()
+	ofEdge, secret := selfSigned(t, "a")
+	r := start(t, secret+route("a")+route("office")+edgeWith(httpsListener, "")+
+		policy("AccessPolicy", "office", "HTTPRoute/office", "addresses: {allow: [198.51.100.1/32]}")+
+		fleetWith("http3: {bypassProxies: true}, clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}"))
+	const claim = "x-forwarded-for: 198.51.100.1"
+	tcp, udp := &http.Transport{TLSClientConfig: clientOf("a"), DisableKeepAlives: true}, r.quicTo("a", ofEdge)
+	r.becomesBy(tcp, "200|alt-svc", "GET office.example/", claim)
+	r.becomesBy(udp, "200|> x-envoy-external-address: 127.0.0.1", "GET a.example/", claim)
+	r.becomesBy(udp, "403", "GET office.example/", claim)
+}

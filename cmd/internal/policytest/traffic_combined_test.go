@@ -97,11 +97,11 @@ spec:
 		})
 	}
 	r.apply(r.service("web", http.HandlerFunc(switching)))
-	gets(403)
+	gets(200)
 	r.apply(policy("TrafficPolicy", "tenant", "ListenerSet/tenant", "upgrades: [DERP]"))
 	gets(101)
 	r.apply(policy("TrafficPolicy", "tenant", "ListenerSet/tenant", "upgrades: []"))
-	gets(403)
+	gets(200)
 }
 
 // TestExplainFollowsRouteFilters, and the requests of gRPC-Web.

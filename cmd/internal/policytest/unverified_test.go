@@ -205,6 +205,32 @@ func TestUnverifiedTLSWaitsForItsLevel(t *testing.T) {
 	r.recordsFit(format.UnverifiedTLS - 1)
 }
 
+// TestUnverifiedTLSThatWaitsReachesNoImport, not even that of a stream, which may use a port that HTTP cannot.
+func TestUnverifiedTLSThatWaitsReachesNoImport(t *testing.T) {
+	t.Parallel()
+	r := start(t, fleetWith("")+edgeWith("{name: tcp, port: $PORT, protocol: TCP}", "")+`---
+apiVersion: gateway.networking.k8s.io/v1
+kind: TCPRoute
+metadata: {name: import}
+spec:
+  parentRefs: [{name: edge}]
+  rules: [{backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: web, port: 80}]}]
+---
+apiVersion: multicluster.x-k8s.io/v1beta1
+kind: ServiceExport
+metadata: {name: web}
+`, atLevel(format.UnverifiedTLS-1))
+	served := func() bool {
+		req := r.request("GET any/", "")
+		req.Close = true
+		resp, err := new(http.Transport).RoundTrip(req)
+		return err == nil && resp.Body.Close() == nil
+	}
+	r.until("the import is served", served)
+	r.apply(tuning("web", "Service/web", unverified))
+	r.until("the port gets no plain text", func() bool { return !served() })
+}
+
 // recordsFit checks that readers of a format level can read all records.
 func (r *rig) recordsFit(level int) {
 	r.t.Helper()

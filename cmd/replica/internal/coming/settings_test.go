@@ -46,3 +46,18 @@ func TestObjectsWhoseSettingsChangeAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestGatewaysThatDrainAreNamed(t *testing.T) {
+	g := compiled(t, format.IgnoredUpgrades-1, true, replicatest.GatewayWith("80")+
+		object("Gateway", "tcp", "gatewayClassName: envoy, listeners: [{name: l, protocol: TCP, port: 81}]")+
+		object("Gateway", "kept", "gatewayClassName: envoy, listeners: [{name: l, protocol: HTTP, port: 81}]")+`
+---
+apiVersion: fleetgate.io/v1alpha1
+kind: TrafficPolicy
+metadata: {name: p}
+spec: {targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: kept}], upgrades: [DERP]}
+`, "a")
+	if got := names(g.find(t, "SPDY")); !slices.Equal(got, []string{"a/gw"}) {
+		t.Errorf("named %q", got)
+	}
+}

@@ -73,4 +73,7 @@ var table = []change{
 		"backend. Endpoints that fail them then get no traffic, so verify their path and host first.", checksStream},
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
 		"the allowed origins can read the answer. Remove the filter first if they must not.", limited("CORS")},
+	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
+		"Tailscale, in place of 403. Its connections drain once. Choose a time at which WebSockets may end, or give " +
+		"the Gateway a TrafficPolicy with upgrades first.", mayIgnoreUpgrades},
 }
