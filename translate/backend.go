@@ -268,7 +268,11 @@ func (v *view) usableEndpoints(k record.Key, service *serviceFact, all []*sliceF
 	}
 	if ready := collect(all); len(ready) > 0 || !v.c.cfg.Allows(format.Terminating) {
 		v.addHints(ready, all, port)
-		return v.permittedEndpoints(k, ready)
+		out := v.permittedEndpoints(k, ready)
+		if v.c.cfg.Allows(format.Overflowing) {
+			out.NotReady = mostlyNotReady(service, all, port)
+		}
+		return out
 	}
 	leaving := make([]*sliceFact, len(all))
 	for i, s := range all {
@@ -277,6 +281,25 @@ func (v *view) usableEndpoints(k record.Key, service *serviceFact, all []*sliceF
 	out := v.permittedEndpoints(k, collect(leaving))
 	out.Terminating = envoy.HasEndpoints(out.Bytes)
 	return out
+}
+
+// mostlyNotReady returns the number of a port's pods that are not ready if they outnumber the ready ones, or else 0.
+// So the pods that start in a rolling update change no record.
+func mostlyNotReady(service *serviceFact, all []*sliceFact, port servicePort) int {
+	same := func(p slicePort) bool { return p.name == port.name && p.protocol == port.protocol }
+	ready, notReady := 0, 0
+	for _, s := range all {
+		if service != nil && service.family != "" && s.family != service.family {
+			continue
+		}
+		if slices.ContainsFunc(s.ports, same) {
+			ready, notReady = ready+len(s.addresses), notReady+len(s.notReady)
+		}
+	}
+	if ready == 0 || notReady <= ready {
+		return 0
+	}
+	return notReady
 }
 
 // inPrimaryFamily returns the slices of a Service that proxies use. A dual-stack Service lists each pod once for each

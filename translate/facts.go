@@ -92,6 +92,7 @@ type sliceFact struct {
 	ports       []slicePort
 	addresses   []string // of ready endpoints
 	terminating []string // addresses of endpoints that are terminating, and still serve
+	notReady    []string // addresses of endpoints that are neither ready nor terminating
 	// hints are by address, nil = none has any.
 	hints map[string]*discoveryv1.EndpointHints
 }
@@ -252,11 +253,14 @@ func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
 	for _, e := range s.Endpoints {
 		f.noteHints(&e)
 		into := &f.addresses
-		if c := e.Conditions; !trueByDefault(c.Ready) {
-			if !trueByDefault(c.Serving) || !value(c.Terminating) {
-				continue
-			}
+		switch c := e.Conditions; {
+		case trueByDefault(c.Ready):
+		case !value(c.Terminating):
+			into = &f.notReady
+		case trueByDefault(c.Serving):
 			into = &f.terminating
+		default:
+			continue
 		}
 		for _, a := range e.Addresses {
 			if ip, err := netip.ParseAddr(a); err == nil && ip.Zone() == "" {
@@ -266,6 +270,7 @@ func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
 	}
 	slices.Sort(f.addresses)
 	slices.Sort(f.terminating)
+	slices.Sort(f.notReady)
 	return f
 }
 

@@ -141,13 +141,6 @@ func TestTerminatingPodsAreTheLastResort(t *testing.T) {
 	const own, other = "10.0.0.1", "10.1.0.1"
 	const ready, leaving, stopped, starting = "{}", "{ready: false, serving: true, terminating: true}",
 		"{ready: false, serving: false, terminating: true}", "{ready: false, serving: false}"
-	cluster := func(name string, level int, manifests string) *Compiler {
-		config := testConfig()
-		config.Cluster, config.Level = name, level
-		c := New(config)
-		c.Apply(parseObjects(t, manifests))
-		return c
-	}
 	pod := func(address, conditions string) string {
 		return storeWith(fmt.Sprintf("{addresses: [%s], conditions: %s}", address, conditions))
 	}
@@ -160,6 +153,7 @@ func TestTerminatingPodsAreTheLastResort(t *testing.T) {
 		{stopped, starting, 0, ""}, {leaving, starting, 1, ""},
 	} {
 		wantAddresses(t, fmt.Sprintf("%+v", c), []string{own, other}, c.want,
-			cluster("c1", c.level, importer+"---"+pod(own, c.own)), cluster("far", c.level, pod(other, c.other)))
+			compilerOf(t, "c1", c.level, importer+"---"+pod(own, c.own)),
+			compilerOf(t, "far", c.level, pod(other, c.other)))
 	}
 }

@@ -17,9 +17,9 @@
 // # What it is sent
 //
 // The records of its cluster, and those of other clusters that they depend on: exports of the Services that its routes
-// import, with their backends and endpoints (part.go). The feeding replica decides this by the cluster for which the
-// edge replica has authenticated, not by what it asks for. The feeding replica opens secrets and sends them over TLS,
-// and the edge replica seals them with a key of its own.
+// import, with their backends and endpoints, and the drains of the clusters that export them (part.go). The feeding
+// replica decides this by the cluster for which the edge replica has authenticated, not by what it asks for. The
+// feeding replica opens secrets and sends them over TLS, and the edge replica seals them with a key of its own.
 //
 // # How it authenticates
 //
@@ -94,6 +94,9 @@ type feedMessage struct {
 	Gone    []byte         `cbor:",omitempty"` // digests of the records that the edge replica must delete
 	More    bool           `cbor:",omitempty"` // the next message belongs to the same update
 	Answer  uint64         `cbor:",omitempty"` // Ask of a request: everything committed before it has been sent
+	// Drains are all that concern the cluster. They are in the last message of each update, and in each answer.
+	Drains []record.Drain `cbor:",omitempty" level:"9"`
+	Level  int            `cbor:",omitempty" level:"9"` // see session.sharedLevel
 }
 
 // digest identifies a version of a record with its pins. It does not depend on the key that seals a secret.

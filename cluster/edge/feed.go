@@ -147,8 +147,9 @@ type session struct {
 	keyReport []byte // the last one received; guarded by mu
 
 	part    *part
-	seen    uint64    // index of the last event that was processed
-	waiting []catchUp // requests that are not answered yet
+	seen    uint64         // index of the last event that was processed
+	drains  []record.Drain // the last ones sent
+	waiting []catchUp      // requests that are not answered yet
 }
 
 // catchUp is a request that is answered once everything up to an index has been sent.
@@ -317,7 +318,7 @@ func (s *session) pass(e store.Event) error {
 	}
 	s.seen = e.Index
 	changes, err := s.part.changes(e)
-	if err != nil || len(changes) == 0 {
+	if err != nil || len(changes) == 0 && !e.DrainsMoved && !e.LevelRaised {
 		return err
 	}
 	return s.sendChanges(e.Index, changes, nil)
@@ -341,6 +342,8 @@ func (s *session) sendChanges(index uint64, changes []store.Change, gone []byte)
 		}
 		next, size = feedMessage{Group: next.Group, Index: index}, 0
 	}
+	s.drains = s.part.drains()
+	next.Drains, next.Level = s.drains, s.sharedLevel()
 	return s.send(next)
 }
 
@@ -359,7 +362,8 @@ func sizeOf(c store.Change) int {
 // reply answers the catch-up requests whose index has been sent.
 func (s *session) reply() error {
 	for len(s.waiting) > 0 && s.part != nil && s.waiting[0].index <= s.seen {
-		if err := s.send(feedMessage{Group: s.Store.ClusterID(), Index: s.seen, Answer: s.waiting[0].ask}); err != nil {
+		answer := feedMessage{Group: s.Store.ClusterID(), Index: s.seen, Answer: s.waiting[0].ask, Drains: s.drains}
+		if err := s.send(answer); err != nil {
 			return err
 		}
 		s.waiting = s.waiting[1:]

@@ -145,7 +145,7 @@ func (f *Follower) follow(ctx context.Context) error {
 			continue
 		}
 		if err := f.Store.ApplyCopy(store.Copy{Group: a.Group, Index: a.Index, Cluster: f.Cluster,
-			Changes: next.changes()}); err != nil {
+			Changes: next.changes(), Drains: a.Drains, Level: a.Level}); err != nil {
 			return err
 		}
 		next = incoming{gone: map[store.Key]bool{}}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // Replica is an edge replica that is being fed.
@@ -41,4 +42,13 @@ func (s *session) readable(c store.Change) store.Change {
 	s.log.Error("an edge replica is too old for a record and does not serve it: run fleetgate cluster upgrade",
 		"record", c.Key.String())
 	return store.Change{Index: c.Index, Key: c.Key}
+}
+
+// sharedLevel returns the level that both the group and the edge replica have, by which the latter compiles the
+// endpoints of its cluster. It is 0 below the first level at which that matters.
+func (s *session) sharedLevel() int {
+	if level := min(s.Store.Level(), s.level); level >= format.Overflowing {
+		return level
+	}
+	return 0
 }

@@ -22,6 +22,11 @@ type part struct {
 // service identifies a Service in all member clusters.
 type service struct{ namespace, name string }
 
+// exportIn returns the record in which a cluster may export the Service.
+func (s service) exportIn(cluster string) store.Key {
+	return store.Key{Cluster: cluster, Namespace: s.namespace, Kind: record.KindExport, Name: s.name}
+}
+
 type imported struct {
 	by   map[store.Key]bool // the backends that import it
 	refs map[store.Key]bool // records of other clusters that it needs, directly or indirectly
@@ -185,7 +190,19 @@ func (p *part) exports(s service) []store.Key {
 	}
 	var out []store.Key
 	for _, cluster := range slices.Sorted(maps.Keys(clusters)) {
-		out = append(out, store.Key{Cluster: cluster, Namespace: s.namespace, Kind: record.KindExport, Name: s.name})
+		out = append(out, s.exportIn(cluster))
 	}
 	return out
+}
+
+// drains returns the drains of the cluster, and of those that export a Service which it imports.
+func (p *part) drains() []record.Drain {
+	return slices.DeleteFunc(p.store.Drains(), func(d record.Drain) bool {
+		for s := range p.imports {
+			if p.sent[s.exportIn(d.Cluster)] {
+				return false
+			}
+		}
+		return d.Cluster != p.cluster
+	})
 }

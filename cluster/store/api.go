@@ -270,4 +270,7 @@ type Event struct {
 	Completed     string // the member cluster whose shards have become complete (Shard.Complete); "" = none
 	Removed       string // the member cluster whose last record was removed; "" = none
 	Reset         bool   // everything may have changed (a snapshot was restored): read the store again
+	// DrainsMoved means that a cluster's drain has changed. Drains then has all, as Store.Drains returns them.
+	DrainsMoved bool
+	Drains      []record.Drain
 }

@@ -15,7 +15,7 @@ import (
 type Cluster struct {
 	Name string
 	// UID of its namespace kube-system, which is unique to the cluster. It never changes: a recreated cluster is a
-	// different one.
+	// different one. It is empty for a drained cluster of the configuration until that has been read.
 	UID string
 	// Access is how to reach and authenticate to its API server, sealed. It is empty for a cluster of the
 	// configuration.
@@ -40,6 +40,11 @@ type Cluster struct {
 	// the settings of the manifests of its edge replicas and of its voter, in JSON
 	EdgeWorkload  []byte `cbor:",omitempty" level:"3"`
 	VoterWorkload []byte `cbor:",omitempty" level:"3"`
+
+	// Drained is the percentage of the requests to its exported Services that other clusters take.
+	Drained      int    `cbor:",omitempty" level:"9"`
+	DrainedSince int64  `cbor:",omitempty" level:"9"` // Unix seconds, by the clock of the leader; 0 = it is not drained
+	DrainIndex   uint64 `cbor:",omitempty" level:"9"` // index of the last change of Drained; set by the state machine
 }
 
 // Edge is where the Envoys of a member cluster reach the replicas that run in that cluster: edge replicas (see package
@@ -64,8 +69,12 @@ func (st *step) cluster(c *ClusterCommand) (Result, error) {
 	if why := st.m.refuseCluster(c); why != "" {
 		return Result{Code: CodeConflict, Message: why}, nil
 	}
-	next := c.Cluster
-	next.Modified = st.index
+	old, next := st.m.clusters[c.Cluster.Name], c.Cluster
+	next.Modified, next.DrainIndex = st.index, old.DrainIndex
+	if next.Drained != old.Drained {
+		next.DrainIndex = st.index
+		defer st.announceDrains()
+	}
 	st.m.clusters[next.Name] = next
 	st.event.ClustersMoved = true
 	return Result{}, st.write(bucketMembers, []byte(next.Name), next)
@@ -79,12 +88,12 @@ func (m *memory) refuseCluster(c *ClusterCommand) string {
 		return fmt.Sprintf("member cluster %s was removed in the meantime", c.Cluster.Name)
 	case known && c.Expect != old.Modified:
 		return fmt.Sprintf("member cluster %s was changed in the meantime", c.Cluster.Name)
-	case known && old.UID != c.Cluster.UID:
+	case known && old.UID != "" && old.UID != c.Cluster.UID:
 		return fmt.Sprintf("member cluster %s is another cluster: its namespace kube-system has UID %s, not %s; if it "+
 			"was recreated, remove the old one first: fleetgate cluster remove %[1]s", c.Cluster.Name, old.UID, c.Cluster.UID)
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.clusters)) {
-		if name != c.Cluster.Name && m.clusters[name].UID == c.Cluster.UID {
+		if name != c.Cluster.Name && c.Cluster.UID != "" && m.clusters[name].UID == c.Cluster.UID {
 			return fmt.Sprintf("it is member cluster %s: its namespace kube-system has the same UID, %s", name,
 				c.Cluster.UID)
 		}
@@ -107,10 +116,14 @@ func (st *step) forgetCluster(cluster string) error {
 	if err := st.append(Past{Index: st.index, Key: Key{Cluster: cluster}, Note: "the cluster was removed"}); err != nil {
 		return err
 	}
-	if _, known := st.m.clusters[cluster]; !known {
+	old, known := st.m.clusters[cluster]
+	if !known {
 		return nil
 	}
 	delete(st.m.clusters, cluster)
+	if old.DrainIndex != 0 {
+		st.announceDrains()
+	}
 	st.event.ClustersMoved = true
 	return st.write(bucketMembers, []byte(cluster), nil)
 }

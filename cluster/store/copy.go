@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Copy is an update for a store that mirrors the records of one member cluster from a group's store, instead of
@@ -14,7 +16,9 @@ type Copy struct {
 	Group   string // ID of the group
 	Index   uint64 // of the group's log, up to which the mirror is complete after this update
 	Cluster string
-	Changes []Change // the records as they are in the group's store, with all their pins
+	Changes []Change       // the records as they are in the group's store, with all their pins
+	Drains  []record.Drain // all that concern the cluster, sorted by cluster
+	Level   int            // the format level that the copy has at least
 }
 
 // copyShard is the only shard of a copy. It covers the whole cluster.
@@ -69,6 +73,9 @@ func (st *step) copy(c Copy) error {
 		if err := st.copyRecord(change); err != nil {
 			return err
 		}
+	}
+	if err := errors.Join(st.raise(c.Level), st.copyDrains(c.Drains)); err != nil {
+		return err
 	}
 	whole := Shard{ID: copyShard, Cluster: c.Cluster, Epoch: 1, Swept: true, Complete: true}
 	if st.m.shards[copyShard] != whole && c.Index != 0 { // only a group can complete a salvaged copy

@@ -50,13 +50,18 @@ func releaseShards(tx *bolt.Tx) error {
 }
 
 // detachClusters makes the registered clusters independent of their declarations. It forgets the identities of the
-// clusters in the replicas' configuration, because the new installation may run in another home cluster.
+// clusters in the replicas' configuration, because the new installation may run in another home cluster. Their
+// drains stay.
 func detachClusters(tx *bolt.Tx) error {
 	return changeAll(tx, bucketMembers, func(c *Cluster) bool {
 		if c.Origin != "" {
 			c.Origin = restoredOrigin + strings.TrimPrefix(c.Origin, restoredOrigin)
 		}
-		return c.Registered()
+		if !c.Registered() {
+			*c = Cluster{Name: c.Name, Modified: c.Modified, Drained: c.Drained, DrainedSince: c.DrainedSince,
+				DrainIndex: c.DrainIndex}
+		}
+		return c.Registered() || c.Drained > 0
 	})
 }
 

@@ -77,8 +77,9 @@ func (f Finding) String() string {
 
 // ClusterSummary is a member cluster in an Overview.
 type ClusterSummary struct {
-	Name  string `json:"name"`
-	State string `json:"state"` // as MemberCluster.State returns it, or Unknown
+	Name    string `json:"name"`
+	State   string `json:"state"`             // as MemberCluster.State returns it, or Unknown
+	Drained int    `json:"drained,omitempty"` // percent
 	Tally
 	Proxies      Count            `json:"proxies"`
 	Gateways     []GatewaySummary `json:"gateways"`
@@ -212,6 +213,10 @@ func (v View) clusterFindings(c MemberCluster) (out []Finding) {
 	if len(s.Findings) > 0 {
 		out = append(out, Finding{Severity: errorIf(grave), Subject: clusterRef(c.Name), Reason: reason,
 			Message: strings.Join(s.Findings, "\n")})
+	}
+	if c.Drain != nil {
+		out = append(out, Finding{Severity: errorIf(false), Subject: clusterRef(c.Name), Reason: "ClusterDrained",
+			Message: "it is " + c.Drain.String() + ": other clusters take requests to its Services"})
 	}
 	if r := c.Rollout; r != nil && r.State != RolloutQueued {
 		out = append(out, Finding{Severity: errorIf(r.State == "Stopped"), Subject: clusterRef(c.Name),

@@ -376,6 +376,10 @@ func (s *summary) member(c MemberCluster) {
 			"served: configure it again, or remove it with fleetgate cluster remove %s", c.Name, c.Name)
 		return
 	}
+	if c.Drain != nil { // no finding, so that status can tell whether the cluster is ready to be taken back
+		s.Notices = append(s.Notices, s.line("", "member cluster %s is %s: end that with fleetgate cluster drain %[1]s "+
+			"--undo", c.Name, c.Drain))
+	}
 	if c.Incomplete {
 		s.find("", "member cluster %s has not been compiled completely since this group was created: until then, its "+
 			"proxies keep their configuration, new ones wait, and no status is written", c.Name)

@@ -26,7 +26,7 @@ func newClusterCommand(a *replicaClient) *cobra.Command {
 	cmd.AddCommand(memberClusters().command(a), newClusterShow(a), newClusterAdd(a), newClusterCheck(a),
 		newClusterAction(a, "pause", "Stop applying changes from a member cluster, but keep serving it",
 			"%s is paused: its proxies keep their configuration and their image, and still follow pods that come and go"),
-		newClusterResume(a),
+		newClusterResume(a), newClusterDrain(a),
 		newClusterAction(a, "rotate", "Replace the token with which Fleetgate accesses a member cluster",
 			"%s is accessed with a new token; the old one stays valid until it expires"),
 		newClusterVoter(a), newClusterEdge(a), newClusterUpgrade(a), newClusterRemove(a))
@@ -50,6 +50,9 @@ func clusterTable(items []api.MemberCluster, now time.Time) *table.Table {
 		state, since, why := clusterState(c)
 		if c.Rollout != nil {
 			why = strings.TrimPrefix(why+"; "+c.Rollout.String(), "; ")
+		}
+		if c.Drain != nil {
+			why = strings.TrimPrefix(why+"; "+c.Drain.String(), "; ")
 		}
 		server := ""
 		if c.Registration != nil {
@@ -170,6 +173,9 @@ func describeCluster(v api.View, c api.MemberCluster, now time.Time) *table.Tabl
 	t.Add([]string{"State", strings.TrimSpace(state + " " + table.Age(now, since))})
 	if why != "" {
 		t.Add([]string{"Why", why})
+	}
+	if c.Drain != nil {
+		t.Add([]string{"Drained", fmt.Sprintf("by %d%%, for %s", c.Drain.Percent, table.Age(now, c.Drain.Since.Unix()))})
 	}
 	t.Add([]string{"Served", fmt.Sprintf("%d Gateways and %d routes, to %d proxies", gateways, routes, proxies)})
 	if c.Rollout != nil {

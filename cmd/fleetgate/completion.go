@@ -80,7 +80,7 @@ func argumentNames(command string, given int) (namesIn, bool) {
 	case "shard move":
 		all = []namesIn{shards().names(), replicas().names()}
 	case "cluster show", "cluster check", "cluster pause", "cluster resume", "cluster rotate", "cluster remove",
-		"cluster edge", "cluster voter":
+		"cluster drain", "cluster edge", "cluster voter":
 		all = []namesIn{memberClusters().names()}
 	case "cluster upgrade":
 		return memberClusters().names(), true

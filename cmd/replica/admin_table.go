@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/drains"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 )
@@ -169,6 +170,12 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 			Handler: admin.Change(r.operator.Register, admin.Registered)},
 		clusterChange(m, "pause", "Stops applying the changes of a member cluster.", admin.OnCluster("paused")),
 		clusterChange(m, "resume", "Ends the pause of a member cluster.", admin.OnCluster("resumed")),
+		{Route: "POST /v1/clusters/drain", Needs: admin.Operate, Requires: []string{"cluster", "percent"},
+			About:   "[Drains](drain.md) a member cluster by a percentage; 0 ends that.",
+			Handler: admin.Change(drains.DrainCall.OnLeader(m), admin.ClusterDrained)},
+		{Route: "POST /v1/clusters/drain-progress", Needs: admin.Operate, Requires: []string{"cluster"},
+			About:   "How many proxies have acknowledged a drain, and what they have sent to the cluster.",
+			Handler: admin.Inquiry(drains.ProgressCall.OnLeader(m))},
 		clusterChange(m, "rotate", "Replaces the token of a member cluster.", admin.OnCluster("replaced its token")),
 		clusterChange(m, "remove", "Removes a member cluster and its Envoys.", admin.OnCluster("removed")),
 		clusterChange(m, "edge", "Returns the manifests of edge replicas.", admin.EdgeRequested),

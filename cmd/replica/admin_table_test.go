@@ -23,7 +23,7 @@ func theTable() []admin.Endpoint { return newReplica(Config{}, slog.Default()).a
 
 // inquiries are the endpoints that change nothing, although they are no GET.
 var inquiries = []string{"POST /v1/clusters/check", "POST /v1/clusters/losses", "POST /v1/rollback/preview",
-	"POST /v1/plan"}
+	"POST /v1/plan", "POST /v1/clusters/drain-progress"}
 
 func TestEveryChangeIsRecorded(t *testing.T) {
 	for _, e := range theTable() {

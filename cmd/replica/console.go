@@ -18,8 +18,7 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 		{Name: "kind", Required: true, About: "Gateway, or the kind of a route"},
 		{Name: "namespace", Required: true, About: "of the object"},
 		{Name: "name", Required: true, About: "of the object"}}
-	meter := rates.Meter{Graph: r.survey.Graph, Own: rates.Agents{Ask: r.xds.AskAgents}, Member: r.membership.Require,
-		Replicas: r.operator.ReplicaIDs, Log: r.log}
+	meter := meterOf(r)
 	return []admin.Endpoint{
 		{Route: "GET " + console.Path, Needs: admin.View, About: "The files of the [console](console.md).",
 			Handler: admin.Raw("text/html", console.Files())},
@@ -51,4 +50,10 @@ func (r *replica) surveySource() survey.Source {
 	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, Due: r.pipe.Due, Log: r.log, Open: r.keys.Key.Open,
 		Leads: r.statuses.Leading, Cluster: func(name string) member.Source { return r.registry.Source(name) },
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
+}
+
+// meterOf returns the Meter that asks the agents of all replicas for their counters.
+func meterOf(r *replica) rates.Meter {
+	return rates.Meter{Graph: r.survey.Graph, Own: rates.Agents{Ask: r.xds.AskAgents}, Member: r.membership.Require,
+		Replicas: r.operator.ReplicaIDs, Log: r.log}
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/backup"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/drains"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
-	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -154,7 +154,11 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) 
 	registrar.Handle(m)
 	rotator.Handle(m)
 	calls.Handle(m)
-	rates.Agents{Ask: r.xds.AskAgents}.Handle(m)
+	meter := meterOf(r)
+	meter.Own.Handle(m)
+	acks := r.statuses.State.Progress
+	drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
+		HasReports: func() bool { return acks.HasReports(s.Leader) }, Sent: meter.Sent}.Handle(m)
 	m.Handle(admin.ViewCall, r.views.Answer)
 	m.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 }

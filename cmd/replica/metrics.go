@@ -39,7 +39,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 	lag, rollouts := r.statuses.Tracker.Lag(), r.queues.Rollouts()
 	for _, c := range r.registry.List() {
 		entry, _ := r.db.Cluster(c.Name)
-		g.Clusters = append(g.Clusters, metrics.Cluster{Name: c.Name, Paused: entry.Paused,
+		g.Clusters = append(g.Clusters, metrics.Cluster{Name: c.Name, Paused: entry.Paused, Drained: entry.Drained,
 			Issued: admin.UnixTime(entry.Issued), Expires: admin.UnixTime(entry.Expires), Lag: lag[c.Name],
 			Rollout: rollouts[c.Name]})
 	}

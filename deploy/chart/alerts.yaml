@@ -110,6 +110,13 @@ groups:
     annotations:
       summary: Cluster {{ or $labels.member $labels.cluster }} has been paused for four hours.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterpaused
+  - alert: FleetgateClusterDrained
+    expr: max by (namespace, cluster, member) (max_over_time(fleetgate_member_cluster_drained_ratio[5m])) > 0
+    for: 6h
+    labels: {severity: warning}
+    annotations:
+      summary: Cluster {{ or $labels.member $labels.cluster }} has been drained for six hours.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterdrained
   - alert: FleetgateCredentialsExpiring
     expr: |-
       max by (namespace, cluster, member) (

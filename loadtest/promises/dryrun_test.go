@@ -45,6 +45,7 @@ func (s *serving) operated() string {
 	type cluster struct {
 		Paused       bool
 		Registration any
+		Drain        any
 	}
 	var view struct {
 		Leader   string
@@ -118,6 +119,7 @@ func TestDryRunsChangeNothing(t *testing.T) {
 		{"/v1/clusters/register", fmt.Sprintf(`"cluster": "east", "xds": "192.0.2.1:1", "kubeconfig": %q`,
 			east.Kubeconfig(apiserver.AdminToken)), false},
 		{"/v1/clusters/pause", `"cluster": "east"`, false},
+		{"/v1/clusters/drain", `"cluster": "east", "percent": 50`, false},
 		{"/v1/clusters/resume", `"cluster": "east"`, false},
 		{"/v1/clusters/edge", `"cluster": "east", "workload": {"storageClass": "fast"}`, false},
 		{"/v1/clusters/voter", `"cluster": "east", "remove": true`, false},

@@ -11,6 +11,7 @@ import (
 type Records struct {
 	config  Config
 	changes map[record.Key]Change
+	drains  map[string]record.Drain
 }
 
 // Copy returns the records that a change in a cluster can affect, and those that they depend on: its own, and
@@ -27,7 +28,7 @@ func (s *State) Copy(cluster string) Records {
 			related[k.Cluster] = true
 		}
 	}
-	out := Records{s.config, make(map[record.Key]Change, s.clusters[cluster])}
+	out := Records{s.config, make(map[record.Key]Change, s.clusters[cluster]), s.drains}
 	for k, e := range s.entries {
 		if related[k.Cluster] {
 			out.changes[k] = e.change()
@@ -65,6 +66,7 @@ func (r Records) Assemble(newer map[record.Key]*record.Content) *State {
 		}
 	}
 	s := New(r.config)
+	s.drains = r.drains
 	s.Apply(changes)
 	return s
 }

@@ -270,7 +270,10 @@ func (s *State) importMembers(k record.Key, i *record.Import, fleet string, of e
 		if e := s.entries[endpoints].forFleet(fleet); e != nil && e.live.decoded != nil {
 			out.Index = max(out.Index, e.live.Index)
 		}
-		made := envoy.ImportMember{Cluster: m.Cluster, Name: record.ClusterName(m.Key), Own: m.Cluster == k.Cluster}
+		drain := s.drains[m.Cluster]
+		out.Index = max(out.Index, drain.Index)
+		made := envoy.ImportMember{Cluster: m.Cluster, Name: record.ClusterName(m.Key), Own: m.Cluster == k.Cluster,
+			Drained: drain.Percent, NotReady: v.NotReady}
 		if b := liveAs[record.Backend](s.entries[m.Key].forFleet(fleet)); b != nil && reaches(i, b) {
 			made.Assignment, made.TLS = v.Bytes, b.TLS != nil
 		}

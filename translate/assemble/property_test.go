@@ -47,7 +47,11 @@ func runSequence(t *testing.T, seed uint64) {
 	s := w.state()
 	client := map[string]map[resourceKey]resource.Resource{}
 	before, selected := allStatuses(s), allSelections(s)
+	draining := rand.New(rand.NewPCG(seed, 2)) // so that a seed keeps its edits
 	for step := range 20 {
+		if draining.IntN(3) == 0 {
+			follow(client, s.SetDrains(randomDrains(draining, w)))
+		}
 		var batch []Change
 		for range 1 + r.IntN(4) {
 			batch = append(batch, randomEdit(r, w))
@@ -507,6 +511,7 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
+		e.NotReady = []int{0, 9}[w.index%2]
 		if w.index%3 == 0 {
 			own := []envoy.Endpoint{{Address: "10.96.0.1", Port: 80}}
 			if e.ClusterIP, err = envoy.Marshal(envoy.LoadAssignment(e.Name, own)); err != nil {

@@ -33,6 +33,7 @@ type State struct {
 
 	mu sync.RWMutex
 	tables
+	drains   map[string]record.Drain    // by cluster; it is replaced, never changed
 	before   func(record.Key, *decoded) // called for each content that is served; tests make it panic
 	unusable map[version]string         // contents that make assembly panic, with the panic's message
 }

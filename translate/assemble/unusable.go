@@ -174,7 +174,7 @@ func indexOf(c *Content) uint64 {
 func (s *State) empty() *State {
 	fresh := New(s.config)
 	fresh.unusable, fresh.before, fresh.scopedFrom = s.unusable, s.before, s.scopedFrom
-	fresh.listedUpTo = s.listedUpTo
+	fresh.listedUpTo, fresh.drains = s.listedUpTo, s.drains
 	return fresh
 }
 

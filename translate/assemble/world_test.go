@@ -58,9 +58,10 @@ func secretKey(namespace, name string) record.Key {
 
 // world creates changes with increasing indexes, and keeps the last one of each record.
 type world struct {
-	t     testing.TB
-	index uint64
-	last  map[record.Key]Change
+	t      testing.TB
+	index  uint64
+	last   map[record.Key]Change
+	drains []record.Drain
 
 	scoped   bool // some Gateways have scoped routes
 	policies bool // random records have AccessPolicies and TrafficPolicies
@@ -70,6 +71,7 @@ type world struct {
 // state returns a State without records. If there are scoped routes, few hosts suffice for them.
 func (w *world) state() *State {
 	s := New(testConfig)
+	s.SetDrains(w.drains)
 	if w.scoped {
 		s.scopedFrom = 4
 	}

@@ -155,11 +155,35 @@ type ImportMember struct {
 	Own        bool   // the proxies run in the same cluster
 	TLS        bool   // MemberTLS or StreamTLS says how to speak with the endpoints
 	Assignment []byte // marshalled ClusterLoadAssignment
+	Drained    int    // percentage of its requests that other members take, if they can; see tiers.go
+	NotReady   int    // number of its pods that Assignment lacks because they are not ready
+}
+
+// locality returns a group of the member's endpoints as a LocalityLbEndpoints.
+func (m ImportMember) locality(group []byte, priority int) []byte {
+	b := appendBytes(nil, localityLocality, appendBytes(nil, localityRegion, m.Cluster))
+	b = append(b, group...)
+	b = appendBytes(b, localityMetadata, partMetadata(m.Name))
+	if priority > 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, localityPriority, protowire.VarintType), uint64(priority))
+	}
+	return b
+}
+
+// marked returns a group of the member's endpoints as a stream cluster needs it.
+func (m ImportMember) marked(group []byte) []byte {
+	if m.TLS {
+		return markEndpoints(group, m.Name)
+	}
+	return group
 }
 
 // ImportAssignment returns the load assignment of a ServiceImport, spliced from those of its members. If the proxy's
 // own cluster is not a member, the others have priority 0, which Envoy requires to exist.
 func ImportAssignment(name string, members []ImportMember) []byte {
+	if tiers := tiersOf(members); tiers != nil {
+		return tieredAssignment(name, tiers)
+	}
 	own := false
 	for _, m := range members {
 		own = own || m.Own
@@ -170,13 +194,11 @@ func ImportAssignment(name string, members []ImportMember) []byte {
 		if len(group) == 0 && !m.Own {
 			continue
 		}
-		b := appendBytes(nil, localityLocality, appendBytes(nil, localityRegion, m.Cluster))
-		b = append(b, group...)
-		b = appendBytes(b, localityMetadata, partMetadata(m.Name))
+		priority := 0
 		if own && !m.Own {
-			b = protowire.AppendVarint(protowire.AppendTag(b, localityPriority, protowire.VarintType), 1)
+			priority = 1
 		}
-		out = appendBytes(out, assignmentEndpoints, b)
+		out = appendBytes(out, assignmentEndpoints, m.locality(group, priority))
 	}
 	return out
 }
@@ -188,12 +210,13 @@ const localityEndpoints, endpointMetadata = 2, 3
 // endpoints of the proxy's own cluster or, if there are none, those of all others. Priorities cannot express this,
 // because the weights of a stream cluster apply only within one priority.
 func StreamOfImport(members []ImportMember) []byte {
+	if tiers := tiersOf(members); tiers != nil {
+		return appendBytes(nil, assignmentEndpoints, tieredStream(tiers))
+	}
 	var own, others []byte
 	for _, m := range members {
 		group, _ := endpointGroup(m.Assignment)
-		if m.TLS {
-			group = markEndpoints(group, m.Name)
-		}
+		group = m.marked(group)
 		if m.Own {
 			own = append(own, group...)
 		} else {

@@ -107,8 +107,12 @@ const (
 	CORSOfAnswers = 8
 	// IgnoredUpgrades lets a listener ignore offers of the upgrades that no policy allows.
 	IgnoredUpgrades = 8
+	// Draining allows the drain of a member cluster.
+	Draining = 9
+	// Overflowing lets an endpoints record count the pods that are not ready, whose requests other clusters take.
+	Overflowing = 9
 	// Newest is the highest level that this build supports.
-	Newest = 8
+	Newest = 9
 )
 
 // Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.

@@ -533,6 +533,9 @@ type Endpoints struct {
 	// ClusterIP is the load assignment that replaces Bytes for routes that name the Service itself, nil = none. Imports
 	// still use Bytes, because a cluster IP means nothing in other clusters.
 	ClusterIP []byte `json:",omitempty" level:"8"`
+	// NotReady counts the pods that are neither ready nor terminating. It is 0 unless some pods are ready, and these are
+	// fewer: only then do imports overflow to other clusters.
+	NotReady int `json:",omitempty" level:"9"`
 }
 
 // Direct returns the load assignment for routes that name the backend itself, and not an import of it.

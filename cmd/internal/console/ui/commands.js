@@ -52,6 +52,7 @@ export function named(ref) {
 export function remedy({ subject, reason }) {
   if (reason === "Paused" || reason === "DeletionsHeld") return command(["cluster", "resume", subject.name]);
   if (reason === "Drained") return command(["replica", "drain", subject.name, "--undo"]);
+  if (reason === "ClusterDrained") return command(["cluster", "drain", subject.name, "--undo"]);
   if (reason === "RolledBack") return command(["rollback", ...named(subject), "--undo"]);
   if (reason === "NotSynced" || reason === "Disconnected") return command(["cluster", "check", subject.name]);
   return null;

@@ -157,7 +157,8 @@ function gatewayHref(c, { namespace, name }) {
 }
 
 /** @param {ClusterSummary} c */
-function stateBadge({ state }) {
+function stateBadge({ state, drained }) {
+  if (state === "Synced" && drained) return p.badge("warn", `Drained ${drained}%`);
   return state !== "Synced" && p.badge(["Paused", "Unknown"].includes(state) ? "warn" : "bad", state);
 }
 

@@ -17,6 +17,7 @@ export type GatewaySummary = Tally & { namespace: string; name: string; routes: 
 export type ClusterSummary = Tally & {
   name: string;
   state: string;
+  drained?: number;
   proxies: Count;
   gateways: GatewaySummary[];
   moreGateways?: number;

@@ -103,6 +103,14 @@ func OnCluster(note string) func(api.ClusterRequest) Action {
 	return func(q api.ClusterRequest) Action { return onCluster(q.Cluster, note) }
 }
 
+// ClusterDrained describes the drain of a member cluster, or its end.
+func ClusterDrained(q api.ClusterDrainRequest) Action {
+	if q.Percent == 0 {
+		return onCluster(q.Cluster, "no longer drained")
+	}
+	return onCluster(q.Cluster, fmt.Sprintf("drained by %d%%", q.Percent))
+}
+
 // EdgeRequested describes a request about edge replicas.
 func EdgeRequested(q api.EdgeRequest) Action {
 	if q.Remove {

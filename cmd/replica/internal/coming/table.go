@@ -76,4 +76,7 @@ var table = []change{
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
 		"Tailscale, in place of 403. Its connections drain once. Choose a time at which WebSockets may end, or give " +
 		"the Gateway a TrafficPolicy with upgrades first.", mayIgnoreUpgrades},
+	{format.Overflowing, "If fewer than half of the pods of an imported Service are ready in the Gateway's cluster, " +
+		"other clusters take a part of its requests, and not only once none is ready. Check that the Envoys can " +
+		"reach the pods of these clusters first.", importsService},
 }

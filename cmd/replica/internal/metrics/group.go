@@ -24,6 +24,7 @@ type Group struct {
 type Cluster struct {
 	Name            string
 	Paused          bool
+	Drained         int           // percent
 	Issued, Expires time.Time     // of its credentials; zero = unknown
 	Lag             time.Duration // of its slowest proxy
 	Rollout         *api.Rollout
@@ -41,6 +42,8 @@ var groupFamilies = []family[Group]{
 		"acknowledged; 0 = none.", func(c Cluster, emit emit) { emit(c.Lag.Seconds(), c.Name) }),
 	perCluster("fleetgate_member_cluster_paused", "Only on the leader: 1 if a member cluster is paused, else 0.",
 		func(c Cluster, emit emit) { emit(oneIf(c.Paused), c.Name) }),
+	perCluster("fleetgate_member_cluster_drained_ratio", "Only on the leader: the share by which a member cluster is "+
+		"drained, from 0 to 1.", func(c Cluster, emit emit) { emit(float64(c.Drained)/100, c.Name) }),
 	perCluster("fleetgate_member_cluster_credentials_expiry_timestamp_seconds", "Only on the leader: when the "+
 		"credentials of a registered cluster expire, if they do.",
 		func(c Cluster, emit emit) { emit.timestamp(c.Expires, c.Name) }),

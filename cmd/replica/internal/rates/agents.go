@@ -19,8 +19,9 @@ const agentTimeout = time.Second
 const sumCall call.Call[request, sum] = "rates"
 
 type request struct {
-	Fleet string        `json:"fleet"`
-	Keys  []traffic.Key `json:"keys"`
+	Fleet  string        `json:"fleet"`
+	Keys   []traffic.Key `json:"keys"`
+	SentTo string        `json:"sentTo,omitempty"` // as in traffic.Question
 }
 
 // sum holds the rates of some proxies.
@@ -28,6 +29,7 @@ type sum struct {
 	Proxies int                      `json:"proxies"`
 	Seconds float64                  `json:"seconds"` // the longest time over which one has measured
 	Rates   map[traffic.Key]api.Rate `json:"rates"`   // without the keys that had no requests
+	Sent    traffic.Sent             `json:"sent,omitzero"`
 }
 
 func (s *sum) add(other sum) {
@@ -35,6 +37,7 @@ func (s *sum) add(other sum) {
 		s.Rates = map[traffic.Key]api.Rate{}
 	}
 	s.Proxies, s.Seconds = s.Proxies+other.Proxies, max(s.Seconds, other.Seconds)
+	s.Sent.Add(other.Sent)
 	for k, r := range other.Rates {
 		s.Rates[k] = api.Rate{Requests: s.Rates[k].Requests + r.Requests, Errors: s.Rates[k].Errors + r.Errors}
 	}
@@ -50,14 +53,18 @@ type Agents struct {
 func (a Agents) Handle(m call.Mux) { sumCall.Handle(m, a.sum) }
 
 func (a Agents) sum(ctx context.Context, q request) (total sum, _ error) {
-	question, err := json.Marshal(traffic.Question{Keys: q.Keys})
+	question, err := json.Marshal(traffic.Question{Keys: q.Keys, SentTo: q.SentTo})
 	if err != nil {
 		return total, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
 	for _, answer := range a.Ask(ctx, q.Fleet, question) {
-		total.add(ratesOf(answer, q.Keys))
+		if q.SentTo != "" {
+			total.add(sentOf(answer))
+		} else {
+			total.add(ratesOf(answer, q.Keys))
+		}
 	}
 	return total, nil
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rates finds the rates of requests and errors in a graph of the console. It passes each query on to the
-// agents of the graph's proxies, through the replicas that serve them, and keeps nothing.
+// Package rates finds the rates of requests and errors in a graph of the console, and the requests to a drained
+// cluster. It passes each query on to the agents of the proxies, through the replicas that serve them, and keeps
+// nothing.
 package rates
 
 import (

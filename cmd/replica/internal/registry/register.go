@@ -191,7 +191,8 @@ func (r *Registry) storeCluster(ctx context.Context, next store.Cluster) error {
 		return nil
 	}
 	now, _ := r.Store.Cluster(next.Name)
-	if next.Modified = now.Modified; reflect.DeepEqual(now, next) { // the proposal was sent twice
+	next.Modified, next.DrainIndex = now.Modified, now.DrainIndex
+	if reflect.DeepEqual(now, next) { // the proposal was sent twice
 		return nil
 	}
 	return errors.New(res.Message)

@@ -180,10 +180,12 @@ func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
 		return
 	}
 	c.warning.Store(nil)
-	if known, ok := r.Store.Cluster(c.Name); ok && known.UID == string(uid) {
+	next, _ := r.Store.Cluster(c.Name) // it may have been drained before it was read
+	if next.UID == string(uid) {
 		return
 	}
-	err = r.storeCluster(ctx, store.Cluster{Name: c.Name, UID: string(uid)})
+	next.Name, next.UID = c.Name, string(uid)
+	err = r.storeCluster(ctx, next)
 	if err != nil && ctx.Err() == nil {
 		c.warning.Store(new(fmt.Sprintf("%v. Give each cluster one name only", err)))
 		r.Log.Warn("cannot record the identity of a member cluster", "cluster", c.Name, "err", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -47,10 +48,21 @@ type OwnEndpoints struct {
 func NewOwnEndpoints(cluster string, pipe *Pipeline) *OwnEndpoints {
 	o := &OwnEndpoints{cluster: cluster, db: pipe.db, pipe: pipe, served: map[record.Key]bool{},
 		disputed: map[record.Key]bool{}, yielded: map[record.Key]bool{},
-		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true,
+		compiler: translate.New(translate.Config{Cluster: cluster, SlicesFollow: true, Level: ownLevel(pipe.db),
 			Owns: func(string) bool { return true }})}
 	pipe.confirming.own.Store(o)
 	return o
+}
+
+// ownLevel returns the format level at which an edge replica compiles endpoints. Below format.Overflowing, its store
+// does not tell the level of the group.
+func ownLevel(db *store.Store) int { return max(db.Level(), format.Overflowing-1) }
+
+// followLevel compiles the endpoints again at the level of the store, which may have risen.
+func (o *OwnEndpoints) followLevel() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.serve(keysOf(o.compiler.SetLevel(ownLevel(o.db))))
 }
 
 // isCurrent reports whether the endpoints that are served are those of the cluster.
@@ -95,6 +107,7 @@ func (o *OwnEndpoints) Run(ctx context.Context) error {
 		case <-tick.C:
 			o.yield()
 		case <-o.pipe.rebuilt: // also at the start
+			o.followLevel()
 			if err := o.readAll(); err != nil {
 				return err
 			}
@@ -104,6 +117,9 @@ func (o *OwnEndpoints) Run(ctx context.Context) error {
 			}
 			if err := o.pipe.Await(ctx, e.Index); err != nil {
 				return nil // ctx is done
+			}
+			if e.LevelRaised {
+				o.followLevel()
 			}
 			o.follow(e.Changes)
 		}

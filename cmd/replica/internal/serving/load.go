@@ -76,7 +76,8 @@ func (p *Pipeline) prepare(records []*store.Record) error {
 	p.confirming.doubted, p.confirming.owners = make(chan struct{}, 1), newRounds(roundInterval, p.askOwners)
 	p.events, p.cancel = p.db.Subscribe()
 	p.loading.index, p.loading.complete = p.db.Applied(), CompleteClusters(p.db)
-	p.state, p.fleets, p.missedStep = assemble.New(p.config), map[string]uint64{}, map[string]bool{}
+	p.state, p.drained = p.newState()
+	p.fleets, p.missedStep = map[string]uint64{}, map[string]bool{}
 	p.uncommitted = map[store.Key]ahead{}
 	pins := map[store.Key][]store.Pin{}
 	for _, pin := range p.db.Pins() {

@@ -53,6 +53,7 @@ type Pipeline struct {
 	uncommitted map[store.Key]ahead  // endpoints that the store does not have yet
 	logged      map[store.Key]logged // last committed proposal of each key's endpoints since the start
 	from        uint64               // index of the last rebuild
+	drained     uint64               // index of the newest drain that the last rebuild has read
 	served      uint64               // index up to which every step has been handed to xds
 	advanced    chan struct{}        // closed when served changes
 	rebuilt     chan struct{}        // holds a token after a rebuild
@@ -76,12 +77,13 @@ func (p *Pipeline) rebuild() error {
 	if err != nil {
 		return fmt.Errorf("reading the route store: %w", err)
 	}
-	state := assemble.New(p.config)
+	state, drained := p.newState()
 	delta := state.Apply(changes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	old := p.fleets
 	p.state, p.fleets, p.missedStep, p.from = state, map[string]uint64{}, map[string]bool{}, index
+	p.drained = drained
 	if len(p.uncommitted) > 0 { // they may be older or newer than the snapshot
 		loop.Notify(p.confirming.doubted)
 	}

@@ -48,7 +48,8 @@ func together(events []store.Event) int {
 		if i > 0 && (e.Reset || changes >= maxStep) || repeatsEndpoints(e, endpoints) && i > 0 {
 			return i
 		}
-		if e.Reset || e.TableMoved || e.Completed != "" || e.Removed != "" { // these refer to the state after the event
+		// These refer to the state after the event.
+		if e.Reset || e.TableMoved || e.DrainsMoved || e.Completed != "" || e.Removed != "" {
 			return i + 1
 		}
 		changes += len(e.Changes)
@@ -103,6 +104,7 @@ func (p *Pipeline) apply(events []store.Event) {
 		p.publish(at, delta)
 		p.reportStep(events, began, delta)
 	}
+	p.serveDrains(last)
 	if last.TableMoved {
 		p.doubtStale()
 	}

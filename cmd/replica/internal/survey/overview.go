@@ -78,6 +78,9 @@ func summarize(state *assemble.State, v api.View, proxies map[string]api.Count,
 	}
 	for _, c := range v.Clusters {
 		cluster(c.Name).State = c.State()
+		if c.Drain != nil {
+			cluster(c.Name).Drained = c.Drain.Percent
+		}
 	}
 	tallies := map[record.Key]api.Tally{}
 	for _, t := range troubles {

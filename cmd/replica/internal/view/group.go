@@ -85,11 +85,14 @@ func withoutReplaced(proxies []xds.Report, fleet func(name string) (store.Fleet,
 	})
 }
 
-// addRegistrations fills in how member clusters were registered.
+// addRegistrations fills in how member clusters were registered, and which are paused or drained.
 func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 	for i := range clusters {
 		c := &clusters[i]
 		entry, _ := b.Store.Cluster(c.Name)
+		if entry.Drained > 0 {
+			c.Drain = &api.ClusterDrain{Percent: entry.Drained, Since: admin.UnixTime(entry.DrainedSince)}
+		}
 		if c.Paused = entry.Paused; !entry.Registered() {
 			continue
 		}

@@ -32,6 +32,20 @@ tests:
       exp_annotations:
         summary: Cluster eu has been paused for four hours.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterpaused
+- name: FleetgateClusterDrained
+  interval: 60m
+  input_series:
+  - series: fleetgate_member_cluster_drained_ratio{namespace="fleetgate-system", pod="fleetgate-0", cluster="eu"}
+    values: 0+0x6 0.5+0x8
+  alert_rule_test:
+  - {eval_time: 720m, alertname: FleetgateClusterDrained}
+  - eval_time: 900m
+    alertname: FleetgateClusterDrained
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, cluster: eu, severity: warning}
+      exp_annotations:
+        summary: Cluster eu has been drained for six hours.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterdrained
 - name: FleetgateRollbackForgotten
   interval: 60m
   input_series:

@@ -1,0 +1,48 @@
+package api
+
+import (
+	"fmt"
+	"time"
+)
+
+// ClusterDrainRequest is the body of POST /v1/clusters/drain.
+type ClusterDrainRequest struct {
+	Cluster string `json:"cluster"`
+	Percent int    `json:"percent"` // of its requests that other clusters take, up to 100; 0 ends the drain
+}
+
+// ClusterDrain is the drain of a member cluster.
+type ClusterDrain struct {
+	Percent int       `json:"percent"`
+	Since   time.Time `json:"since"` // when it began; another percentage does not change that
+}
+
+// String returns the drain as the end of a sentence about its cluster.
+func (d ClusterDrain) String() string {
+	return fmt.Sprintf("drained by %d%% since %s", d.Percent, clock(d.Since))
+}
+
+// DrainResult is the response to POST /v1/clusters/drain.
+type DrainResult struct {
+	Cluster string `json:"cluster"`
+	Percent int    `json:"percent"`
+	// OnlyHosts are the hostnames that no other cluster serves; * = any. OnlyServices are the exported Services, as
+	// NAMESPACE/NAME, that have ready pods in no other. Clusters that are completely drained do not count as others.
+	OnlyHosts    []string `json:"onlyHosts,omitempty"`
+	OnlyServices []string `json:"onlyServices,omitempty"`
+}
+
+// DrainProgress is the response to POST /v1/clusters/drain-progress.
+type DrainProgress struct {
+	Percent int `json:"percent"` // as it is stored now
+	// Proxies are those of all clusters that import a Service of this one. The good ones have acknowledged Percent.
+	Proxies Count `json:"proxies"`
+	// Early means that the leader has not heard from all replicas yet, so Proxies may lack some.
+	Early bool `json:"early,omitempty"`
+	// Counting is the number of those proxies whose counters are in Requests and Arrived.
+	Counting int `json:"counting"`
+	// Requests were sent to the Services that this cluster shares with others, and Arrived of them went to this cluster.
+	// Both fall when pods or proxies leave, so only the difference between two answers has a meaning.
+	Requests uint64 `json:"requests"`
+	Arrived  uint64 `json:"arrived"`
+}

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/escape"
+)
+
+// drainFlags are the flags of `fleetgate cluster drain`.
+type drainFlags struct {
+	percent    int
+	undo, wait bool
+	timeout    time.Duration
+	format     string
+}
+
+// drainReport is the output of `fleetgate cluster drain -o json`.
+type drainReport struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"` // DrainReport
+	api.DrainResult
+	DryRun bool         `json:"dryRun,omitempty"`
+	Wait   *drainWaited `json:"wait,omitempty"` // only with --wait
+}
+
+// newClusterDrain returns `fleetgate cluster drain`.
+func newClusterDrain(a *replicaClient) *cobra.Command {
+	var f drainFlags
+	cmd := &cobra.Command{Use: "drain NAME", Short: "Move the requests to a member cluster's Services to others",
+		Long: "Let other clusters take the requests that routes send to a member cluster through\n" +
+			"ServiceImports. That holds for the Gateways of all clusters, including its own, which still\n" +
+			"accept their clients. The cluster keeps serving a Service that no other one can serve. The\n" +
+			"command names these Services, and the hostnames that only this cluster has.\n\n" +
+			"With --wait, it ends once all proxies have acknowledged the change, and their counters show that\n" +
+			"the cluster gets no more than its share. If the timeout expires first, it exits with 1, and the\n" +
+			"drain stays.",
+		Example: "  fleetgate cluster drain prod-eu --dry-run\n  fleetgate cluster drain prod-eu --percent 50\n" +
+			"  fleetgate cluster drain prod-eu --wait\n  fleetgate cluster drain prod-eu --undo",
+		Args: cobra.ExactArgs(1)}
+	fs := cmd.Flags()
+	fs.IntVar(&f.percent, "percent", 100, "share of the cluster's requests that the others take, from 1 to 100")
+	fs.BoolVar(&f.undo, "undo", false, "end the drain")
+	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
+	fs.DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long --wait waits")
+	addFormat(cmd, &f.format, "json, yaml")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case f.undo && fs.Changed("percent"):
+			return usageError{errors.New("--undo ends the whole drain: leave out either it or --percent")}
+		case f.percent < 1 || f.percent > 100:
+			return usageError{fmt.Errorf("--percent %d: want 1 to 100, or --undo to end the drain", f.percent)}
+		case f.timeout <= 0:
+			return usageError{fmt.Errorf("--timeout %s: want a positive duration", f.timeout)}
+		case f.undo:
+			f.percent = 0
+		}
+		return a.drainCluster(cmd.Context(), args[0], f)
+	}
+	return withDryRun(&a.dryRun, cmd)
+}
+
+func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drainFlags) error {
+	result, err := a.requestDrain(ctx, api.ClusterDrainRequest{Cluster: cluster, Percent: f.percent})
+	if err != nil {
+		return err
+	}
+	report := drainReport{APIVersion: api.Version, Kind: "DrainReport", DrainResult: result, DryRun: a.dryRun}
+	if !isData(f.format) {
+		if _, err := fmt.Fprint(a.out, describeDrain(result, a.dryRun)); err != nil {
+			return err
+		}
+	}
+	if f.wait && !a.dryRun {
+		report.Wait, err = a.awaitDrain(ctx, result, f.timeout)
+	}
+	if isData(f.format) {
+		return errors.Join(printList(a.out, f.format, report, nil, ""), err)
+	}
+	return err
+}
+
+// requestDrain sends a request, or only tries it. Unlike change, it returns the answer of a dry run.
+func (a *replicaClient) requestDrain(ctx context.Context, q api.ClusterDrainRequest) (out api.DrainResult, err error) {
+	const page = "/v1/clusters/drain"
+	if !a.dryRun {
+		err = a.post(ctx, page, q, &out)
+		return out, err
+	}
+	var tried api.DryRun
+	if err := a.post(ctx, api.DryRunPath(page), q, &tried); err != nil {
+		return out, fmt.Errorf("dry run: %w", err)
+	}
+	if err := json.Unmarshal(tried.Answer, &out); err != nil {
+		return out, fmt.Errorf("reading the answer: %w", err)
+	}
+	return out, nil
+}
+
+// post sends the group a request, and decodes its answer.
+func (a *replicaClient) post(ctx context.Context, page string, request, answer any) error {
+	body, err := a.client().Change(ctx, page, request)
+	if err != nil {
+		return a.explain(err)
+	}
+	if err := json.Unmarshal(body, answer); err != nil {
+		return fmt.Errorf("reading the answer: %w", err)
+	}
+	return nil
+}
+
+// describeDrain returns what a drain does, and what it cannot move.
+func describeDrain(r api.DrainResult, dryRun bool) string {
+	is, end := "is", "\n"
+	if dryRun {
+		is, end = "would be", " (dry run: nothing was changed)\n"
+	}
+	if r.Percent == 0 {
+		return fmt.Sprintf("%s %s no longer drained%s", escape.Line(r.Cluster), is, end)
+	}
+	return fmt.Sprintf("%s %s drained by %d%%%s", escape.Line(r.Cluster), is, r.Percent, end) +
+		namedList("It keeps the requests to these Services, which have ready pods nowhere else:", r.OnlyServices) +
+		namedList("Only its Gateways serve these hostnames:", r.OnlyHosts)
+}
+
+// namedList returns a heading with the first names below it, or nothing if there are none.
+func namedList(heading string, names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	lines := []string{heading}
+	for _, name := range names[:min(len(names), maxLosses)] {
+		lines = append(lines, escape.Line(name))
+	}
+	if more := len(names) - maxLosses; more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more, which -o json lists", more))
+	}
+	return strings.Join(lines, "\n  ") + "\n"
+}

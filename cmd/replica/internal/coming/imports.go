@@ -1,0 +1,15 @@
+package coming
+
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// importsService reports whether an object is a route with a ServiceImport among its backends.
+func importsService(all stored, k record.Key, _ any) bool {
+	return slices.ContainsFunc(all.assembled.BackendsOf(k), func(backend record.Key) bool {
+		kind, _ := backend.BackendObject()
+		return kind == "ServiceImport"
+	})
+}

@@ -1,0 +1,32 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/fleetgate/fleetgate/translate/format"
+)
+
+// Drain stores the percentage by which a member cluster is drained; 0 ends the drain. It needs nothing of the cluster,
+// whether that is registered or in the configuration of the replicas.
+func (r *Registry) Drain(ctx context.Context, cluster string, percent int) error {
+	entry, stored := r.Store.Cluster(cluster)
+	switch {
+	case percent < 0 || percent > 100:
+		return fmt.Errorf("a cluster cannot be drained by %d%%: give a percentage from 0 to 100", percent)
+	case !stored && r.Get(cluster) == nil:
+		return fmt.Errorf("there is no member cluster %q; see fleetgate cluster list", cluster)
+	case entry.Drained == percent:
+		return nil
+	case r.Store.Level() < format.Draining:
+		return fmt.Errorf("a drain needs format level %d, because replicas of an earlier release would ignore it, and "+
+			"the group has level %d: run fleetgate upgrade finish first", format.Draining, r.Store.Level())
+	case percent == 0:
+		entry.DrainedSince = 0
+	case entry.Drained == 0:
+		entry.DrainedSince = time.Now().Unix()
+	}
+	entry.Name, entry.Drained = cluster, percent
+	return r.storeCluster(ctx, entry)
+}

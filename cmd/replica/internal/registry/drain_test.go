@@ -1,0 +1,40 @@
+package registry
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/shard"
+)
+
+func TestDrainsThatAreRefused(t *testing.T) {
+	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB}, members: newMembers()}
+	r.add(r.newMember(ClusterConfig{Name: "home"}))
+	for _, c := range []struct {
+		cluster string
+		percent int
+		want    string
+	}{
+		{"home", 100, "run fleetgate upgrade finish first"},
+		{"home", 101, "from 0 to 100"},
+		{"home", -1, "from 0 to 100"},
+		{"north", 0, "there is no member cluster"},
+	} {
+		if err := r.Drain(t.Context(), c.cluster, c.percent); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestAnotherRegistrationKeepsTheDrain(t *testing.T) {
+	r := &Registry{Parts: Parts{Store: replicatest.NewCommitted(t).DB,
+		Reports: func() map[string]shard.Report { return nil }}, members: newMembers()}
+	known := store.Cluster{Name: "east", UID: "1", Access: []byte("sealed"), Drained: 30, DrainedSince: 7}
+	next, err := r.registrationOf(api.RegisterRequest{Cluster: "east"}, known, "")
+	if err != nil || next.Drained != 30 || next.DrainedSince != 7 {
+		t.Errorf("%+v: %v", next, err)
+	}
+}

@@ -1,0 +1,148 @@
+package promises
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
+)
+
+// twoSites is an installation whose two clusters both export a Service, and have a Gateway that imports it. Their pods
+// answer as east and west.
+type twoSites struct {
+	*rig
+	westDir    string
+	east, west *fragile
+	// The URLs of the HTTP listeners of both Gateways, and of a TCP listener in the east.
+	eastURL, westURL, streamURL string
+}
+
+func startTwoSites(t *testing.T) twoSites {
+	s := twoSites{westDir: filepath.Join(t.TempDir(), "west"), east: &fragile{t: t, name: "east"},
+		west: &fragile{t: t, name: "west"}}
+	s.east.begin()
+	s.west.begin()
+	t.Cleanup(func() { _, _ = s.east.Close(), s.west.Close() })
+	if err := os.Mkdir(s.westDir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	westPort, streamPort := freeport.Take(t), freeport.Take(t)
+	saveIn(t, s.westDir, "gateway.yaml", strings.Replace(base, "PORT", fmt.Sprint(westPort), 1)+"---\n"+importRoute)
+	saveIn(t, s.westDir, "service.yaml", exported("shop"))
+	saveIn(t, s.westDir, "endpoints.yaml", endpoint("shop", s.west.port))
+	s.rig = start(t, map[string]string{
+		"gateway.yaml": base + fmt.Sprintf("  - {name: tcp, protocol: TCP, port: %d}\n", streamPort),
+		"route.yaml":   importRoute + "---\n" + strings.Replace(importRoute, "HTTPRoute", "TCPRoute", 1),
+		"service.yaml": exported("shop"), "endpoints.yaml": endpoint("shop", s.east.port)}, "--dir", s.westDir)
+	url := func(port int) string { return fmt.Sprintf("http://127.0.0.1:%d/", port) }
+	s.eastURL, s.westURL, s.streamURL = url(s.port), url(westPort), url(streamPort)
+	s.eastGets(s.eastURL, 100, 100)
+	s.eastGets(s.streamURL, 100, 100)
+	s.eastGets(s.westURL, 0, 0)
+	return s
+}
+
+// eastGets waits until all of 200 requests, each on a new connection, are answered, and east answers a percentage
+// within bounds.
+func (s twoSites) eastGets(url string, least, most int) {
+	s.t.Helper()
+	c := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: sayWithin}
+	s.until(fmt.Sprintf("east answers %d to %d%% at %s", least, most, url), soon, func() bool {
+		a := &tally{from: map[string]int{}}
+		for range 200 {
+			a.ask(c, url, 0)
+		}
+		from, lost := a.take()
+		return len(lost) == 0 && from["east"] >= 2*least && from["east"] <= 2*most
+	})
+}
+
+// drain runs `fleetgate cluster drain --wait`, again if it meets an election.
+func (s twoSites) drain(args ...string) {
+	s.t.Helper()
+	s.until("the drain has taken effect", soon, func() bool {
+		out, code := s.command(append([]string{"cluster", "drain", "--wait", "--timeout", "20s"}, args...)...)
+		s.t.Log(args, out)
+		return code == 0
+	})
+}
+
+// TestDrain: other clusters take the share of a drained one, at the Gateways of both, and under a new leader too. The
+// drained cluster serves when nothing else can. No request fails, and no connection closes.
+func TestDrain(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	s.allVote()
+	own := filepath.Base(s.dir) // the name of the cluster in the east
+	answers := &tally{from: map[string]int{}}
+	answers.keepAsking(t, s.eastURL)
+	answers.keepAsking(t, s.westURL)
+	held := &tally{from: map[string]int{}}
+	connection := &http.Client{Transport: &http.Transport{}, Timeout: sayWithin}
+	defer connection.CloseIdleConnections()
+	held.ask(connection, s.streamURL, 0)
+
+	s.says(own+" would be drained by 100% (dry run", "cluster", "drain", own, "--dry-run")
+	s.eastGets(s.eastURL, 100, 100)
+	s.drain(own, "--percent", "50")
+	s.eastGets(s.eastURL, 35, 65)
+	s.eastGets(s.streamURL, 35, 65)
+	s.says("is paused", "cluster", "pause", own)
+	s.drain(own, "--percent", "80")
+	s.eastGets(s.eastURL, 8, 32)
+
+	leader := s.awaitView().Leader
+	s.signal(s.pidsOf(leader[:strings.LastIndex(leader, "-")])[0], syscall.SIGKILL)
+	s.says("drained by 80% since", "cluster", "list")
+	s.drain(own)
+	s.eastGets(s.eastURL, 0, 0)
+	s.eastGets(s.streamURL, 0, 0)
+	s.says("; the cluster got 0 of their last", "cluster", "drain", own, "--wait")
+	s.says("member cluster "+own+" is drained by 100%", "status")
+	s.says("drained by 100%", "history", "--actions")
+	s.hasMetric(fmt.Sprintf("fleetgate_member_cluster_drained_ratio{cluster=%q,member=%[1]q} 1", own))
+	s.says("applied again", "cluster", "resume", own)
+	held.ask(connection, s.streamURL, 0)
+	if from, _ := held.take(); from["east"] != 2 {
+		t.Errorf("a connection from before the drain got the answers %v, want both from east", from)
+	}
+
+	saveIn(t, s.westDir, "endpoints.yaml", "")
+	s.eastGets(s.eastURL, 100, 100)
+	s.eastGets(s.westURL, 100, 100)
+	s.says("nowhere else:\n  default/shop", "cluster", "drain", own, "--dry-run")
+	saveIn(t, s.westDir, "endpoints.yaml", endpoint("shop", s.west.port))
+	s.eastGets(s.eastURL, 0, 0)
+
+	s.drain(own, "--undo")
+	s.eastGets(s.eastURL, 100, 100)
+	s.drain("west")
+	s.eastGets(s.westURL, 100, 100)
+	if _, lost := answers.take(); len(lost) > 0 {
+		t.Errorf("%d requests are lost: %v", len(lost), lost)
+	}
+
+	_ = s.east.Close() // its EndpointSlice still says that it is ready
+	s.eastGets(s.eastURL, 0, 0)
+	s.says("timed out after 4s: 4 of 4 proxies have acknowledged it; the cluster got", "cluster", "drain", "west",
+		"--wait", "--timeout", "4s")
+	s.east.begin()
+
+	s.drain("west", "--undo")
+	s.save("endpoints.yaml", strings.Replace(endpoint("shop", s.east.port), "}}]", "}}, "+unreadyPods(3)+"]", 1))
+	s.eastGets(s.eastURL, 35, 65)
+}
+
+// unreadyPods returns endpoints that are not ready, for an EndpointSlice.
+func unreadyPods(n int) string {
+	var pods []string
+	for i := range n {
+		pods = append(pods, fmt.Sprintf("{addresses: [127.0.1.%d], conditions: {ready: false}}", i+1))
+	}
+	return strings.Join(pods, ", ")
+}

@@ -1,0 +1,109 @@
+package assemble
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// SetDrains replaces the drains of all member clusters, and returns the effects. They change only the endpoints of
+// imports. Like records, drains may arrive in any order.
+func (s *State) SetDrains(all []record.Drain) Delta {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	old, w := s.drains, newWork()
+	s.drains = make(map[string]record.Drain, len(all))
+	for _, d := range all {
+		s.drains[d.Cluster] = d
+	}
+	for cluster := range s.exports {
+		if s.drains[cluster] != old[cluster] {
+			maps.Copy(w.backends, s.importsFrom(cluster))
+		}
+	}
+	d, crash := s.try(nil, w)
+	if crash != "" {
+		return s.repair(nil, w.gone)
+	}
+	return d
+}
+
+// importsFrom returns the backends, in all clusters, that import a Service which a cluster exports.
+func (s *State) importsFrom(cluster string) set {
+	out := set{}
+	for export := range s.exports[cluster].All() {
+		for k := range s.importsOf(export).All() {
+			out[k] = struct{}{}
+		}
+	}
+	return out
+}
+
+// Importers returns the fleets that a drain of a cluster concerns, sorted.
+func (s *State) Importers(cluster string) []string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	fleets := map[string]bool{}
+	for k := range s.importsFrom(cluster) {
+		for f := range s.usersOf(k) {
+			fleets[f.name] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(fleets))
+}
+
+// OnlyIn returns what a drain of a cluster cannot move, sorted: the hostnames that no other cluster serves, and the
+// exported Services, as NAMESPACE/NAME, with a port for which no other cluster has a ready pod. Clusters that are
+// completely drained do not count as others.
+func (s *State) OnlyIn(cluster string) (hosts, services []string) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	other := func(k record.Key) bool { return k.Cluster != cluster && s.drains[k.Cluster].Percent < 100 }
+	here, elsewhere := s.hostsOf(func(k record.Key) bool { return k.Cluster == cluster }), s.hostsOf(other)
+	maps.DeleteFunc(here, func(host string, _ bool) bool { return elsewhere[host] })
+	for k := range s.exports[cluster].All() {
+		for _, exports := range s.readyPorts(k) {
+			if slices.Contains(exports, k) && !slices.ContainsFunc(exports, other) {
+				services = append(services, k.Namespace+"/"+k.Name)
+				break
+			}
+		}
+	}
+	slices.Sort(services)
+	return slices.Sorted(maps.Keys(here)), services
+}
+
+// hostsOf returns the hostnames for which some routes are served; "*" = any.
+func (s *State) hostsOf(wanted func(route record.Key) bool) map[string]bool {
+	out := map[string]bool{}
+	for k, r := range s.routes {
+		if !wanted(k) {
+			continue
+		}
+		for _, a := range r.attachments {
+			for _, b := range a.bindings {
+				out[domain(anyHost(b.domain))] = true
+			}
+		}
+	}
+	return out
+}
+
+// readyPorts returns, for each port of an exported Service, the exports of all clusters that have a ready pod for it.
+func (s *State) readyPorts(export record.Key) map[[2]string][]record.Key {
+	out := map[[2]string][]record.Key{}
+	for _, e := range s.clusterset(export).exports {
+		for _, p := range e.Ports {
+			if p.Backend == nil {
+				continue
+			}
+			v := liveAs[record.Endpoints](s.entries[endpointsKey(*p.Backend)])
+			if port := [2]string{p.Name, p.Protocol}; v != nil && !v.Terminating && envoy.HasEndpoints(v.Bytes) {
+				out[port] = append(out[port], e.key)
+			}
+		}
+	}
+	return out
+}
