@@ -134,7 +134,7 @@ func (e *Edge) withoutUnsealable(records []*store.Record, check func(*store.Reco
 	e.Log.Warn("the seal key has changed: listeners lack their certificates until the group sends them", "secrets",
 		len(gone))
 	return records, e.store.ApplyCopy(store.Copy{Group: e.store.ClusterID(), Index: e.store.Applied(), Cluster: e.Cluster,
-		Changes: gone})
+		Changes: gone, Drains: e.store.Drains()})
 }
 
 // Start starts the tasks that an edge replica runs instead of joining a group.
