@@ -8,6 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 func TestDrainsThatAreRefused(t *testing.T) {
@@ -36,5 +37,16 @@ func TestAnotherRegistrationKeepsTheDrain(t *testing.T) {
 	next, err := r.registrationOf(api.RegisterRequest{Cluster: "east"}, known, "")
 	if err != nil || next.Drained != 30 || next.DrainedSince != 7 {
 		t.Errorf("%+v: %v", next, err)
+	}
+}
+
+func TestDrainedClusterThatWasNeverReadIsNotPaused(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Draining}})
+	c.Apply(store.Command{Cluster: &store.ClusterCommand{Cluster: store.Cluster{Name: "home", Drained: 100}}})
+	r := &Registry{Parts: Parts{Store: c.DB}, members: newMembers()}
+	r.add(r.newMember(ClusterConfig{Name: "home"}))
+	if err := r.Pause(t.Context(), "home", true); err == nil || !strings.Contains(err.Error(), "never been read") {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }

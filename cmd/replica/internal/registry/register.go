@@ -210,7 +210,7 @@ func (r *Registry) Change(ctx context.Context, cluster string, change func(*stor
 }
 
 // directoryUID begins the UID that a directory of manifests gets when it is first paused: only clusters with a UID are
-// stored.
+// paused.
 const directoryUID = "directory "
 
 // Pause starts or ends a pause of a cluster, whether it is registered or in the configuration of the replicas.
@@ -224,10 +224,10 @@ func (r *Registry) Pause(ctx context.Context, cluster string, on bool) error {
 	case on && !entry.Registered() && r.Store.Level() < format.PausingConfigured:
 		return fmt.Errorf("replicas of an earlier release would not pause %s, which is in their configuration: run "+
 			"fleetgate upgrade finish first", cluster)
-	case !stored && len(c.Dirs) == 0:
+	case entry.UID == "" && (c == nil || len(c.Dirs) == 0): // a drain stores a cluster without its UID
 		return fmt.Errorf("member cluster %s has never been read: see fleetgate cluster check %[1]s", cluster)
-	case !stored:
-		entry = store.Cluster{Name: cluster, UID: directoryUID + cluster}
+	case entry.UID == "":
+		entry.Name, entry.UID = cluster, directoryUID+cluster
 	}
 	entry.Paused = on
 	if err := r.storeCluster(ctx, entry); err != nil {
