@@ -58,3 +58,28 @@ func TestEdgeReplicaKeepsTheDrainsThatConcernIt(t *testing.T) {
 	caughtUp(t, f)
 	hasDrains(t, f.Store, map[string]int{"east": 0, "west": 100})
 }
+
+// TestDrainsOfAPartFollowItsEvents: a drain is sent with its own event, and only while its cluster exports to this one.
+func TestDrainsOfAPartFollowItsEvents(t *testing.T) {
+	h := newHome(t, "group")
+	h.do(store.Command{Level: &store.LevelCommand{Level: format.Draining}})
+	h.add("east")
+	h.add("west")
+	imported := key("east", record.KindBackend, "ServiceImport:cart/80/auto")
+	h.put("west", set(key("west", record.KindExport, "cart"), "x"))
+	h.put("east", set(imported, "import"))
+	p, _, err := newPart(h.db, "east", func(store.Change) error { return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	events, cancel := h.db.Subscribe()
+	defer cancel()
+	h.put("west", set(key("west", record.KindExport, "cart"), "y"))
+	h.drain("west", 100)
+	h.put("east", store.Op{Key: imported})
+	for i, want := range []int{0, 1, 0} {
+		if _, err := p.changes(<-events); err != nil || len(p.drains()) != want {
+			t.Errorf("after event %d, the drains are %v, want %d: %v", i, p.drains(), want, err)
+		}
+	}
+}

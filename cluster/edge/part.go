@@ -17,6 +17,11 @@ type part struct {
 	imports map[service]*imported
 	needed  map[store.Key]int  // records of other clusters: how many imports refer to them, whether or not they exist
 	sent    map[store.Key]bool // needed records that the edge replica has
+	// exporters counts, by cluster, the exports among those.
+	exporters map[string]int
+	// allDrains are those of the last event, and not of the store, which may be ahead: the edge replica would apply a
+	// drain at an earlier index than the one that the leader waits for.
+	allDrains []record.Drain
 }
 
 // service identifies a Service in all member clusters.
@@ -41,11 +46,12 @@ func importOf(k store.Key) (service, bool) {
 // newPart returns the part as of an index, and calls each for every record in it.
 func newPart(db *store.Store, cluster string, each func(store.Change) error) (p *part, index uint64, err error) {
 	p = &part{cluster: cluster, store: db, imports: map[service]*imported{}, needed: map[store.Key]int{},
-		sent: map[store.Key]bool{}}
+		sent: map[store.Key]bool{}, exporters: map[string]int{}}
 	index, err = db.SnapshotCluster(cluster, func(c store.Change) error {
 		p.trackImport(c)
 		return each(p.withOwnPins(c))
 	})
+	p.allDrains = db.Drains()
 	for s := range p.imports {
 		var more []store.Change
 		if err == nil {
@@ -91,6 +97,9 @@ func (p *part) trackImport(c store.Change) (changed service, ok bool) {
 
 // changes returns what an event changes in the part.
 func (p *part) changes(e store.Event) (out []store.Change, err error) {
+	if e.DrainsMoved {
+		p.allDrains = e.Drains
+	}
 	affected := map[service]bool{}
 	for _, c := range e.Changes {
 		if c.Key.Cluster == p.cluster {
@@ -156,7 +165,7 @@ func (p *part) update(s service) (out []store.Change, err error) {
 		} else if p.sent[k] {
 			out = append(out, c)
 		}
-		p.sent[k] = c.Record != nil
+		p.setSent(k, c.Record != nil)
 	}
 	for k := range next {
 		if !i.refs[k] {
@@ -172,13 +181,30 @@ func (p *part) update(s service) (out []store.Change, err error) {
 				out = append(out, store.Change{Key: k})
 			}
 			delete(p.needed, k)
-			delete(p.sent, k)
+			p.setSent(k, false)
 		}
 	}
 	if i.refs = next; len(i.by) == 0 {
 		delete(p.imports, s)
 	}
 	return out, nil
+}
+
+// setSent records whether the edge replica has a record of another cluster.
+func (p *part) setSent(k store.Key, sent bool) {
+	if p.sent[k] == sent {
+		return
+	}
+	more := 1
+	if sent {
+		p.sent[k] = true
+	} else {
+		more = -1
+		delete(p.sent, k)
+	}
+	if k.Kind == record.KindExport {
+		p.exporters[k.Cluster] += more
+	}
 }
 
 // exports returns the records in which other clusters may export a Service.
@@ -197,12 +223,7 @@ func (p *part) exports(s service) []store.Key {
 
 // drains returns the drains of the cluster, and of those that export a Service which it imports.
 func (p *part) drains() []record.Drain {
-	return slices.DeleteFunc(p.store.Drains(), func(d record.Drain) bool {
-		for s := range p.imports {
-			if p.sent[s.exportIn(d.Cluster)] {
-				return false
-			}
-		}
-		return d.Cluster != p.cluster
+	return slices.DeleteFunc(slices.Clone(p.allDrains), func(d record.Drain) bool {
+		return d.Cluster != p.cluster && p.exporters[d.Cluster] == 0
 	})
 }
