@@ -13,12 +13,16 @@ type ClusterDrainRequest struct {
 
 // ClusterDrain is the drain of a member cluster.
 type ClusterDrain struct {
-	Percent int       `json:"percent"`
-	Since   time.Time `json:"since"` // when it began; another percentage does not change that
+	Percent int `json:"percent"`
+	// Since is when it began; another percentage does not change that. An edge replica does not know it.
+	Since time.Time `json:"since,omitzero"`
 }
 
 // String returns the drain as the end of a sentence about its cluster.
 func (d ClusterDrain) String() string {
+	if d.Since.IsZero() {
+		return fmt.Sprintf("drained by %d%%", d.Percent)
+	}
 	return fmt.Sprintf("drained by %d%% since %s", d.Percent, clock(d.Since))
 }
 

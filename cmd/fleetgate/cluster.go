@@ -175,7 +175,11 @@ func describeCluster(v api.View, c api.MemberCluster, now time.Time) *table.Tabl
 		t.Add([]string{"Why", why})
 	}
 	if c.Drain != nil {
-		t.Add([]string{"Drained", fmt.Sprintf("by %d%%, for %s", c.Drain.Percent, table.Age(now, c.Drain.Since.Unix()))})
+		drained := fmt.Sprintf("by %d%%", c.Drain.Percent)
+		if !c.Drain.Since.IsZero() {
+			drained += ", for " + table.Age(now, c.Drain.Since.Unix())
+		}
+		t.Add([]string{"Drained", drained})
 	}
 	t.Add([]string{"Served", fmt.Sprintf("%d Gateways and %d routes, to %d proxies", gateways, routes, proxies)})
 	if c.Rollout != nil {
