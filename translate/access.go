@@ -21,8 +21,8 @@ const kindAccess = policyv1.KindAccess
 const reasonInvalidPolicy = "InvalidPolicy"
 
 // guard compiles an AccessPolicy, once for each unit.
-func (v *view) guard(p *attach.Policy) *feature.Guard {
-	if g := v.guards[p]; g != nil {
+func (v *view) guard(p *attach.Policy) guarded {
+	if g, known := v.guards[p]; known {
 		return g
 	}
 	g := &feature.Guard{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
@@ -31,12 +31,12 @@ func (v *view) guard(p *attach.Policy) *feature.Guard {
 	if g.Compile(); p.Unreadable != "" {
 		g.Problems = []record.Problem{unreadableProblem(p)}
 	}
-	g = v.assume(g)
+	out := weigh(v.assume(g))
 	if v.guards == nil {
-		v.guards = map[*attach.Policy]*feature.Guard{}
+		v.guards = map[*attach.Policy]guarded{}
 	}
-	v.guards[p] = g
-	return g
+	v.guards[p] = out
+	return out
 }
 
 // attachGuard returns an AccessPolicy as the record of its target lists it, without its stages.

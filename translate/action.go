@@ -33,7 +33,7 @@ type action struct {
 	corsOfAnswers bool // see format.CORSOfAnswers
 
 	ofBackend bool             // it holds the filters of one backendRef
-	guards    []*feature.Guard // all must admit the request, before auths
+	guards    []guarded        // all must admit the request, before auths
 	forged    []string         // request headers to remove: see forgeable
 	effects   []feature.Effect // of TrafficPolicies
 }
@@ -53,6 +53,8 @@ func (r *ruleCompiler) compileAction() *action {
 	}
 	r.failOver(a)
 	r.shape(a)
+	ok = ok && r.chargeGuards(a)
+	r.addReports(a)
 	if err := a.checkAuths(); err != nil {
 		r.refuse("UnsupportedValue", err.Error())
 		ok = false

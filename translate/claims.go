@@ -47,6 +47,9 @@ func (r *ruleCompiler) mayRestrict(f gatewayv1.HTTPRouteFilter) bool {
 		p := fact[attach.Policy](r.view, policyv1.KindRouteFilter, r.spec.object.Namespace, string(ref.Name))
 		return p == nil || specOf[policyv1.RouteFilterSpec](p).DirectResponse != nil
 	}
+	if ref := value(f.ExtensionRef); ref.Group == policyv1.Group && ref.Kind == kindAccess {
+		return !r.view.namesReport(r.spec.object.Namespace, string(ref.Name))
+	}
 	return !slices.Contains(harmlessFilters, f.Type)
 }
 

@@ -134,15 +134,16 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		}
 	}
 	v.setAccess(versions)
+	var enforced, reported regexBudget
 	for _, target.Section = range sections {
 		for _, p := range access.All(target) {
 			if v.reports(p) {
-				out = append(out, listenerGuard(v.guard(p), target.Section))
+				out = append(out, reported.chargeListener(v.ofTarget(p), target.Section))
 			}
 		}
 		own := v.enforcing(access).All(target)
 		for i, p := range own {
-			if out = append(out, listenerGuard(v.guard(p), target.Section)); i == 0 {
+			if out = append(out, enforced.chargeListener(v.guard(p), target.Section)); i == 0 {
 				replaced := identityHeaders(access.All(target.Whole())...)
 				removeForged(out[len(out)-1].Guard, forgeable(replaced, identityHeaders(own...)))
 			}

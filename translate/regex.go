@@ -17,7 +17,8 @@ const (
 	classWork       = 200     // for a Unicode class, whose table the parser copies, in addition to its length
 )
 
-// regexBudget adds up the cost of the regular expressions of one route.
+// regexBudget adds up the cost of the regular expressions of one route, or of the policies of one Gateway or
+// ListenerSet.
 type regexBudget struct{ spent int }
 
 // check returns an error if an expression is invalid or too expensive for Envoy.

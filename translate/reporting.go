@@ -20,6 +20,22 @@ func (v *view) reports(p *attach.Policy) bool {
 		v.c.cfg.Allows(format.AccessRules)
 }
 
+// ofTarget compiles a policy for the record of a target, which does not wait for what a reporting policy refers to.
+func (v *view) ofTarget(p *attach.Policy) guarded {
+	incomplete := v.incomplete
+	g := v.guard(p)
+	if g.Reports {
+		v.lateReport, v.incomplete = v.lateReport || v.incomplete, incomplete
+	}
+	return g
+}
+
+// namesReport reports whether a name is that of a reporting policy.
+func (v *view) namesReport(namespace, name string) bool {
+	p := fact[attach.Policy](v, kindAccess, namespace, name)
+	return p != nil && v.reports(p)
+}
+
 // enforcing returns the policies that do not only report.
 func (v *view) enforcing(all attach.Candidates) attach.Candidates {
 	return slices.DeleteFunc(slices.Clone(all), v.reports)
@@ -37,8 +53,12 @@ func (v *view) splitReports(all []applied) (reporting, enforcing []applied) {
 	return reporting, enforcing
 }
 
-// addReports puts reporting policies before the others of an action, as far as these leave them slots.
-func (r *ruleCompiler) addReports(a *action, policies []applied) {
+// addReports puts the rule's reporting policies before the others of an action, as far as these leave them slots.
+func (r *ruleCompiler) addReports(a *action) {
+	policies, _ := r.view.splitReports(r.policies.access[r.index])
+	if len(policies) == 0 {
+		return
+	}
 	checks, quotas := a.stages()
 	room := envoy.RouteSlots - len(checks) - max(len(quotas)-1, 0)
 	for _, f := range filtersOf(r.rule) {
@@ -48,14 +68,16 @@ func (r *ruleCompiler) addReports(a *action, policies []applied) {
 	}
 	added := 0
 	for _, p := range policies {
-		g := r.view.guard(p.Policy)
-		attached := attachGuard(g, p.section)
+		g := r.view.ofTarget(p.Policy)
+		attached := attachGuard(g.Guard, p.section)
 		switch {
 		case attached.Guard.Idle != "":
 			r.policies.note(attached, r.index)
 		case len(g.Stages) > room:
 			r.policies.entry(attached).Guard.Idle = "a rule has too few steps left for it, so it reports nothing " +
 				"there: let it target the Gateway, or remove another policy"
+		case r.spec.reported.spend(g.work*r.copies(a)) != nil:
+			r.policies.entry(attached).Guard.Idle = "it reports nothing in a rule, because " + tooManyCopies
 		default:
 			r.policies.note(attached, r.index)
 			a.guards, added, room = slices.Insert(a.guards, added, g), added+1, room-len(g.Stages)

@@ -24,8 +24,9 @@ type routeSpec struct {
 	consumer  string // of its backends
 	grpc      bool
 	regexes   regexBudget
-	ownPaths  []string // of policies, for which a rule has a match
-	bodies    int      // see takeRoom
+	reported  regexBudget // of its reporting policies
+	ownPaths  []string    // of policies, for which a rule has a match
+	bodies    int         // see takeRoom
 }
 
 func splitRoute(name string) (kind, route string) {

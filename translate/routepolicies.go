@@ -74,7 +74,7 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 		ofRule := func(a applied) bool { return a.section != "" && !v.reports(a.Policy) }
 		byRule = byRule || stray != nil || slices.ContainsFunc(all, ofRule)
 		for _, name := range namedPolicies(&spec.rules[i]) {
-			byRule = true
+			byRule = byRule || !v.namesReport(spec.object.Namespace, name)
 			p := fact[attach.Policy](v, kindAccess, spec.object.Namespace, name)
 			if p != nil && !slices.ContainsFunc(all, func(a applied) bool { return a.Object == p.Object }) {
 				all, out.identity = append(all, applied{p, names[i]}), append(out.identity, identityHeaders(p)...)
@@ -83,7 +83,10 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 		out.access, out.identity = append(out.access, all), append(out.identity, copiedHeaders(&spec.rules[i])...)
 	}
 	for i := 0; byRule && i < len(spec.rules); i++ {
-		versions = append(versions, string(mustJSON(spec.rules[i].Matches)), fmt.Sprint(namedPolicies(&spec.rules[i])))
+		named := slices.DeleteFunc(namedPolicies(&spec.rules[i]), func(name string) bool {
+			return v.namesReport(spec.object.Namespace, name)
+		})
+		versions = append(versions, string(mustJSON(spec.rules[i].Matches)), fmt.Sprint(named))
 		_, enforced := v.splitReports(out.access[i])
 		for _, p := range enforced {
 			versions = append(versions, accessVersion(p.Policy))
@@ -122,25 +125,22 @@ func (p *routePolicies) entry(a record.Attached) *record.Attached {
 	return &p.attached[at]
 }
 
-// guard adds the AccessPolicies of the rule to its action, and reports whether all can be enforced.
+// guard adds the enforced AccessPolicies of the rule to its action, and reports whether all can be enforced.
 func (r *ruleCompiler) guard(a *action) (ok bool) {
 	stray := r.policies.stray[r.index]
 	if ok = stray == nil; !ok {
 		r.note(stray)
 	}
 	own := copiedHeaders(r.rule)
-	reporting, enforced := r.view.splitReports(r.policies.access[r.index])
+	_, enforced := r.view.splitReports(r.policies.access[r.index])
 	for _, p := range enforced {
 		g := r.view.guard(p.Policy)
-		attached := attachGuard(g, p.section)
+		attached := attachGuard(g.Guard, p.section)
 		if r.policies.note(attached, r.index); attached.Guard.Problem != nil {
 			r.note(attached.Guard.Problem)
 			ok = false
 		}
 		a.guards, own = append(a.guards, g), append(own, identityHeaders(p.Policy)...)
-	}
-	if len(reporting) > 0 {
-		r.addReports(a, reporting)
 	}
 	if r.view.c.cfg.Allows(format.Policies) {
 		a.forged = forgeable(r.policies.identity, own)
@@ -187,7 +187,7 @@ func guardStream(v *view, out *record.Route) {
 	v.setAccess(versions)
 	out.Access = v.access
 	for _, p := range policies {
-		attached := attachGuard(v.guard(p.Policy), p.section)
+		attached := attachGuard(v.ofTarget(p.Policy).Guard, p.section)
 		attached.Rules = []int{0}
 		if attached.Guard.Reports {
 			attached.Guard.Idle, attached.Guard.Refs = "the mode Report needs HTTP, so it reports nothing here", nil

@@ -57,8 +57,9 @@ func (c *Compiler) run(k record.Key, old *result, out *Output) (next *result) {
 	if put := v.inDoubt(k, old); put != nil {
 		return &result{put: *put, good: *put, wants: c.wants(put.Refs), reads: v.reads, kept: true}
 	}
-	if v.incomplete {
-		if kept := c.keepCommitted(k, old, next.put); kept != nil && v.sameAccess(kept.put) && v.keepsGrants(kept.put) {
+	if v.incomplete || v.lateReport {
+		if kept := c.keepCommitted(k, old, next.put); kept != nil && v.sameAccess(kept.put) &&
+			v.keepsGrants(kept.put) && (v.incomplete || sameButForReports(kept.put, next.put)) {
 			kept.reads, kept.access = v.reads, v.access
 			return kept
 		}
@@ -80,27 +81,41 @@ func (c *Compiler) wants(refs []record.Key) []record.Key {
 	return out
 }
 
-// pack encodes a record. If the record is too large, pack replaces it with a small one that reports the problem.
+// pack encodes a record. If the record is too large, pack leaves out its reporting policies, unless it has to leave out
+// its spec anyway. If that is not enough, pack replaces it with a small one that reports the problem.
 func pack(k record.Key, content compiled) Put {
 	if content.value == nil {
 		return Put{}
 	}
+	put, size := encode(k, content)
+	if size <= maxRecord {
+		return put
+	}
+	bare, reports := withoutReports(content, "")
+	fits := func(c compiled) bool { _, size := encode(k, c); return size <= maxRecord }
+	if route, ok := content.value.(record.Route); ok && route.Spec != nil && !(reports && fits(bare)) {
+		route.Spec = nil // it can be served without its spec
+		return pack(k, compiled{value: route, refs: content.refs})
+	}
+	if reports {
+		if idle, _ := withoutReports(content, tooLargeToReport); fits(idle) {
+			return pack(k, idle)
+		}
+		return pack(k, bare)
+	}
+	if all, some := policiesIn(content.value); some {
+		return pack(k, closed(content.value, all, "it is too large with its policies: give it fewer matches or "+
+			"listeners, or make the policies smaller"))
+	}
+	return Put{Key: k, Payload: mustMarshal(tooLarge(content.value, size))}
+}
+
+// encode returns a record with its size in the log.
+func encode(k record.Key, content compiled) (_ Put, size int) {
 	refs := slices.Clone(content.refs)
 	slices.SortFunc(refs, record.Key.Compare)
-	refs = slices.Compact(refs)
-	payload := mustMarshal(content.value)
-	if size := len(payload) + sizeOf(refs); size > MaxPayload-roomForProblem {
-		if route, ok := content.value.(record.Route); ok && route.Spec != nil { // it can be served without its spec
-			route.Spec = nil
-			return pack(k, compiled{value: route, refs: refs})
-		}
-		if all, some := policiesIn(content.value); some {
-			return pack(k, closed(content.value, all, "it is too large with its policies: give it fewer matches or "+
-				"listeners, or make the policies smaller"))
-		}
-		refs, payload = nil, mustMarshal(tooLarge(content.value, size))
-	}
-	return Put{Key: k, Payload: payload, Refs: refs}
+	put := Put{Key: k, Payload: mustMarshal(content.value), Refs: slices.Compact(refs)}
+	return put, len(put.Payload) + sizeOf(put.Refs)
 }
 
 // policiesIn reports whether a record has policies, and whether they are in all of its parts.
@@ -119,6 +134,9 @@ func policiesIn(value any) (all, some bool) {
 // roomForProblem is reserved in every record. Without it, a problem that is added later could make the record too large
 // for the log.
 const roomForProblem = 1 << 10
+
+// maxRecord is the size that a compiled record may have.
+const maxRecord = MaxPayload - roomForProblem
 
 // sizeOf returns the approximate size of references in the log, which stores them next to the payload.
 func sizeOf(refs []record.Key) (n int) {
@@ -144,7 +162,7 @@ func tooLarge(value any, size int) any {
 	problem := record.Problem{
 		Condition: "Accepted", Reason: "UnsupportedValue", Rule: -1,
 		Message: fmt.Sprintf("compiled to %d bytes, the limit is %d: split the object into several smaller ones", size,
-			MaxPayload-roomForProblem),
+			maxRecord),
 	}
 	switch r := value.(type) {
 	case record.Route:

@@ -61,16 +61,21 @@ func (r *ruleCompiler) fits(a *action, p *attach.Policy, e feature.Effect) bool 
 	if !e.Bulky {
 		return true
 	}
-	copies := max(len(r.rule.Matches), 1) * len(a.branches())
-	if a.failOver {
-		copies *= 2
-	}
-	if r.spec.takeRoom(copies * len(e.Config.Value)) {
+	if r.spec.takeRoom(r.copies(a) * len(e.Config.Value)) {
 		return true
 	}
 	r.note(&record.Problem{Condition: "PartiallyInvalid", Reason: "UnsupportedValue",
 		Message: fmt.Sprintf("%s of TrafficPolicy %s is ignored: %v", e.Field, p.Object.Name, errNoRoom)})
 	return false
+}
+
+// copies returns the number of Envoy routes that have an action.
+func (r *ruleCompiler) copies(a *action) int {
+	n := max(len(r.rule.Matches), 1) * len(a.branches())
+	if a.failOver {
+		n *= 2
+	}
+	return n
 }
 
 // inherit adds the fields of the action's TrafficPolicies to what the rule itself says.

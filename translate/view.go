@@ -7,7 +7,6 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
-	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/translate/smallset"
@@ -19,9 +18,10 @@ type view struct {
 	c          *Compiler
 	reads      smallset.Set[input]
 	incomplete bool     // something that the unit did not find may exist
+	lateReport bool     // the same, but only a reporting policy needs it
 	forbidden  []string // namespaces that do not grant one of its references
 
-	guards   map[*attach.Policy]*feature.Guard
+	guards   map[*attach.Policy]guarded
 	access   string // identifies the AccessPolicies of the unit's object, "" = it has none
 	compiled Put    // the output of the unit
 	// assumed has, by name, the settings of AccessPolicies that count as enforced despite their problems; see Foresee.

@@ -1,10 +1,16 @@
 package envoy
 
 import (
+	"bytes"
 	"encoding/json"
 	"time"
 
+	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
@@ -36,4 +42,35 @@ func LogRefusal(r Report) (*authzv3.ExtAuthz, error) {
 	ask.FailureModeAllow, ask.MetadataContextNamespaces = true, []string{r.Namespace}
 	ask.GetGrpcService().Timeout = durationpb.New(reportTimeout)
 	return ask, nil
+}
+
+// reportAction names the action of a slot whose filters refuse no request.
+const reportAction = "only-reports"
+
+// ReportInSlot is InSlot for filters that refuse no request. RemoveReports recognizes the result.
+func ReportInSlot(filters ...proto.Message) (*anypb.Any, error) {
+	always, err := execute(filters)
+	if err != nil {
+		return nil, err
+	}
+	always.GetAction().Name = reportAction
+	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: always}})
+}
+
+// RemoveReports takes what ReportInSlot has made out of the slots of a route, and moves the other stages up.
+func RemoveReports(r *routev3.Route) {
+	next := 0
+	for i := range RouteSlots + 1 {
+		stage := r.TypedPerFilterConfig[RouteSlot(i)]
+		if delete(r.TypedPerFilterConfig, RouteSlot(i)); stage != nil && !onlyReports(stage) {
+			r.TypedPerFilterConfig[RouteSlot(next)] = stage
+			next++
+		}
+	}
+}
+
+func onlyReports(stage *anypb.Any) bool {
+	var slot compositev3.CompositePerRoute
+	return bytes.Contains(stage.Value, []byte(reportAction)) && // most stages need not be unmarshalled
+		stage.UnmarshalTo(&slot) == nil && slot.Matcher.GetOnNoMatch().GetAction().GetName() == reportAction
 }

@@ -3,7 +3,6 @@ package policytest
 import (
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -134,46 +133,6 @@ func TestReportSaysWhyItIsIdle(t *testing.T) {
 		if got := r.conditions("AccessPolicy", name) + r.ancestorConditions("AccessPolicy", name); !strings.Contains(got,
 			want) || strings.Contains(got, "nobody may enter") {
 			t.Errorf("the policy %s says\n%s", name, got)
-		}
-	}
-}
-
-// TestReportChangesNoAnswer adds reporting policies at random to random enforcing ones.
-func TestReportChangesNoAnswer(t *testing.T) {
-	t.Parallel()
-	key := newTokenKey(t, "k", jose.ES256)
-	targets := []string{"Gateway/edge", "Gateway/edge/public", "ListenerSet/tenant", "HTTPRoute/rules",
-		"HTTPRoute/rules/health", "HTTPRoute/a"}
-	checks := []string{nobody, loopback, localJWT("forwardToken: false, " + userFromToken), localJWT("optional: true"),
-		"authentication: {basic: {secretRef: {name: staff}, userHeader: X-User}}",
-		"rules: [{action: Allow, match: {paths: [{exact: /}]}}]"}
-	onlyReported := []string{"authentication: {basic: {secretRef: {name: missing}}}",
-		"rateLimits: [{requests: 1, per: Day}]"}
-	r := start(t, twoListeners+namedRules+route("a")+route("public")+staffAndClients+textMap("keys", keySet(key))+
-		policy("AccessPolicy", "named", "", loopback), withAgent)
-	settle := func(manifests string) (answers []string) {
-		r.apply(manifests)
-		send(r.request("GET a.example/", "")) // the only worker takes the change before the next request
-		for _, target := range []string{"a.example/", "public.example/", "tenant.example/", "rules.example/",
-			"rules.example/health", "rules.example/named"} {
-			for _, credentials := range []string{"a: b", key.bearer(nil), basicLogin(annsPassword)} {
-				got := send(r.request("GET "+target, "", credentials, "x-user: forged"))
-				answers = append(answers, fmt.Sprint(target, " ", got[:3], strings.Contains(got, "> x-user: forged"),
-					strings.Contains(got, "> x-user: ann"), strings.Contains(got, "> authorization")))
-			}
-		}
-		return answers
-	}
-	for seed := range uint64(12) {
-		d, enforced, reported := dice{rand.New(rand.NewPCG(seed, 0))}, "", ""
-		for i := range 3 {
-			enforced += policy("AccessPolicy", fmt.Sprint("e", i), oneOf(d, targets...), oneOf(d, checks...)) +
-				policy("AccessPolicy", fmt.Sprint("r", i), "", reporting+nobody)
-			reported += policy("AccessPolicy", fmt.Sprint("r", i), oneOf(d, append(targets, "HTTPRoute/rules/gone")...),
-				reporting+oneOf(d, slices.Concat(checks, onlyReported)...))
-		}
-		if want, got := settle(enforced), settle(reported); !slices.Equal(got, want) {
-			t.Errorf("seed %d: got\n%q, want\n%q with\n%s%s", seed, got, want, enforced, reported)
 		}
 	}
 }

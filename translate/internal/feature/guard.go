@@ -64,6 +64,8 @@ type Guard struct {
 	Rules     []record.AccessRule
 	Anonymous []byte // as in record.Guard
 	Headers   *record.GuardHeaders
+	// Expressions are the regular expressions that proxies compile for the policy's matches.
+	Expressions []string
 	// Paths are exact paths that the filters answer themselves. A route with the policy gets a match for each.
 	Paths    []string
 	Refs     []record.Key
@@ -118,7 +120,15 @@ func (g *Guard) await(filters ...proto.Message) {
 		g.run(filters...)
 		return
 	}
-	stage, err := envoy.InSlot(append(g.pending, filters...)...)
+	inSlot := envoy.InSlot
+	if g.Reports {
+		inSlot = envoy.ReportInSlot
+	}
+	g.endStage(inSlot(append(g.pending, filters...)...))
+}
+
+// endStage adds a stage that has the pending filters.
+func (g *Guard) endStage(stage *anypb.Any, err error) {
 	g.Stages, g.pending, g.failed = append(g.Stages, stage), nil, cmp.Or(g.failed, err)
 }
 

@@ -50,7 +50,7 @@ func selections(limits []limit) (each []*matcherv3.MetadataMatcher) {
 func selectRequests(g *Guard, limits []limit, ask *authzv3.ExtAuthz) {
 	for _, l := range limits {
 		if l.when != nil {
-			g.run(l.flag().set(map[string]condition{free: not(l.when), strconv.Itoa(l.cost()): always()}))
+			g.run(g.choose(l.flag(), map[string]condition{free: not(l.when), strconv.Itoa(l.cost()): always()}))
 		}
 	}
 	var counted []condition

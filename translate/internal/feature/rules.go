@@ -39,7 +39,7 @@ func addRules(g *Guard) error {
 		g.Rules = append(g.Rules, record.AccessRule{Allows: allows, When: g.encode(c)})
 	}
 	g.describe("rules", strings.Join(texts, "; "))
-	g.run(ruleFlag.set(numbers))
+	g.run(g.choose(ruleFlag, numbers))
 	g.demand("rules", ruleFlag.is(allowing...))
 	return nil
 }

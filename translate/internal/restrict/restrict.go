@@ -18,12 +18,13 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// decode returns the Envoy route of a match. One that cannot be decoded is empty.
+// decode returns the Envoy route of a match, without the stages that only report. One that cannot be decoded is empty.
 func decode(m *record.Match) *routev3.Route {
 	route := new(routev3.Route)
 	if proto.Unmarshal(m.Bytes, route) != nil {
 		route.Reset()
 	}
+	envoy.RemoveReports(route)
 	return route
 }
 
