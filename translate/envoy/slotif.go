@@ -38,6 +38,19 @@ func InSlotIf(conditions []*matcherv3.MetadataMatcher, filters ...proto.Message)
 			Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: when, OnMatch: run}}}}}})
 }
 
+// InSlotUnless is like InSlot, but the slot does nothing for the requests that meet a condition.
+func InSlotUnless(condition *matcherv3.MetadataMatcher, filters ...proto.Message) (*anypb.Any, error) {
+	run, badFilter := execute(filters)
+	nothing, _ := execute(nil) // it has no input
+	when, badCondition := metadataPredicate(condition)
+	if err := errors.Join(badFilter, badCondition); err != nil {
+		return nil, err
+	}
+	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{OnNoMatch: run,
+		MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
+			Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: when, OnMatch: nothing}}}}}})
+}
+
 func metadataPredicate(m *matcherv3.MetadataMatcher) (*predicate, error) {
 	place := &inputsv3.DynamicMetadataInput{Filter: m.Filter}
 	for _, segment := range m.Path {

@@ -172,3 +172,21 @@ func TestTokenOrBrowserLogin(t *testing.T) {
 	r.answers("200|> x-user: ann\n", "GET b.example/", key.bearer(nil))
 	r.answers("401", "GET b.example/")
 }
+
+// TestWaysOfALoginAreChosenOnce: the route's pass through a policy keeps what that of the Gateway has established.
+func TestWaysOfALoginAreChosenOnce(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	login := strings.Replace(p.login("claimHeaders: [{claim: sub, header: X-User}]"), "authentication: {",
+		"authentication: {basic: {secretRef: {name: staff}, userHeader: X-User}, ", 1)
+	r := start(t, p.objects()+staffAndClients+route("a")+route("b")+
+		policy("AccessPolicy", "other", "HTTPRoute/b", "skipAuthentication: [{methods: [PUT]}], "+p.login(""))+
+		policy("AccessPolicy", "both", "", "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}, "+
+			"{group: gateway.networking.k8s.io, kind: HTTPRoute, name: a}], satisfy: Any, "+
+			"skipAuthentication: [{paths: [{prefix: /open}]}], "+login+sales), providerAgent(&p.ahead, nil))
+	(&browser{rig: r, provider: p}).visits("200|> x-user: id2\n|!> cookie|!> x-fleetgate", "http://a.example/")
+	r.answers("200|> x-user: ann\n", "GET a.example/", basicLogin(annsPassword), "x-user: forged")
+	r.answers("200|!> x-user|!> x-fleetgate", "GET a.example/open", "x-user: forged", "x-fleetgate-claims: KgA=")
+	r.answers("401", "GET a.example/", "x-user: forged")
+	r.answers("401", "GET b.example/open") // another policy chooses for itself
+}

@@ -94,11 +94,12 @@ func requireToken(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Mes
 		return []proto.Message{filter}
 	}
 	// Envoy's own allow_missing would not do for optional tokens: it judges only the last of several.
-	filter.FilterStateRules = &jwtv3.FilterStateRule{Name: string(wayFlag), Requires: map[string]*jwtv3.JwtRequirement{}}
+	filter.FilterStateRules = &jwtv3.FilterStateRule{Name: string(g.ways.flag),
+		Requires: map[string]*jwtv3.JwtRequirement{}}
 	for _, value := range g.ways.values(byJWT) {
 		filter.FilterStateRules.Requires[value] = required
 	}
-	return []proto.Message{wayFlag.toFilterState(), filter}
+	return []proto.Message{g.ways.flag.toFilterState(), filter}
 }
 
 // tokenSources always names a source, because Envoy's default includes a query parameter.

@@ -1,6 +1,9 @@
 package feature
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
@@ -29,19 +33,17 @@ const (
 	noLogin   way = "none"
 )
 
-// wayFlag has the way of a request, after a number that orders the choices.
-var wayFlag = newFlag("way")
-
 // ways is how a policy chooses the way of a request.
 type ways struct {
-	choices map[string]condition // by the value of wayFlag; nil = all requests take the only login
+	flag    flag                 // has the way of a request, after a number that orders the choices
+	choices map[string]condition // by the value of flag; nil = all requests take the only login
 	adding  way                  // the one whose filters are being added
 	pauses  bool                 // one of them may pause a request
 }
 
 func (w *ways) add(to way, when condition) { w.choices[fmt.Sprint(len(w.choices), "-", to)] = when }
 
-// values returns the values of wayFlag that stand for some ways.
+// values returns the values of the flag that stand for some ways.
 func (w *ways) values(of ...way) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.choices)), func(value string) bool {
 		_, name, _ := strings.Cut(value, "-")
@@ -54,14 +56,14 @@ func (w *ways) only(c condition, of ...way) condition {
 	if w.choices == nil {
 		return c
 	}
-	return oneOf(c, not(wayFlag.is(w.values(of...)...)))
+	return oneOf(c, not(w.flag.is(w.values(of...)...)))
 }
 
 // gate switches the questions among some filters off for the requests of other ways.
 func (w *ways) gate(filters []proto.Message) {
 	for _, f := range filters {
 		if ask, ok := f.(*authzv3.ExtAuthz); ok {
-			ask.FilterEnabledMetadata = wayFlag.matcher(w.values(w.adding)...)
+			ask.FilterEnabledMetadata = w.flag.matcher(w.values(w.adding)...)
 		}
 	}
 	w.pauses = true
@@ -101,7 +103,7 @@ func checkLogins(spec *v1alpha1.AccessPolicySpec) error {
 	return nil
 }
 
-// chooseWay sets wayFlag, unless all requests take the same login.
+// chooseWay sets the flag of the ways, unless all requests take the same login.
 func chooseWay(g *Guard) error {
 	if err := checkLogins(g.Spec); err != nil {
 		return err
@@ -112,7 +114,8 @@ func chooseWay(g *Guard) error {
 		return err
 	}
 	a, w := g.Spec.Authentication, &g.ways
-	if w.choices = map[string]condition{}; a.OIDC != nil {
+	if w.flag, w.choices = newFlag("way"), map[string]condition{}; a.OIDC != nil {
+		w.flag = ownWayFlag(g)
 		callback, logout := loginPaths(g, a.OIDC)
 		w.add(byOIDC, oneOf(pathIs(exactly(callback)), pathIs(exactly(logout))))
 	}
@@ -127,7 +130,7 @@ func chooseWay(g *Guard) error {
 		}
 	}
 	w.add(logins[0], always())
-	g.run(wayFlag.set(w.choices))
+	g.run(g.choose(w.flag, w.choices))
 	if g.Reports {
 		return nil
 	}
@@ -182,9 +185,24 @@ func removeIdentity(g *Guard) error {
 	return nil
 }
 
-// endLogins ends the stage that the ways share.
+// ownWayFlag returns a flag that only this version of the policy sets. Its name has 128 bits, so that no other policy
+// can be made to set it.
+func ownWayFlag(g *Guard) flag {
+	spec := *g.Spec
+	spec.TargetRefs = nil
+	text, _ := json.Marshal(spec) // it was decoded from JSON
+	sum := sha256.Sum256(append([]byte(g.payloadKey()), text...))
+	return newFlag("way-" + hex.EncodeToString(sum[:16]))
+}
+
+// endLogins ends the stage that the ways share. A policy with oidc may target both a Gateway and its route. A request
+// that has its way then skips the stage, which would remove the headers of the login and find no credentials.
 func endLogins(g *Guard) error {
-	if g.ways.pauses {
+	switch {
+	case g.ways.pauses && g.Spec.Authentication.OIDC != nil:
+		chosen := g.ways.flag.matcher(slices.Sorted(maps.Keys(g.ways.choices))...)
+		g.endStage(envoy.InSlotUnless(chosen, g.pending...))
+	case g.ways.pauses:
 		g.await()
 	}
 	return nil
