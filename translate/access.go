@@ -54,6 +54,7 @@ func attachGuard(g *feature.Guard, section string) record.Attached {
 	out.Guard.Digest, out.Guard.Addresses, out.Guard.Refs = g.Digest(), g.Addresses, g.Refs
 	out.Guard.Authenticates = g.Spec.Authentication != nil && !g.Reports
 	out.Guard.Rules, out.Guard.Anonymous = g.Rules, g.Anonymous
+	out.Guard.Exceptions, out.Guard.Limits, out.Guard.Trial = g.Exceptions, g.Limits, g.Trial
 	out.Guard.Steps, out.Guard.Quota = len(g.Stages), g.Quota != nil
 	out.Guard.Headers = g.Headers
 	return out

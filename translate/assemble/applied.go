@@ -55,6 +55,11 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 	if l != nil && l.set != nil {
 		out.Applied = append(out.Applied, guard.policies.of(l.set.record.Object, l.set.record.Policies)...)
 	}
+	for i, a := range out.Applied {
+		if guard.crowded && a.Guard != nil && a.Guard.Reports {
+			out.Applied[i].Guard = &record.Guard{Reports: true} // it does not run here
+		}
+	}
 	return out
 }
 

@@ -27,6 +27,7 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 		if a.Guard == nil || a.ReplacedBy != nil {
 			continue
 		}
+		t.try(a, q)
 		switch ranges := a.Guard.Addresses; {
 		case ranges == nil || len(ranges.Allow)+len(ranges.Deny) == 0:
 		case !t.client.IsValid():
@@ -45,16 +46,16 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 
 // passRequest follows a request through the login, the rules and the limits of a policy.
 func (t *trace) passRequest(a assemble.Applied, q Request) (refusal string) {
-	anonymous := t.judge(q).decide(a.Guard.Anonymous) == yes
+	anonymous := t.judge(q, false).decide(a.Guard.Anonymous) == yes
+	counts := func(l record.AccessRule) bool { return t.judge(q, anonymous).decide(l.When) != no }
+	limited := len(a.Guard.Limits) == 0 || slices.ContainsFunc(a.Guard.Limits, counts)
 	for _, s := range a.Settings {
 		r, ok := requirements[s.Field[:strings.IndexAny(s.Field+".", ".[")]]
-		if ok && (!anonymous || r == WithinLimits) {
+		if ok && (r == WithinLimits && limited || r != WithinLimits && !anonymous) {
 			t.require(r)
 		}
 	}
-	j := t.judge(q)
-	j.anonymous = anonymous
-	return t.passRules(a, j)
+	return t.passRules(a, t.judge(q, anonymous))
 }
 
 func admits(ranges *record.Addresses, client netip.Addr) bool {

@@ -32,7 +32,8 @@ type Answer struct {
 	Requires []Requirement
 	// Authorizers identifies the settings of the rule's ExternalAuth filters, "" = it has none.
 	Authorizers string
-	Policies    []Policy // ordered from the Gateway to the rule, followed by the backends' policies
+	Policies    []Policy   // ordered from the Gateway to the rule, followed by the backends' policies
+	Selectors   []Selector // in the order of Policies
 	Notes       []string
 	Index       uint64 // highest log index of the resources that the answer is based on
 }
@@ -98,7 +99,7 @@ var conditions = map[Requirement]string{
 
 // String describes the outcomes in words.
 func (a Answer) String() string {
-	var parts, provided []string
+	var parts []string
 	for _, o := range a.Outcomes {
 		if len(a.Outcomes) == 1 {
 			parts = append(parts, o.String())
@@ -106,13 +107,18 @@ func (a Answer) String() string {
 			parts = append(parts, fmt.Sprintf("%.4g%%: %s", o.Percent, o))
 		}
 	}
-	for _, r := range a.Requires {
-		provided = append(provided, conditions[r])
-	}
-	if len(provided) > 0 {
-		parts = append(parts, "only if "+strings.Join(provided, ", and "))
+	if len(a.Requires) > 0 {
+		parts = append(parts, onlyIf(a.Requires))
 	}
 	return strings.Join(parts, "; ")
+}
+
+func onlyIf(requires []Requirement) string {
+	var provided []string
+	for _, r := range requires {
+		provided = append(provided, conditions[r])
+	}
+	return "only if " + strings.Join(provided, ", and ")
 }
 
 // String describes the outcome in words, without its share.

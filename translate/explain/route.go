@@ -120,6 +120,7 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 		own = t.rulePolicies(from.key, from.rule)
 	}
 	all := slices.Concat(host.Applied, own)
+	t.listSelectors(all, q)
 	if t.show(all); r.Name == closedRoute {
 		return nil
 	}

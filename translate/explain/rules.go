@@ -37,7 +37,9 @@ type judge struct {
 	unknown   []Requirement // what has made a condition maybe
 }
 
-func (t *trace) judge(q Request) *judge { return &judge{Request: q, client: Probe{From: t.client}} }
+func (t *trace) judge(q Request, anonymous bool) *judge {
+	return &judge{Request: q, client: Probe{From: t.client}, anonymous: anonymous}
+}
 
 // decide evaluates a marshalled principal. An empty one never holds.
 func (j *judge) decide(principal []byte) truth {

@@ -46,16 +46,42 @@ type Guard struct {
 	// envoy.config.rbac.v3.Principal for the requests that need no credentials.
 	Rules     []AccessRule `json:",omitempty" level:"8"`
 	Anonymous []byte       `json:",omitempty" level:"8"`
+	// Exceptions are the entries of skipAuthentication. Limits are the rate limits, if one of them has a match.
+	Exceptions []AccessRule `json:",omitempty" level:"8"`
+	Limits     []AccessRule `json:",omitempty" level:"8"`
+	// Trial is set for a reporting policy that runs.
+	Trial *Trial `json:",omitempty" level:"8"`
 	// Reports means that the policy refuses nothing, and replaces no other. Such a policy has no Problem: Idle says why
 	// it does not run, or not in all rules.
 	Reports bool   `json:",omitempty" level:"8"`
 	Idle    string `json:",omitempty" level:"8"`
 }
 
-// AccessRule is a rule of an AccessPolicy.
+// Trial has the fields that the Guard of a reporting policy would have if it were enforced, for explanations.
+type Trial struct {
+	Addresses *Addresses   `json:",omitempty"`
+	Rules     []AccessRule `json:",omitempty"`
+	Anonymous []byte       `json:",omitempty"`
+	Limits    []AccessRule `json:",omitempty"`
+}
+
+// AccessRule is a rule, an exception or a rate limit of an AccessPolicy.
 type AccessRule struct {
 	Allows bool   `json:",omitempty"`
 	When   []byte `json:",omitempty"` // envoy.config.rbac.v3.Principal
+	Text   string `json:",omitempty"` // describes an exception or a limit
+	// The other fields repeat its match. A prefix among Paths ends with "/*".
+	Paths     []string      `json:",omitempty"`
+	Methods   []string      `json:",omitempty"`
+	Addresses []string      `json:",omitempty"`
+	Headers   []NamedValues `json:",omitempty"`
+	Claims    []NamedValues `json:",omitempty"`
+}
+
+// NamedValues is a condition on a header or a claim.
+type NamedValues struct {
+	Name  string
+	AnyOf []string `json:",omitempty"` // none = any value
 }
 
 // GuardHeaders names the request headers that an AccessPolicy depends on or changes, in lower case.

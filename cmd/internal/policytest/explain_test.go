@@ -206,3 +206,44 @@ func TestExplainAddressesOfStreams(t *testing.T) {
 		}
 	}
 }
+
+// TestExplainKnowsWhatALimitCounts: only a request that Envoy limits depends on a limit.
+func TestExplainKnowsWhatALimitCounts(t *testing.T) {
+	t.Parallel()
+	r := start(t, protected("a", "rateLimits: [{requests: 1, per: Day, match: {paths: [{prefix: /login}], "+
+		"methods: [POST]}}, {requests: 1, per: Day, match: {addresses: [192.0.2.1]}}]"))
+	r.answers("200", "POST a.example/login")
+	r.explainsAsEnvoy(200, "GET a.example/login")
+	r.explainsAsEnvoy(200, "POST a.example/other")
+	r.answers("429", "POST a.example/LOGIN/x")
+	for from, line := range map[string]string{"127.0.0.1": "POST a.example/LOGIN/x", "": "GET a.example/"} {
+		if a := r.explained(from, line); !slices.Equal(a.Requires, []explain.Requirement{explain.WithinLimits}) {
+			t.Errorf("%s from %q: %s", line, from, a)
+		}
+	}
+}
+
+// TestExplainKnowsWhatIsReported: it notes a request if Envoy counts it as one that the policy would refuse.
+func TestExplainKnowsWhatIsReported(t *testing.T) {
+	t.Parallel()
+	r := start(t, staffAndClients+route("edge")+protected("address", reporting+nobody)+
+		policy("AccessPolicy", "edge", "Gateway/edge", reporting+"rules: [{action: Deny, match: {methods: [PUT]}}, "+
+			"{action: Allow}]")+
+		protected("login", reporting+"skipAuthentication: [{paths: [{exact: /open}]}], "+
+			"authentication: {basic: {secretRef: {name: staff}}}"), withAgent)
+	for _, c := range []struct{ name, request, note string }{
+		{"address", "GET address.example/", "would refuse the request: AccessPolicy shop/address does not allow"},
+		{"edge", "PUT edge.example/", "would refuse the request: rule 0 of"},
+		{"edge", "GET edge.example/", ""},
+		{"login", "GET login.example/", "would admit the request only if the client has valid credentials"},
+		{"login", "GET login.example/open", ""},
+	} {
+		before := r.judged(c.name, "denied")
+		r.explainsAsEnvoy(200, c.request)
+		notes := strings.Join(r.explained("127.0.0.1", c.request).Notes, "\n")
+		if denied := r.judged(c.name, "denied") > before; denied != (notes != "") || denied != (c.note != "") ||
+			!strings.Contains(notes, c.note) {
+			t.Errorf("%s: reported is %t, and the notes are %q", c.request, denied, notes)
+		}
+	}
+}

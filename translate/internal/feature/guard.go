@@ -59,11 +59,14 @@ type Guard struct {
 	// Stages configure consecutive slots. There are at most envoy.RouteSlots.
 	Stages []*anypb.Any
 	// Quota is a last stage, which lets requests pass if it fails; nil = none.
-	Quota     *anypb.Any
-	Addresses *record.Addresses
-	Rules     []record.AccessRule
-	Anonymous []byte // as in record.Guard
-	Headers   *record.GuardHeaders
+	Quota      *anypb.Any
+	Addresses  *record.Addresses
+	Rules      []record.AccessRule
+	Anonymous  []byte // as in record.Guard, like the next three
+	Exceptions []record.AccessRule
+	Limits     []record.AccessRule
+	Trial      *record.Trial
+	Headers    *record.GuardHeaders
 	// Expressions are the regular expressions that proxies compile for the policy's matches.
 	Expressions []string
 	// Paths are exact paths that the filters answer themselves. A route with the policy gets a match for each.

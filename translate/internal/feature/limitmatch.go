@@ -20,7 +20,7 @@ const free = "-"
 func (l *limit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
 	when, text, err := g.match(in, widely)
 	setByLogin := func(h v1alpha1.HeaderMatch) bool { return setsHeader(g.Spec.Authentication, h.Name) }
-	l.when, l.text = when, l.text+" for "+text
+	l.match, l.when, l.text = in, when, l.text+" for "+text
 	l.ofUsers = l.ofUsers || len(in.Claims) > 0 || slices.ContainsFunc(in.Headers, setByLogin)
 	return err
 }

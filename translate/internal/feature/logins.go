@@ -147,7 +147,7 @@ func withoutLogin(g *Guard) (each []condition, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("skipAuthentication[%d]: %w", i, err)
 		}
-		each = append(each, c)
+		each, g.Exceptions = append(each, c), append(g.Exceptions, g.selector(true, c, &in, text))
 		g.describe("skipAuthentication", text)
 	}
 	if a := g.Spec.Authentication; valueOf(valueOf(a).JWT).Optional {

@@ -119,10 +119,7 @@ func describeMatch(in *v1alpha1.RequestMatch) string {
 		parts = append(parts, strings.TrimSpace(what+" "+strings.Join(values, "|")))
 	}
 	for _, p := range in.Paths {
-		if p.Prefix != "" {
-			p.Exact = strings.TrimSuffix(p.Prefix, "/") + "/*"
-		}
-		paths = append(paths, p.Exact)
+		paths = append(paths, describePath(p))
 	}
 	add("", in.Methods)
 	add("", paths)

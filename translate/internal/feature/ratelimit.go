@@ -52,6 +52,7 @@ type limit struct {
 	hashed   bool   // the key is replaced with its hash, because it may be long or confidential
 	ofUsers  bool   // the client is known only after the login
 	global   bool
+	match    *v1alpha1.RequestMatch
 	when     condition // the requests that count, nil = all
 }
 
@@ -67,6 +68,11 @@ func addLimitsOfStrangers(g *Guard) error {
 	var texts []string
 	for _, l := range all {
 		texts = append(texts, l.text)
+	}
+	if slices.ContainsFunc(all, func(l limit) bool { return l.when != nil }) {
+		for _, l := range all {
+			g.Limits = append(g.Limits, g.selector(false, l.when, l.match, l.text))
+		}
 	}
 	if len(all) > 0 {
 		g.describe("rateLimits", strings.Join(texts, "; "))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -133,7 +134,8 @@ func addReport(g *Guard) error {
 	if !g.Reports {
 		return nil
 	}
-	g.Addresses, g.Rules, g.Anonymous, g.Quota = nil, nil, nil, nil
+	g.Trial = &record.Trial{Addresses: g.Addresses, Rules: g.Rules, Anonymous: g.Anonymous, Limits: g.Limits}
+	g.Addresses, g.Rules, g.Anonymous, g.Exceptions, g.Limits, g.Quota = nil, nil, nil, nil, nil, nil
 	for i := range g.Settings {
 		g.Settings[i].Field = "report." + g.Settings[i].Field
 	}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // ruleFlag has the number of the first rule that matches a request, or noRule.
@@ -36,7 +35,7 @@ func addRules(g *Guard) error {
 			g.expect(fmt.Sprintf("rules[%d]", i), not(ruleFlag.is(number)))
 		}
 		texts = append(texts, strings.ToLower(string(rule.Action))+" "+text)
-		g.Rules = append(g.Rules, record.AccessRule{Allows: allows, When: g.encode(c)})
+		g.Rules = append(g.Rules, g.selector(allows, c, rule.Match, ""))
 	}
 	g.describe("rules", strings.Join(texts, "; "))
 	g.run(g.choose(ruleFlag, numbers))

@@ -94,7 +94,11 @@ func policyDifferences(a, b explain.Answer) []string {
 	before, after := valuesOf(a, ""), valuesOf(b, "")
 	both := maps.Clone(before)
 	maps.Copy(both, after)
+	selective := selectorDifferences(a, b)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(field string) bool {
+		if field == fieldRules || field == fieldExceptions || field == fieldLimits {
+			return !slices.Contains(selective, field)
+		}
 		return slices.Equal(before[field], after[field])
 	})
 }
@@ -136,11 +140,13 @@ func withoutQuery(target string) string {
 // maxGroups limits the memory for the differences of a log.
 const maxGroups = 100_000
 
-// addDifference counts requests in the group of those with the same routes and answers.
-func (c *comparison) addDifference(r plan.Request, count int, before, after plan.Answer, settings []string) {
+// addDifference counts requests in the group of those with the same routes and answers, and the same path if one
+// is given.
+func (c *comparison) addDifference(r plan.Request, path string, count int, before, after plan.Answer,
+	settings []string) {
 	c.result.Counts.Different += count
 	key := fmt.Sprint(r.Gateway, "\n", before.Route, "\n", after.Route, summaries(before.Outcomes, false),
-		summaries(after.Outcomes, false), settings)
+		summaries(after.Outcomes, false), settings, path)
 	if len(before.Outcomes) == 0 {
 		key += before.Text
 	}

@@ -117,7 +117,7 @@ func (r *replay) addNginxDifference(e accesslog.Entry, j judged) {
 	default:
 		after.Text = r.whyUnserved(e)
 	}
-	r.addDifference(j.request, e.Count, plan.Answer{Text: before}, after, nil)
+	r.addDifference(j.request, "", e.Count, plan.Answer{Text: before}, after, nil)
 }
 
 // whyUnserved returns why no port takes a request.

@@ -60,6 +60,7 @@ type comparison struct {
 	rewritten     map[string]bool // see routesAmong
 	groups        map[string]int  // see addDifference
 	listed        map[any]bool    // see isNew
+	varied        int             // the variants so far: see maxAllVariants
 }
 
 // newComparison compiles a proposal, and finds all but the differences of a log's requests.

@@ -15,14 +15,14 @@ import (
 )
 
 // findLosses lists the checks that a request has to pass before the change, but not after it.
-func (c *comparison) findLosses(gateway record.Key, before, after explain.Answer, r plan.Request) {
+func (c *comparison) findLosses(before, after passage, r plan.Request) {
 	route := objectOf(after.Route)
 	// The requests of a deleted route may fall to one that has always been open, and that serves something else.
-	fallsThrough := route != objectOf(before.Route) && !c.changed[route] && !shareBackend(before, after)
+	fallsThrough := route != objectOf(before.Route) && !c.changed[route] && !shareBackend(before.Answer, after.Answer)
 	if fallsThrough || !slices.ContainsFunc(after.Outcomes, serves) {
 		return
 	}
-	for _, lost := range lostChecks(c.before.passage(gateway, before), c.after.passage(gateway, after)) {
+	for _, lost := range lostChecks(before, after) {
 		if c.isNew([2]string{route, lost}) {
 			c.result.Protection.Add(plan.Loss{Route: route, Lost: lost, Request: r})
 		}
@@ -33,15 +33,18 @@ func (c *comparison) findLosses(gateway record.Key, before, after explain.Answer
 type passage struct {
 	explain.Answer
 	edge *record.Edge
+	// sampled means that other passages stand for the requests which its policies tell from this one. Otherwise it
+	// stands for all requests of its match.
+	sampled bool
 }
 
-func (s side) passage(gateway record.Key, a explain.Answer) passage {
-	return passage{a, s.edge(gateway)}
+func (s side) passage(gateway record.Key, a explain.Answer, sampled bool) passage {
+	return passage{a, s.edge(gateway), sampled}
 }
 
 // lostChecks describes the checks of one passage that another lacks, or has in a form that may admit more.
 func lostChecks(before, after passage) []string {
-	out := slices.Concat(lostSettings(before.Answer, after.Answer), lostRequirements(before.Answer, after.Answer))
+	out := slices.Concat(lostSettings(before, after), lostRequirements(before.Answer, after.Answer))
 	if slices.Contains(before.Requires, explain.AllowedAddress) && !reflect.DeepEqual(before.edge, after.edge) {
 		out = append(out, "the way in which the client's address is determined")
 	}
@@ -96,8 +99,8 @@ func (s side) edge(gateway record.Key) *record.Edge {
 }
 
 // lostSettings describes the settings of AccessPolicies that no setting after the change is as strict as.
-func lostSettings(before, after explain.Answer) (out []string) {
-	values := valuesOf(after, record.AccessPolicy)
+func lostSettings(before, after passage) (out []string) {
+	values := valuesOf(after.Answer, record.AccessPolicy)
 	for _, p := range before.Policies {
 		if p.Kind != record.AccessPolicy || p.ReplacedBy != "" || onlyReports(p) {
 			continue
@@ -108,11 +111,12 @@ func lostSettings(before, after explain.Answer) (out []string) {
 		if p.Problem != "" && !slices.ContainsFunc(after.Policies, stays) {
 			out = append(out, p.String()+", which admits nobody today")
 		}
-		out = append(out, newWaysIn(p, after)...)
+		out = append(out, newWaysIn(p, before, after)...)
 		for _, s := range p.Settings {
 			now := values[s.Field]
 			switch {
 			case s.Field == "public" || admitsMore(s):
+			case s.Field == fieldRules && keepsRules(p, before, after):
 			case slices.ContainsFunc(now, func(v string) bool { return asStrict(s, v) }):
 			case len(now) == 0:
 				out = append(out, fmt.Sprintf("%s: %s (%s)", p, s.Field, s.Value))
@@ -131,13 +135,13 @@ func onlyReports(p explain.Policy) bool {
 
 // admitsMore reports whether a setting weakens a login, so that gaining it is the loss.
 func admitsMore(s explain.Setting) bool {
-	return slices.Contains([]string{"satisfy", "skipAuthentication", "authentication.jwt.optional",
+	return slices.Contains([]string{"satisfy", fieldExceptions, "authentication.jwt.optional",
 		"authentication.jwt.otherIssuers"}, s.Field)
 }
 
 // newWaysIn describes how requests can avoid the login of a policy after the change, but not before it. There are none
 // if any policy has such a login without them.
-func newWaysIn(p explain.Policy, after explain.Answer) (out []string) {
+func newWaysIn(p explain.Policy, before, after passage) (out []string) {
 	shared := func(s explain.Setting) bool {
 		return strings.HasPrefix(s.Field, "authentication.") && !admitsMore(s) && slices.Contains(p.Settings, s)
 	}
@@ -147,6 +151,9 @@ func newWaysIn(p explain.Policy, after explain.Answer) (out []string) {
 		}
 		found := len(out)
 		for _, s := range q.Settings {
+			if s.Field == fieldExceptions && !opens(s.Value, before.rules(p, s.Field), after.rules(q, s.Field)) {
+				continue
+			}
 			if admitsMore(s) && !slices.Contains(p.Settings, s) {
 				out = append(out, fmt.Sprintf("%s: authentication, by %s (%s)", p, s.Field, s.Value))
 			}
@@ -172,7 +179,7 @@ func asStrict(old explain.Setting, value string) bool {
 		after, _ := time.ParseDuration(value)
 		return after <= before
 	}
-	return old.Field == "rateLimits" || old.Value == value
+	return old.Field == fieldLimits || old.Value == value
 }
 
 // within reports whether each inner value is one of the outer ones, or a part of one that is a range of addresses.

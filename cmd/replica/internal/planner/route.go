@@ -64,9 +64,28 @@ func (c *routeComparison) traceGateway(ctx context.Context, gateway record.Key) 
 	both := maps.Clone(before)
 	maps.Copy(both, after)
 	for _, at := range slices.SortedFunc(maps.Keys(both), place.compare) {
-		for _, p := range c.probes(at, slices.Concat(matchesAt(before, at), matchesAt(after, at))) {
-			if err := cmp.Or(ctx.Err(), c.trace(gateway, p)); err != nil {
-				return err
+		probes := c.probes(at, slices.Concat(matchesAt(before, at), matchesAt(after, at)))
+		if err := c.traceAll(ctx, gateway, probes); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// traceAll traces some probes. For those that are refused, it also traces what the rules of their policies select.
+func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, probes []explain.Probe) error {
+	seen, given := map[string]bool{}, len(probes)
+	for i := 0; i < len(probes); i++ {
+		r, err := c.trace(gateway, probes[i])
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return err
+		}
+		if i >= given || slices.ContainsFunc(r.before.Outcomes, serves) && slices.ContainsFunc(r.after.Outcomes, serves) {
+			continue
+		}
+		for _, p := range ownVariants(probes[i], slices.Concat(r.before.Selectors, r.after.Selectors)) {
+			if id := requestFor(p).String(); !seen[id] {
+				seen[id], probes = true, append(probes, p)
 			}
 		}
 	}
@@ -118,13 +137,13 @@ func requestFor(p explain.Probe) plan.Request {
 	return plan.Request{Method: p.Method, URL: p.URL.String(), Header: p.Header}
 }
 
-func (c *routeComparison) trace(gateway record.Key, p explain.Probe) error {
+func (c *routeComparison) trace(gateway record.Key, p explain.Probe) (traced, error) {
 	before, err := c.before.tracer.Trace(gateway, p)
 	if err != nil {
-		return err
+		return traced{}, err
 	}
 	after, err := c.after.tracer.Trace(gateway, p)
-	r := traced{requestFor(p), c.before.passage(gateway, before), c.after.passage(gateway, after)}
+	r := traced{requestFor(p), c.before.passage(gateway, before, false), c.after.passage(gateway, after, false)}
 	isSame := func(way passage) bool {
 		return way.Route == before.Route && len(lostChecks(way, r.before))+len(lostChecks(r.before, way)) == 0
 	}
@@ -134,7 +153,7 @@ func (c *routeComparison) trace(gateway record.Key, p explain.Probe) error {
 	if slices.ContainsFunc(after.Outcomes, serves) {
 		c.requests = append(c.requests, r)
 	}
-	return err
+	return r, err
 }
 
 // serves reports whether the route gives the client something on a passage.

@@ -19,7 +19,7 @@ import (
 // comparePlace compares the answers to one request for each match that a place has before or after the change, and to
 // one that needs no match.
 func (c *comparison) comparePlace(ctx context.Context, at place, before, after []explain.Match, list bool) error {
-	compared := map[string]bool{}
+	sampled, compared := map[string]bool{}, map[string]bool{}
 	for i, m := range slices.Concat(after, before, []explain.Match{{}}) {
 		own := c.before
 		if i < len(after) {
@@ -33,9 +33,9 @@ func (c *comparison) comparePlace(ctx context.Context, at place, before, after [
 		if i < len(after) && a.Route != m.Name {
 			c.shadowed(m, a, request)
 		}
-		if !compared[request.String()] {
-			compared[request.String()] = true
-			if err := c.compareSample(at.port, p, request, list); err != nil {
+		if !sampled[request.String()] {
+			sampled[request.String()] = true
+			if err := c.compareSample(ctx, at.port, p, compared, list); err != nil {
 				return err
 			}
 		}
@@ -43,20 +43,42 @@ func (c *comparison) comparePlace(ctx context.Context, at place, before, after [
 	return nil
 }
 
-func (c *comparison) compareSample(at port, p explain.Probe, request plan.Request, list bool) error {
+// compareSample compares the answers to a probe and to its variants. compared has the requests that are listed already.
+func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe, compared map[string]bool,
+	list bool) error {
 	before, after, err := c.trace(at, p)
 	if err != nil {
 		return err
 	}
-	c.findContests(at, before, after, request)
-	c.findLosses(at.gateway, before, after, request)
-	if list {
-		c.result.Counts.Compared++
-		if settings, differs := differences(before, after); differs {
-			c.addDifference(request, 1, answerOf(before, request), answerOf(after, request), settings)
+	c.findContests(at, before, after, c.requestOf(at, p))
+	variants, complete, err := c.variants(at, p, before, after)
+	for i, v := range append([]explain.Probe{p}, variants...) {
+		if i > 0 && err == nil {
+			before, after, err = c.trace(at, v)
+		}
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		request := c.requestOf(at, v)
+		c.findLosses(c.before.passage(at.gateway, before, complete), c.after.passage(at.gateway, after, complete),
+			request)
+		if list && !compared[request.String()] {
+			compared[request.String()] = true
+			c.listSample(request, v.URL.Path, before, after)
 		}
 	}
 	return nil
+}
+
+// listSample counts a request, and lists it if its answers differ. Where selectors differ, each path is listed.
+func (c *comparison) listSample(request plan.Request, path string, before, after explain.Answer) {
+	c.result.Counts.Compared++
+	if len(selectorDifferences(before, after)) == 0 {
+		path = ""
+	}
+	if settings, differs := differences(before, after); differs {
+		c.addDifference(request, path, 1, answerOf(before, request), answerOf(after, request), settings)
+	}
 }
 
 func (c *comparison) trace(at port, p explain.Probe) (before, after explain.Answer, err error) {

@@ -1,0 +1,139 @@
+package planner
+
+import (
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/explain"
+)
+
+// The policies of a match may tell its requests apart. So its sample gets variants with their paths, methods and
+// headers.
+
+const (
+	maxVariants    = 2_000   // of one sample
+	maxAllVariants = 100_000 // of one plan
+)
+
+// variants returns all combinations of what the selectors of two answers ask of a probe, as far as their paths lead to
+// the same match. If these are too many, complete is false, and each selector gets only requests of its own.
+func (c *comparison) variants(at port, p explain.Probe, before, after explain.Answer) (out []explain.Probe,
+	complete bool, _ error) {
+	selectors := slices.Concat(before.Selectors, after.Selectors)
+	if len(selectors) == 0 || c.varied > maxAllVariants {
+		return nil, len(selectors) == 0, nil
+	}
+	out = []explain.Probe{p}
+	for _, path := range pathsOf(selectors) {
+		was, is, err := c.trace(at, withPath(p, path))
+		if err != nil {
+			return nil, false, err
+		}
+		if c.varied++; was.Route == before.Route || is.Route == after.Route {
+			out = append(out, withPath(p, path))
+		}
+	}
+	out = multiply(out, methodsOf(selectors), withMethod)
+	headers := headersOf(selectors)
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		out = multiply(out, headers[name], withHeader)
+	}
+	if complete = len(out) <= maxVariants; !complete {
+		out = ownVariants(p, selectors)
+	}
+	c.varied += len(out)
+	return out, complete, nil
+}
+
+// multiply adds a variant of each probe for each value. It stops once there are more than maxVariants.
+func multiply(probes []explain.Probe, values []string, with func(explain.Probe, string) explain.Probe) []explain.Probe {
+	for _, p := range probes {
+		for i := 0; i < len(values) && len(probes) <= maxVariants; i++ {
+			probes = append(probes, with(p, values[i]))
+		}
+	}
+	return probes
+}
+
+// ownVariants returns a variant of a probe for each path of each selector, which meets that selector.
+func ownVariants(base explain.Probe, selectors []explain.Selector) (out []explain.Probe) {
+	for _, s := range selectors {
+		p := base
+		if len(s.Methods) > 0 {
+			p.Method = s.Methods[0]
+		}
+		for _, h := range s.Headers {
+			p = withHeader(p, h.Name+": "+append(slices.Clip(h.AnyOf), "any")[0])
+		}
+		out = append(out, p)
+		for _, path := range pathsOf([]explain.Selector{s}) {
+			out = append(out, withPath(p, path))
+		}
+	}
+	return out
+}
+
+func pathsOf(selectors []explain.Selector) (out []string) {
+	for _, s := range selectors {
+		for _, path := range s.Paths {
+			out = append(out, strings.Replace(path, "*", "any", 1))
+		}
+	}
+	return distinct(out)
+}
+
+// methodsOf returns the methods that selectors tell apart, and one that none of them names.
+func methodsOf(selectors []explain.Selector) (out []string) {
+	for _, s := range selectors {
+		out = append(out, s.Methods...)
+	}
+	if slices.Contains(out, "GET") {
+		out = append(out, "HEAD") // what denies GET denies it too
+	}
+	for _, other := range []string{"GET", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "PROPFIND"} {
+		if len(out) > 0 && !slices.Contains(out, other) {
+			return distinct(append(out, other))
+		}
+	}
+	return distinct(out)
+}
+
+// headersOf returns by name the lines that selectors tell apart, and one with a value that they do not name.
+func headersOf(selectors []explain.Selector) map[string][]string {
+	out := map[string][]string{}
+	for _, s := range selectors {
+		for _, h := range s.Headers {
+			for _, value := range append(slices.Clip(h.AnyOf), "any") {
+				out[h.Name] = append(out[h.Name], h.Name+": "+value)
+			}
+			out[h.Name] = distinct(out[h.Name])
+		}
+	}
+	return out
+}
+
+func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
+
+func withPath(p explain.Probe, path string) explain.Probe {
+	target := *p.URL
+	target.RawPath = path
+	target.Path, _ = url.PathUnescape(path) // the compiler has checked it
+	p.URL = &target
+	return p
+}
+
+func withMethod(p explain.Probe, method string) explain.Probe {
+	p.Method = method
+	return p
+}
+
+// withHeader replaces the header that a line names.
+func withHeader(p explain.Probe, line string) explain.Probe {
+	name, _, _ := strings.Cut(line, ":")
+	p.Header = append(slices.DeleteFunc(slices.Clone(p.Header), func(other string) bool {
+		return strings.HasPrefix(strings.ToLower(other), name+":")
+	}), line)
+	return p
+}

@@ -1,0 +1,29 @@
+package explain
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// try notes what a reporting policy would do with a request if it were enforced.
+func (t *trace) try(a assemble.Applied, q Request) {
+	trial := a.Guard.Trial
+	if trial == nil || t.streams {
+		return
+	}
+	a.Guard = &record.Guard{Addresses: trial.Addresses, Rules: trial.Rules, Anonymous: trial.Anonymous,
+		Limits: trial.Limits}
+	a.Settings = slices.Clone(a.Settings)
+	for i, s := range a.Settings {
+		a.Settings[i].Field = strings.TrimPrefix(s.Field, "report.")
+	}
+	enforced, name := &trace{client: t.client}, policyOf(a).String()
+	if refusal := enforced.pass([]assemble.Applied{a}, q); refusal != "" {
+		t.note(name + " only reports, and would refuse the request: " + refusal)
+	} else if requires := enforced.answer.Requires; len(requires) > 0 {
+		t.note(name + " only reports, and would admit the request " + onlyIf(requires))
+	}
+}
