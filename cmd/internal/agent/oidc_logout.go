@@ -25,8 +25,8 @@ func (v *visit) logout(ctx context.Context) *authv3.CheckResponse {
 	defer cancel()
 	s, after := &session{}, ""
 	if held := v.heldSession(); held != nil {
-		s = v.client.providers.renewals.newest(held)
-		v.client.providers.renewals.forget(held)
+		s = v.client.providers.renewals.newest(v.Policy, held)
+		v.client.providers.renewals.forget(v.Policy, held)
 	}
 	v.jar.deleteSession(0)
 	if s.RefreshToken != "" {

@@ -46,7 +46,7 @@ func (v *visit) currentSession(ctx context.Context) (*session, outcome) {
 	if v.now >= end {
 		return nil, outcome{}
 	}
-	s := v.client.providers.renewals.newest(held)
+	s := v.client.providers.renewals.newest(v.Policy, held)
 	result := v.renew(ctx, s)
 	if s = cmp.Or(result.next, s); s != held {
 		sent := *s
@@ -66,7 +66,7 @@ func (v *visit) renew(ctx context.Context, s *session) outcome {
 	if s.RefreshToken == "" || v.now < s.Renew || valid && v.now < c.slowUntil.Load() {
 		return outcome{}
 	}
-	e, began := c.providers.renewals.begin(s.ID, func(ctx context.Context) (*session, error) {
+	e, began := c.providers.renewals.begin(v.Policy, s.ID, func(ctx context.Context) (*session, error) {
 		next, err := c.refresh(ctx, want, s)
 		if err != nil && (next != nil || !errors.Is(err, errRefused)) { // a refused token is how sessions end
 			c.warn("a session cannot be refreshed", err)

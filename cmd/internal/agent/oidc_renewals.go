@@ -6,8 +6,6 @@ import (
 	"errors"
 	"sync"
 	"time"
-
-	"k8s.io/utils/lru"
 )
 
 const (
@@ -22,7 +20,7 @@ const (
 type renewals struct {
 	now     func() time.Time
 	mu      sync.Mutex // guards all entries too
-	entries *lru.Cache
+	entries *sharedCache[renewal]
 }
 
 // renewal is the refresh of one session.
@@ -41,59 +39,59 @@ type outcome struct {
 }
 
 func newRenewals(now func() time.Time) *renewals {
-	return &renewals{now: now, entries: lru.New(maxRenewals)}
+	return &renewals{now: now, entries: newSharedCache[renewal](maxRenewals)}
 }
 
 // find returns the entry of a session, or nil. The caller holds mu.
-func (r *renewals) find(id string) *renewal {
-	value, _ := r.entries.Get(id)
-	e, _ := value.(*renewal)
+func (r *renewals) find(policy, id string) *renewal {
+	e := r.entries.get(policy, id)
 	if e != nil && !e.received.IsZero() && r.now().Sub(e.received) >= renewalLifetime {
-		r.entries.Remove(id)
+		r.entries.remove(policy, id)
 		return nil
 	}
 	return e
 }
 
 // newest returns the last successor of the session that a browser has sent, or else that session.
-func (r *renewals) newest(held *session) *session {
+func (r *renewals) newest(policy string, held *session) *session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e := r.find(held.Parent); e != nil && e.received.IsZero() {
+	if e := r.find(policy, held.Parent); e != nil && e.received.IsZero() {
 		e.received = r.now()
 	}
-	s, first := held, r.find(held.ID)
-	for e := first; e != nil && e.next != nil; e = r.find(s.ID) {
+	s, first := held, r.find(policy, held.ID)
+	for e := first; e != nil && e.next != nil; e = r.find(policy, s.ID) {
 		s, first.outcome = e.next, e.outcome // the chain stays short, however many responses are lost
 	}
 	return s
 }
 
 // forget removes the entries that lead to a session and away from it.
-func (r *renewals) forget(s *session) {
+func (r *renewals) forget(policy string, s *session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.entries.Remove(s.Parent)
-	r.entries.Remove(s.ID)
+	r.entries.remove(policy, s.Parent)
+	r.entries.remove(policy, s.ID)
 }
 
 // begin refreshes a session, unless that is done, under way, or has just failed. The refresh outlives the request.
-func (r *renewals) begin(id string, refresh func(context.Context) (*session, error)) (e *renewal, began bool) {
+func (r *renewals) begin(policy, id string, refresh func(context.Context) (*session, error)) (e *renewal,
+	began bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e = r.find(id); e == nil {
+	if e = r.find(policy, id); e == nil {
 		e = &renewal{}
-		r.entries.Add(id, e)
+		r.entries.put(policy, id, e)
 	}
 	if e.next != nil || e.running != nil || r.now().Sub(e.tried) < refetchDelay {
 		return e, false
 	}
 	e.running = make(chan struct{})
-	go r.run(e, refresh)
+	go r.run(policy, e, refresh)
 	return e, true
 }
 
-func (r *renewals) run(e *renewal, refresh func(context.Context) (*session, error)) {
+func (r *renewals) run(policy string, e *renewal, refresh func(context.Context) (*session, error)) {
 	next, err := fetchSafely(refresh)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,7 +100,7 @@ func (r *renewals) run(e *renewal, refresh func(context.Context) (*session, erro
 		result.refused = cmp.Or(e.refused, r.now().UnixMilli())
 	}
 	if e.outcome, e.tried = result, r.now(); next != nil && err != nil { // the successor is due, but not at once
-		r.entries.Add(next.ID, &renewal{outcome: outcome{err: err}, tried: e.tried})
+		r.entries.put(policy, next.ID, &renewal{outcome: outcome{err: err}, tried: e.tried})
 	}
 	close(e.running)
 	e.running = nil

@@ -1,0 +1,72 @@
+package agent
+
+import (
+	"strings"
+
+	"k8s.io/utils/lru"
+)
+
+// sharedCache is a bounded cache that the policies of all namespaces use. When it is full, the namespace with the most
+// entries loses its least recently used one, so no tenant can take another's share. It is not safe for concurrent use.
+type sharedCache[T any] struct {
+	room        int // for further entries
+	byNamespace map[string]*lru.Cache
+}
+
+func newSharedCache[T any](size int) *sharedCache[T] {
+	return &sharedCache[T]{room: size, byNamespace: map[string]*lru.Cache{}}
+}
+
+// namespaceOf takes NAMESPACE/NAME.
+func namespaceOf(policy string) string {
+	namespace, _, _ := strings.Cut(policy, "/")
+	return namespace
+}
+
+// get returns the entry that a policy's namespace has for a key, or nil.
+func (c *sharedCache[T]) get(policy, key string) *T {
+	own := c.byNamespace[namespaceOf(policy)]
+	if own == nil {
+		return nil
+	}
+	value, _ := own.Get(key)
+	entry, _ := value.(*T)
+	return entry
+}
+
+func (c *sharedCache[T]) put(policy, key string, entry *T) {
+	if c.remove(policy, key); c.room == 0 {
+		c.evict()
+	}
+	namespace := namespaceOf(policy)
+	if c.byNamespace[namespace] == nil {
+		c.byNamespace[namespace] = lru.New(0)
+	}
+	c.byNamespace[namespace].Add(key, entry)
+	c.room--
+}
+
+func (c *sharedCache[T]) remove(policy, key string) {
+	if namespace := namespaceOf(policy); c.get(policy, key) != nil {
+		c.byNamespace[namespace].Remove(key)
+		c.release(namespace)
+	}
+}
+
+func (c *sharedCache[T]) evict() {
+	largest, most := "", 0
+	for namespace, own := range c.byNamespace {
+		if n := own.Len(); n > most {
+			largest, most = namespace, n
+		}
+	}
+	c.byNamespace[largest].RemoveOldest()
+	c.release(largest)
+}
+
+// release accounts for an entry that a namespace has lost.
+func (c *sharedCache[T]) release(namespace string) {
+	if c.room++; c.byNamespace[namespace].Len() == 0 {
+		delete(c.byNamespace, namespace)
+	}
+}
