@@ -57,6 +57,9 @@ var table = []change{
 		"slash. List the value that the tokens have first." + oneMoreStep, checksTokens("audiences")},
 	{format.AccessRules, "A header of jwt.claimHeaders is left out if its claim is a number of 2^53 or more, which " +
 		"was rounded. Let the issuer send such claims as strings first." + oneMoreStep, checksTokens("claimHeaders")},
+	{format.AccessRules, "In the header Authorization, jwt also takes the prefix of a token in lower case, in upper " +
+		"case and capitalized, as in bearer. A valid token that is sent like this got 401, and then passes. Nothing " +
+		"needs to be prepared.", readsScheme},
 	{format.CarefulCompression, "Responses with a digest or without a content type are no longer compressed, and " +
 		"Zstd takes only those that declare a length. If a policy lists only Zstd, add Gzip or Brotli for the others " +
 		"first.", hasSetting("compression")},

@@ -1,8 +1,11 @@
 package coming
 
 import (
+	"encoding/json"
 	"slices"
+	"strings"
 
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -18,4 +21,18 @@ func checksTokens(field string) func(stored, record.Key, any) bool {
 			})
 		})
 	}
+}
+
+// readsScheme reports whether an AccessPolicy takes a token from the header Authorization after a prefix.
+func readsScheme(_ stored, _ record.Key, value any) bool {
+	p, ok := value.(*record.Policy)
+	var spec v1alpha1.AccessPolicySpec
+	if !ok || p.Object.Kind != record.AccessPolicy || json.Unmarshal(p.Spec, &spec) != nil ||
+		spec.Authentication == nil || spec.Authentication.JWT == nil {
+		return false
+	}
+	from := spec.Authentication.JWT.From
+	return len(from) == 0 || slices.ContainsFunc(from, func(s v1alpha1.TokenSource) bool {
+		return strings.EqualFold(s.Header, "authorization") && s.Prefix != ""
+	})
 }
