@@ -1408,6 +1408,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -1426,12 +1430,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -1569,6 +1585,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -1587,12 +1607,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -1706,6 +1738,10 @@ spec:
                         maxLength: 32
                         pattern: ^[A-Z][A-Z_-]*$
                         type: string
+                        x-kubernetes-validations:
+                        - message: a method is written in upper case, like DELETE;
+                            to match all, leave methods out
+                          rule: self == self.upperAscii() && !self.contains('*')
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -1724,12 +1760,24 @@ spec:
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                           prefix:
                             description: 'prefix matches whole segments: /admin matches
                               /admin and /admin/users, but not /administrator.'
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                         type: object
                       maxItems: 16
                       minItems: 1

@@ -879,6 +879,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -897,12 +901,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -1040,6 +1056,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -1058,12 +1078,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -1177,6 +1209,10 @@ spec:
                         maxLength: 32
                         pattern: ^[A-Z][A-Z_-]*$
                         type: string
+                        x-kubernetes-validations:
+                        - message: a method is written in upper case, like DELETE;
+                            to match all, leave methods out
+                          rule: self == self.upperAscii() && !self.contains('*')
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -1195,12 +1231,24 @@ spec:
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                           prefix:
                             description: 'prefix matches whole segments: /admin matches
                               /admin and /admin/users, but not /administrator.'
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                         type: object
                       maxItems: 16
                       minItems: 1

@@ -291,8 +291,8 @@ func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, sec
 		}
 		if l.guard != nil && l.guard.crowded && slices.ContainsFunc(l.guard.policies.access,
 			func(a *record.Attached) bool { return has(a) && a.Guard.Reports }) {
-			return &lapse{reason: ReasonNotServed, message: fmt.Sprintf("listener %q has too few steps left for it, so "+
-				"it reports nothing there: remove another policy or a filter", l.Name)}
+			return &lapse{reason: ReasonNotServed, message: fmt.Sprintf("listener %q has too few steps left for it, "+
+				"so it reports nothing there: remove another policy or a filter", l.Name)}
 		}
 	}
 	if !served {

@@ -5,7 +5,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Selector is a rule, an exception or a limit of an enforced AccessPolicy. Limits are listed if one of them has a match.
+// Selector is a rule, an exception or a limit of an enforced AccessPolicy. The limits of a policy are listed
+// only if one of them has a match.
 type Selector struct {
 	*record.AccessRule
 	Policy string // as Policy.String returns it

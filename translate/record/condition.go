@@ -6,8 +6,8 @@ import "slices"
 // never arrives, or changes one in vain. It is present only while it is False.
 const ConditionHeadersEffective = "fleetgate.io/HeadersEffective"
 
-// ConditionSettingsLimited is the condition of a route that is served as configured, but on which one setting keeps
-// another from doing its job. It is a notice, no problem, and is present only while it is True.
+// ConditionSettingsLimited is the condition of a route or an AccessPolicy that is served as configured, but on which
+// one setting keeps another from doing its job. It is a notice, no problem, and is present only while it is True.
 const ConditionSettingsLimited = "fleetgate.io/SettingsLimited"
 
 // ConditionUnverifiedTLS is the condition of a route whose backend's certificate is not checked, and of the

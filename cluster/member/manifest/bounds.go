@@ -30,7 +30,8 @@ func newBounds(s *structuralschema.Structural) *bounds {
 		b.ValueValidation = *s.ValueValidation
 	}
 	rest := b.ValueValidation
-	rest.Minimum, rest.Maximum, rest.MinLength, rest.MaxLength, rest.MinItems, rest.MaxItems = nil, nil, nil, nil, nil, nil
+	rest.Minimum, rest.Maximum, rest.MinLength, rest.MaxLength, rest.MinItems, rest.MaxItems =
+		nil, nil, nil, nil, nil, nil
 	rest.MinProperties, rest.MaxProperties, rest.Pattern, rest.Enum, rest.Required = nil, nil, "", nil, nil
 	if s.Type == "integer" && (rest.Format == "int32" || rest.Format == "int64") {
 		rest.Format = ""
@@ -89,7 +90,8 @@ func (b *bounds) admitFields(fields map[string]any) bool {
 }
 
 func (b *bounds) lists(scalar any) bool {
-	return b.Enum == nil || slices.ContainsFunc(b.Enum, func(e structuralschema.JSON) bool { return e.Object == scalar })
+	return b.Enum == nil ||
+		slices.ContainsFunc(b.Enum, func(e structuralschema.JSON) bool { return e.Object == scalar })
 }
 
 func within[T int64 | float64](n T, least, most *T) bool {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -105,7 +106,7 @@ func compileSchema(props *apiextensionsv1.JSONSchemaProps) (*schema, error) {
 
 // apply does what an API server does before it stores an object: it rejects unknown fields (as kubectl requests), sets
 // defaults in place, and validates types, formats, list types (map and set) and CEL rules. CEL rules are evaluated only
-// if everything else is valid.
+// if everything else is valid, or to explain a pattern.
 func (s *schema) apply(ctx context.Context, object map[string]any, root *yaml.Node) []fault {
 	opts := structuralschema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}
 	if unknown := pruning.PruneWithOptions(object, s.structural, true, opts); len(unknown) > 0 {
@@ -124,8 +125,22 @@ func (s *schema) apply(ctx context.Context, object map[string]any, root *yaml.No
 	errs = append(errs, listtype.ValidateListSetsAndMaps(nil, s.structural, object)...)
 	if len(errs) == 0 && s.rules != nil {
 		errs = s.checkRules(ctx, object)
+	} else if s.rules != nil && !slices.ContainsFunc(errs, func(e *field.Error) bool { return !breaksPattern(e) }) {
+		errs = inWords(errs, s.checkRules(ctx, object))
 	}
 	return faultsOf(errs, root)
+}
+
+func breaksPattern(e *field.Error) bool { return strings.Contains(e.Detail, " in body should match ") }
+
+// inWords replaces the errors that only quote a pattern with those of rules about the same fields.
+func inWords(errs, ofRules field.ErrorList) field.ErrorList {
+	for _, e := range ofRules {
+		if at := slices.IndexFunc(errs, func(other *field.Error) bool { return other.Field == e.Field }); at >= 0 {
+			errs[at] = e
+		}
+	}
+	return errs
 }
 
 // fieldsBeside returns the fields that the schema has next to an unknown one.

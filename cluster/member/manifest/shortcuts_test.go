@@ -106,7 +106,8 @@ func TestRulesCompareNoObjects(t *testing.T) {
 }
 
 var someScalars = map[string][]any{
-	"string":  {"a", "b", "web", "/", "/a", "/a//b", "*.a.example", "1s", "1m", "10.0.0.0/8", "", "ä", "HTTP", "Service"},
+	"string": {"a", "b", "web", "/", "/a", "/a//b", "*.a.example", "1s", "1m", "10.0.0.0/8", "", "ä",
+		"HTTP", "Service"},
 	"integer": {int64(1), int64(80), int64(302), int64(500), int64(0), int64(-1), int64(1) << 40},
 	"boolean": {true, false},
 }
@@ -157,7 +158,8 @@ func TestShortcutsAgreeWithKubernetes(t *testing.T) {
 			object := map[string]any{"metadata": map[string]any{"name": "a"},
 				"spec": randomValue(random, &spec, s.bounds.properties["spec"])}
 			defaulting.Default(object, s.structural)
-			errs, admitted := crdvalidation.ValidateCustomResource(nil, object, s.validator), s.bounds.admitObject(object)
+			errs := crdvalidation.ValidateCustomResource(nil, object, s.validator)
+			admitted := s.bounds.admitObject(object)
 			if admitted && len(errs) > 0 {
 				t.Fatalf("%s: %v is admitted, but %v", file, object, errs)
 			}

@@ -261,7 +261,9 @@ func child(n *yaml.Node, part string) (*yaml.Node, int) {
 func unknownField(root *yaml.Node, path string, known []string) fault {
 	name := path[strings.LastIndexAny(path, ".]")+1:]
 	remedy := "Remove it"
-	if guess := suggest.Nearest(name, known); guess != "" {
+	if slices.Contains(known, "anyOf") && strings.HasPrefix(name, "value") { // without it, any value would match
+		remedy = "Write the values as a list, like anyOf: [a, b]"
+	} else if guess := suggest.Nearest(name, known); guess != "" {
 		remedy = fmt.Sprintf("Did you mean %q?", guess)
 	} else if len(known) > 0 {
 		remedy = "Remove it; known here: " + strings.Join(slices.Sorted(slices.Values(known)), ", ")

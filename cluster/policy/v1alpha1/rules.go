@@ -32,6 +32,7 @@ type RequestMatch struct {
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=32
 	// +kubebuilder:validation:items:Pattern=`^[A-Z][A-Z_-]*$`
+	// +kubebuilder:validation:items:XValidation:rule="self == self.upperAscii() && !self.contains('*')",message="a method is written in upper case, like DELETE; to match all, leave methods out"
 	// +listType=atomic
 	Methods []string `json:"methods,omitempty"`
 	// headers must all be in the request.
@@ -60,10 +61,12 @@ type PathMatch struct {
 	// prefix matches whole segments: /admin matches /admin and /admin/users, but not /administrator.
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$`
+	// +kubebuilder:validation:XValidation:rule="self.startsWith('/') && !self.contains('*') && !self.contains('?')",message="a path begins with a slash, and has no wildcard or query: for /admin and all below it, write prefix: /admin"
 	Prefix string `json:"prefix,omitempty"`
 	// exact matches one path, with any query.
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$`
+	// +kubebuilder:validation:XValidation:rule="self.startsWith('/') && !self.contains('*') && !self.contains('?')",message="a path begins with a slash, and has no wildcard or query: for /admin and all below it, write prefix: /admin"
 	Exact string `json:"exact,omitempty"`
 }
 

@@ -33,6 +33,7 @@ func TestMeasureAccessCPU(t *testing.T) {
 	for _, c := range cases {
 		plain := r.requestCPU("GET rplain.example/", token)
 		own := r.requestCPU("GET r"+c[0]+".example/", token)
-		t.Logf("%s: %v of Envoy's CPU a request, %.2f times the plain one", c[0], own, float64(own)/float64(max(plain, 1)))
+		t.Logf("%s: %v of Envoy's CPU a request, %.2f times the plain one", c[0], own,
+			float64(own)/float64(max(plain, 1)))
 	}
 }

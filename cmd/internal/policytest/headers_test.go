@@ -74,7 +74,8 @@ func TestRouteSaysWhichHeaderAHashNeverGets(t *testing.T) {
 func TestStatusSaysWhichHeaderAnAccessPolicyNeverGets(t *testing.T) {
 	t.Parallel()
 	r := start(t, route("a")+opaqueSecret("users", "auth", staffFile)+
-		opaqueSecret("keys", "ann", "0123456789abcdef0123")+policy("AccessPolicy", "a", "HTTPRoute/a", oneADayBy("tenant_id")))
+		opaqueSecret("keys", "ann", "0123456789abcdef0123")+
+		policy("AccessPolicy", "a", "HTTPRoute/a", oneADayBy("tenant_id")))
 	r.answers("200", "GET a.example/", "tenant_id: a")
 	r.answers("429", "GET a.example/", "tenant_id: b")
 	says := func(want string) {

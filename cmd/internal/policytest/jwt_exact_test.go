@@ -77,7 +77,8 @@ func TestJWTHeadersHaveNoRoundedNumbers(t *testing.T) {
 		for uid, want := range map[string]string{
 			`1311223344556677889`: "!x-uid", `9007199254740993`: "!x-uid", `-9007199254740993`: "!x-uid",
 			`[1, 1311223344556677889]`: "!x-uid", `null`: "!x-uid",
-			`9007199254740991`: "> x-uid: 9007199254740991\n", `"1311223344556677889"`: "> x-uid: 1311223344556677889\n",
+			`9007199254740991`:      "> x-uid: 9007199254740991\n",
+			`"1311223344556677889"`: "> x-uid: 1311223344556677889\n",
 		} {
 			r.answers("200|> x-user: ann\n|!scratch|"+want, line, "x-uid: forged", "x-fleetgate-scratch: forged",
 				key.bearer(tokenClaims{"org": tokenClaims{"uid": json.RawMessage(uid)}}))

@@ -70,7 +70,8 @@ func TestOIDCClientIDInASecret(t *testing.T) {
 	t.Parallel()
 	p := startIdentityProvider(t)
 	id := func(value string) string {
-		return fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, metadata: {name: id}, stringData: {client-id: %q}}\n", value)
+		return fmt.Sprintf("---\n{apiVersion: v1, kind: Secret, metadata: {name: id}, stringData: {client-id: %q}}\n",
+			value)
 	}
 	r := start(t, p.objects()+route("a")+id("web\n")+policy("AccessPolicy", "a", "HTTPRoute/a",
 		strings.Replace(p.login(""), "clientID: web", "clientIDRef: {name: id}", 1)), providerAgent(&p.ahead, nil))

@@ -155,7 +155,8 @@ var loginFeatures = []*pairFeature{
 			"/back, "+
 			"logoutPath: /out, afterLogoutPath: $, forwardAccessToken: $, sessionLifetime: 1h, "+
 			"claimHeaders: [{claim: email, header: x-email}]}}",
-			tr.provider.server.URL, []string{"clientID: web", "clientIDRef: {name: client, key: client-id}"}[d.below(2)]))
+			tr.provider.server.URL,
+			[]string{"clientID: web", "clientIDRef: {name: client, key: client-id}"}[d.below(2)]))
 		var stranger probe
 		tr.prepare = func() { stranger = tr.base; tr.logIn() }
 		return func() {

@@ -18,8 +18,8 @@ import (
 
 // versioned returns the route rules, whose backend gets a version as a header. more is a further filter of one rule.
 func versioned(version int, more string) string {
-	filters := fmt.Sprintf("%s, filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: x-version, "+
-		"value: v%d}]}}", forwards, version)
+	filters := fmt.Sprintf("%s, filters: [{type: RequestHeaderModifier, requestHeaderModifier: "+
+		"{set: [{name: x-version, value: v%d}]}}", forwards, version)
 	return apiObject("HTTPRoute", "rules", "parentRefs: [{name: edge}], hostnames: [rules.example], rules: ["+
 		"{name: health, matches: [{path: {value: /health}}], "+filters+"]}, "+
 		"{matches: [{path: {value: /named}}], "+filters+more+"]}, {"+filters+"]}]")

@@ -130,8 +130,8 @@ func TestReportSaysWhyItIsIdle(t *testing.T) {
 	r.answers("200", "GET full.example/")
 	for name, want := range map[string]string{"broken": "so it reports nothing", "full": "too few steps",
 		"edge": "too few steps"} {
-		if got := r.conditions("AccessPolicy", name) + r.ancestorConditions("AccessPolicy", name); !strings.Contains(got,
-			want) || strings.Contains(got, "nobody may enter") {
+		got := r.conditions("AccessPolicy", name) + r.ancestorConditions("AccessPolicy", name)
+		if !strings.Contains(got, want) || strings.Contains(got, "nobody may enter") {
 			t.Errorf("the policy %s says\n%s", name, got)
 		}
 	}

@@ -40,7 +40,8 @@ func TestExpressionsOfPoliciesAreBounded(t *testing.T) {
 		"copied.example/1": "500", "report.example/1": "200", "limit.example/": "500", "tenant.example/": "500"} {
 		r.answers(want, "GET "+target)
 	}
-	for name, want := range map[string]bool{"fits": false, "copied": true, "report": true, "limit": true, "set3": true} {
+	for name, want := range map[string]bool{"fits": false, "copied": true, "report": true, "limit": true,
+		"set3": true} {
 		got := r.conditions("AccessPolicy", name) + r.ancestorConditions("AccessPolicy", name)
 		if strings.Contains(got, "regular expressions") != want {
 			t.Errorf("the policy %s says\n%s", name, got)

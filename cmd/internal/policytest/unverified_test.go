@@ -230,7 +230,8 @@ func TestOnlyServicesSayHowTheyAreReached(t *testing.T) {
 func TestAConflictTurnsNoTLSOff(t *testing.T) {
 	t.Parallel()
 	r := start(t, secureService(t, "app", new(atomic.Int32))+routeToService("app", "app")+fleetWith(allowUnverified)+
-		edgeWith(httpListener, "")+tuning("a", "Service/app", "connectTimeout: 2s")+tuning("b", "Service/app", unverified))
+		edgeWith(httpListener, "")+tuning("a", "Service/app", "connectTimeout: 2s")+
+		tuning("b", "Service/app", unverified))
 	r.mentions(r.conditions("TrafficPolicy", "b"), "Conflicted")
 	r.becomes("200|certificates=0", "GET app.example/")
 }

@@ -112,7 +112,8 @@ func TestAnyOfSeveralWays(t *testing.T) {
 	t.Parallel()
 	key, stranger := newTokenKey(t, "k", jose.ES256), newTokenKey(t, "k", jose.ES256)
 	remote, ca := keyServer(t, func() string { return keySet(key) })
-	r := start(t, ca+staffAndClients+protected("a", `satisfy: Any, addresses: {allow: [127.0.0.8/30], deny: [127.0.0.9]},
+	r := start(t, ca+staffAndClients+
+		protected("a", `satisfy: Any, addresses: {allow: [127.0.0.8/30], deny: [127.0.0.9]},
   authentication: {jwt: {issuer: `+tokenIssuer+`, `+remote+`, `+userFromToken+`},
     basic: {secretRef: {name: staff}, userHeader: X-Staff}, apiKey: {secretRef: {name: clients}, clientHeader: X-App}},
   claims: [{name: sub, anyOf: [ann]}], rules: [{action: Deny, match: {methods: [DELETE]}}, {action: Allow}],
@@ -129,7 +130,8 @@ func TestAnyOfSeveralWays(t *testing.T) {
 		r.answers("403", "DELETE a.example/", credentials)
 	}
 	r.answers("401|www-authenticate: Basic", "GET a.example/")
-	for _, bad := range []string{stranger.bearer(nil), basicLogin("ann:wrong"), "x-api-key: wrong", "authorization: x"} {
+	for _, bad := range []string{stranger.bearer(nil), basicLogin("ann:wrong"), "x-api-key: wrong",
+		"authorization: x"} {
 		r.answers("401", "GET a.example/", bad)
 	}
 	r.answers("401", "GET a.example/", stranger.bearer(nil), "x-api-key: "+annsKey)
@@ -181,7 +183,8 @@ func TestWaysOfALoginAreChosenOnce(t *testing.T) {
 		"authentication: {basic: {secretRef: {name: staff}, userHeader: X-User}, ", 1)
 	r := start(t, p.objects()+staffAndClients+route("a")+route("b")+
 		policy("AccessPolicy", "other", "HTTPRoute/b", "skipAuthentication: [{methods: [PUT]}], "+p.login(""))+
-		policy("AccessPolicy", "both", "", "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}, "+
+		policy("AccessPolicy", "both", "", "targetRefs: ["+
+			"{group: gateway.networking.k8s.io, kind: Gateway, name: edge}, "+
 			"{group: gateway.networking.k8s.io, kind: HTTPRoute, name: a}], satisfy: Any, "+
 			"skipAuthentication: [{paths: [{prefix: /open}]}], "+login+sales), providerAgent(&p.ahead, nil))
 	(&browser{rig: r, provider: p}).visits("200|> x-user: id2\n|!> cookie|!> x-fleetgate", "http://a.example/")
@@ -189,4 +192,18 @@ func TestWaysOfALoginAreChosenOnce(t *testing.T) {
 	r.answers("200|!> x-user|!> x-fleetgate", "GET a.example/open", "x-user: forged", "x-fleetgate-claims: KgA=")
 	r.answers("401", "GET a.example/", "x-user: forged")
 	r.answers("401", "GET b.example/open") // another policy chooses for itself
+}
+
+func TestOptionalTokensWithClaimsGetANotice(t *testing.T) {
+	t.Parallel()
+	key := newTokenKey(t, "k", jose.ES256)
+	r := start(t, textMap("keys", keySet(key))+protected("a", localJWT("optional: true")+onlyAnn)+
+		protected("b", localJWT("optional: true")))
+	r.answers("200", "GET a.example/")
+	for name, want := range map[string]bool{"a": true, "b": false} {
+		got := r.ancestorConditions("AccessPolicy", name)
+		if strings.Contains(got, "SettingsLimited=True") != want || strings.Contains(got, "PartiallyInvalid") {
+			t.Errorf("the policy %s says\n%s", name, got)
+		}
+	}
 }

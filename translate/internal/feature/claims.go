@@ -11,6 +11,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/login"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 const payloadNamespace = login.PayloadNamespace
@@ -26,6 +27,10 @@ func addClaims(g *Guard) error {
 	}
 	for _, c := range g.Spec.Claims {
 		g.describe("claims."+c.Name, strings.Join(c.AnyOf, ", "))
+	}
+	if valueOf(g.Spec.Authentication.JWT).Optional {
+		g.Skipped = append(g.Skipped, record.Limited(-1, "claims: with jwt.optional, a client passes them by sending "+
+			"no token: remove optional, or ask for the claims in a rule that allows"))
 	}
 	if g.ways.choices != nil {
 		all = []condition{g.ways.only(allOf(all...), byJWT, byOIDC)}

@@ -36,7 +36,8 @@ func providersOf(g *Guard, in *v1alpha1.JWT, shared *jwtv3.JwtProvider) (map[str
 	g.describe("authentication.jwt.keys", keys)
 	out := map[string]*jwtv3.JwtProvider{"issuer": first}
 	for i, other := range in.OtherIssuers {
-		if slices.ContainsFunc(all[:i+1], func(earlier v1alpha1.Issuer) bool { return earlier.Issuer == other.Issuer }) {
+		same := func(earlier v1alpha1.Issuer) bool { return earlier.Issuer == other.Issuer }
+		if slices.ContainsFunc(all[:i+1], same) {
 			return nil, fmt.Errorf("otherIssuers[%d]: %s is listed twice: keep one", i, other.Issuer)
 		}
 		p := proto.CloneOf(shared)

@@ -89,7 +89,8 @@ func requireToken(g *Guard, providers map[string]*jwtv3.JwtProvider) []proto.Mes
 	}
 	if g.ways.choices == nil {
 		// A request that matches no rule passes. The empty prefix also matches the path "*".
-		filter.Rules = []*jwtv3.RequirementRule{{Match: &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{}},
+		all := &routev3.RouteMatch{PathSpecifier: &routev3.RouteMatch_Prefix{}}
+		filter.Rules = []*jwtv3.RequirementRule{{Match: all,
 			RequirementType: &jwtv3.RequirementRule_Requires{Requires: required}}}
 		return []proto.Message{filter}
 	}

@@ -29,7 +29,8 @@ func checkLevel(g *Guard) error {
 		{"rateLimits.match", slices.ContainsFunc(g.Spec.RateLimits, selective)},
 	} {
 		if field.set {
-			return fmt.Errorf("%s needs format level %d: run `fleetgate upgrade finish`", field.name, format.AccessRules)
+			return fmt.Errorf("%s needs format level %d: run `fleetgate upgrade finish`", field.name,
+				format.AccessRules)
 		}
 	}
 	return nil

@@ -57,7 +57,8 @@ func (r reading) paths(in []v1alpha1.PathMatch) ([]condition, error) {
 	return []condition{oneOf(each...), not(pathIs(like(climbing)))}, nil
 }
 
-// joined adds an expression to the last of a list, unless that would grow too large for Envoy. Each reads the whole path.
+// joined adds an expression to the last of a list, unless that would grow too large for Envoy. Each reads the whole
+// path.
 func joined(all []string, expression string) []string {
 	if n := len(all); n > 0 && len(all[n-1])+len(expression) <= 4096 {
 		all[n-1] += "|" + expression

@@ -145,7 +145,8 @@ func loginClient(g *Guard, in *v1alpha1.OIDC) ([]byte, error) {
 		return nil, err
 	}
 	if in.ClientIDRef != nil && client.ID == client.Secret {
-		return nil, badData("clientIDRef and secretRef name the same value, which browsers would see: correct their keys")
+		return nil, badData("clientIDRef and secretRef name the same value, which browsers would see: " +
+			"correct their keys")
 	}
 	if client.Authorities, err = g.providerAuthorities("caConfigMapRef", in.CAConfigMapRef); err != nil {
 		return nil, err

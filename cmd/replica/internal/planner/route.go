@@ -80,7 +80,8 @@ func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, prob
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return err
 		}
-		if i >= given || slices.ContainsFunc(r.before.Outcomes, serves) && slices.ContainsFunc(r.after.Outcomes, serves) {
+		if i >= given ||
+			slices.ContainsFunc(r.before.Outcomes, serves) && slices.ContainsFunc(r.after.Outcomes, serves) {
 			continue
 		}
 		for _, p := range ownVariants(probes[i], slices.Concat(r.before.Selectors, r.after.Selectors)) {
