@@ -221,6 +221,8 @@ func (a plannedAnswer) says(r plannedRequest) string {
 	switch o := a.Outcomes[0]; {
 	case slices.Contains(a.Requires, explain.AllowedAddress):
 		return "403"
+	case o.Action == explain.Forward && r.Method == http.MethodHead:
+		return ""
 	case o.Action == explain.Forward:
 		return o.Backend.Namespace + "/" + o.Backend.Name + " " + cmp.Or(o.Path, u.Path)
 	case o.Action == explain.Close:

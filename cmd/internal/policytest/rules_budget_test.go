@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// manyPaths returns rules that deny 16 paths each, and allow the rest. Eight take about a third of a route's budget for
+// manyPaths returns rules that deny 16 paths each, and allow the rest. Eight take less than half of a budget for
 // regular expressions.
 func manyPaths(rules int) string {
 	out := "rules: ["
