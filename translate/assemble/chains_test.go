@@ -54,7 +54,11 @@ func runSizes(t *testing.T, seed uint64, outlived map[resource.Type]int) {
 			p.follow(t, s)
 		}
 		s.Reform("c/infra/gw")
-		if withLowThresholds(w.all()).fleet("c/infra/gw").gateway.forms == onlyPlain {
+		fresh := withLowThresholds(w.all())
+		if got, want := managersOf(s), managersOf(fresh); !slices.Equal(got, want) {
+			t.Fatalf("seed %d, step %d: the connection managers are %q, want %q", seed, step, got, want)
+		}
+		if fresh.fleet("c/infra/gw").gateway.forms == onlyPlain {
 			for _, p := range proxies {
 				outlived[p.form]++
 			}
@@ -63,6 +67,15 @@ func runSizes(t *testing.T, seed uint64, outlived map[resource.Type]int) {
 	proxies = nil
 	s.Reform("c/infra/gw")
 	sameState(t, s, withLowThresholds(w.all()))
+}
+
+func managersOf(s *State) (names []string) {
+	for _, r := range s.Resources("c/infra/gw") {
+		if r.Type == resource.Extension {
+			names = append(names, r.Name)
+		}
+	}
+	return slices.Sorted(slices.Values(names))
 }
 
 func withLowThresholds(records []Change) *State {
@@ -81,7 +94,10 @@ func steadyTenants(w *world, behindProxies bool) []Change {
 	if g.Infrastructure = (&record.Infrastructure{Edge: &record.Edge{HTTP3: &record.HTTP3{}}}); behindProxies {
 		g.Infrastructure.Edge.TrustedRanges = halfOfAll
 	}
-	return append(w.service(serviceKey("a", "s1")), w.put(classKey("one"), class("one", ours)),
+	k, backend := routeKey("a", "steady"), serviceKey("a", "s1")
+	route := routeRecord(k, []string{"passing0.org"}, []record.Parent{parentOf(gw)}, rule(w.t, k, 0, backend, "prefix /"))
+	route.Policies = []record.Attached{upgrading(k)} // a tenant may take its hostname
+	return append(w.service(backend), w.put(classKey("one"), class("one", ours)), w.put(k, route, refsOf(backend)...),
 		w.put(secret, secretOK(secret)), w.put(gw, g, secret),
 		putTenant(w, "steady", 0, httpsListener("steady-https", "steady.org", 443, secret),
 			httpsListener("steady-wild", "*.steady.org", 443, secret), passthrough("steady-tls", "tls.org")))
@@ -112,7 +128,7 @@ func resize(r *rand.Rand, w *world, grow bool) Change {
 	}
 	name := fmt.Sprint("passing", r.IntN(40))
 	if r.IntN(3) == 0 {
-		host := pick(r, name+".org", "*."+name+".org", name+".steady.org", "steady.org")
+		host := pick(r, name+".org", "*."+name+".org", name+".steady.org", "steady.org", "passing0.org")
 		return putTenant(w, name, time.Hour, pick(r, httpsListener("l", host, 443, tenantSecret(0)),
 			httpsListener("l", host, 443, tenantSecret(0)), httpListener("l", host, 80), passthrough("l", host)))
 	}
@@ -130,8 +146,11 @@ func resize(r *rand.Rand, w *world, grow bool) Change {
 	if r.IntN(4) == 0 { // on the listeners that it may drain, and on the plaintext port, which it shares with others
 		route.Policies = []record.Attached{upgrading(k)}
 		route.Parents[0].SectionName = "steady-http"
-		route.Parents = append(route.Parents, parentOf(setKey("a", fmt.Sprint("passing", r.IntN(40)))))
-		route.Parents[1].Kind = "ListenerSet"
+		for range 16 {
+			set := parentOf(setKey("a", fmt.Sprint("passing", r.IntN(40))))
+			set.Kind = "ListenerSet"
+			route.Parents = append(route.Parents, set)
+		}
 	}
 	return w.put(k, route, refsOf(backend)...)
 }

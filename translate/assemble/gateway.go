@@ -260,7 +260,6 @@ func (l *listener) secretNames() []string {
 // route.
 func (g *gateway) place(k record.Key, s *served, old, bindings []binding) (touched, passed []record.Key) {
 	touched, passed = g.placeStreams(k, s, old, bindings)
-	g.placeUpgrades(k, s, bindings)
 	by := map[*config][]binding{}
 	for _, b := range old {
 		for _, c := range b.configs {

@@ -195,6 +195,7 @@ func (s *State) reattach(k record.Key, g *gateway, old, next *routeState, w *wor
 		next.shown = append(next.shown, shown)
 	}
 	w.fleet(g.key)
+	g.placeUpgrades(k, use, bound)
 	touched, passed := g.place(k, use, before, bindings)
 	for _, r := range passed {
 		w.status[r] = struct{}{}

@@ -14,9 +14,9 @@ import (
 // upgradingRoutes tracks the routes of a Gateway whose policies allow upgrades. Connection managers are named by
 // configName.
 type upgradingRoutes struct {
-	listeners map[record.Key][]*listener // by route: those that it is bound to
+	listeners map[record.Key][]*listener // by route: those that accept it
 	counts    map[string]int             // by manager
-	dirty     map[string]*listener       // by manager whose count has changed: a listener that had or has it
+	dirty     map[string]*listener       // by manager that gained its first or lost its last: a listener that had or has it
 }
 
 func newUpgradingRoutes() upgradingRoutes {
@@ -29,24 +29,28 @@ func namesUpgrades(a record.Attached) bool {
 	return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == "upgrades" && s.Value != "off" })
 }
 
-// placeUpgrades replaces the bindings of a route.
-func (g *gateway) placeUpgrades(k record.Key, s *served, bindings []binding) {
+// placeUpgrades replaces the attachment of a route. It counts for all listeners that accept it, also if another listener
+// has taken its hostnames, or else the owner of that one could drain them.
+func (g *gateway) placeUpgrades(k record.Key, s *served, a *attachment) {
 	u := g.upgrading
-	count := func(more int) {
-		for _, l := range u.listeners[k] {
-			name := configName(g.fleet, l)
-			tally(u.counts, name, more)
-			u.dirty[name] = l
-		}
-	}
-	count(-1)
+	before := u.listeners[k]
 	delete(u.listeners, k)
-	for _, b := range bindings {
-		if len(b.configs) > 0 && !b.claims && slices.ContainsFunc(s.route.Policies, namesUpgrades) {
-			u.listeners[k] = append(u.listeners[k], b.listener)
+	if a != nil && s != nil && slices.ContainsFunc(s.route.Policies, namesUpgrades) {
+		for _, o := range a.outcomes {
+			u.listeners[k] = append(u.listeners[k], o.taken...)
 		}
 	}
-	count(1)
+	count := func(listeners []*listener, more int) {
+		for _, l := range listeners {
+			name := configName(g.fleet, l)
+			had := u.counts[name] > 0
+			if tally(u.counts, name, more); had != (u.counts[name] > 0) {
+				u.dirty[name] = l
+			}
+		}
+	}
+	count(u.listeners[k], 1)
+	count(before, -1)
 }
 
 // ignoresUpgrades reports whether the connection manager of a listener ignores offers of envoy.Upgrades.
@@ -76,7 +80,7 @@ func (g *gateway) admitsSets() bool {
 	return g.record.AllowedListeners != nil && g.record.AllowedListeners.From != "None"
 }
 
-// flushUpgrades rebuilds the filter chains whose routes may have gained their first upgrade, or lost their last.
+// flushUpgrades rebuilds the filter chains whose routes have gained their first upgrade, or lost their last.
 func (g *gateway) flushUpgrades() {
 	for name, was := range g.upgrading.dirty {
 		delete(g.upgrading.dirty, name)

@@ -14,8 +14,8 @@ import (
 type HTTP3 struct {
 	// disabled lets the EnvoyFleet of a Gateway switch off what that of its GatewayClass switches on.
 	Disabled bool `json:"disabled,omitempty"`
-	// bypassProxies serves HTTP/3 although the fleet has numTrustedHops, for clients that may connect directly. Over
-	// QUIC, a client's address is then that of its connection, and X-Forwarded-For is not trusted.
+	// bypassProxies serves HTTP/3 although the fleet has numTrustedHops. Over QUIC, a client's address is that of its
+	// connection, and X-Forwarded-For is not trusted. TCP must still come only from the proxies.
 	BypassProxies bool `json:"bypassProxies,omitempty"`
 	// ports lists the ports that clients reach under another UDP port, such as a node port. By default, Alt-Svc names
 	// the port of the listener.

@@ -83,6 +83,9 @@ func (p *providers) newVisit(r *request) (*visit, error) {
 	v.origin = origin.String()
 	binding := fmt.Sprintf("%s %q %q %q %t", origin.Scheme, origin.Hostname(), v.Session.Scopes, v.Session.Claims,
 		v.Session.AccessToken)
+	if len(v.Session.Denying) > 0 { // earlier sessions may lack these claims only because the user info was refused
+		binding += fmt.Sprintf(" %q", v.Session.Denying)
+	}
 	v.jar = newCookieJar(aead, v.Policy, binding, origin.Scheme == "https", r.headers("cookie"))
 	return v, nil
 }

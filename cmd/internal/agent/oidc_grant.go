@@ -130,6 +130,10 @@ func (c *oidcClient) successor(ctx context.Context, e *endpoints, want login.Con
 			return nil, err
 		}
 	}
+	if id == nil { // the session keeps the claims that it has
+		want.Denying = slices.DeleteFunc(slices.Clone(want.Denying),
+			func(path []string) bool { return claimAt(old.Claims, path) != nil })
+	}
 	all, err := c.missingClaims(ctx, e, want, old, t, signed)
 	if err != nil {
 		return nil, err

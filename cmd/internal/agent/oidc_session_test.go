@@ -26,6 +26,15 @@ func TestRefreshWithoutIDToken(t *testing.T) {
 			r.Errorf("when the claim has left the user info: %d, %v", x.status, x.claims)
 		}
 	})
+	runLogin(t, "the session has a claim that denies", dialect{noIDToken: true}, func(r *loginRig) {
+		r.settings.Session.Denying = r.settings.Session.Claims
+		r.provider.fail("userinfo", answering(401, ""))
+		r.logIn()
+		time.Sleep(due)
+		if x := r.get("/app", asScript); !x.isStaff() || x.header.Get("Set-Cookie") == "" {
+			r.Errorf("the refresh: %d, %v, %v", x.status, x.claims, x.header)
+		}
+	})
 	for name, age := range map[string]time.Duration{"is valid": due, "has expired": mockLifetime} {
 		runLogin(t, "the ID token with the claim "+name, dialect{noIDToken: true}, func(r *loginRig) {
 			r.logIn()
@@ -54,6 +63,13 @@ func TestRefusedUserInfo(t *testing.T) {
 		r.answers("a login", 403, r.browse("/app", asPage))
 		r.heal()
 		r.logIn()
+	})
+	runLogin(t, "a missing claim begins to deny", dialect{}, func(r *loginRig) {
+		r.settings.Session.Claims = append(r.settings.Session.Claims, []string{"absent"})
+		r.provider.fail("userinfo", answering(401, ""))
+		r.logIn()
+		r.settings.Session.Denying = [][]string{{"absent"}}
+		r.answers("the earlier session", 401, r.get("/app", asScript))
 	})
 	for _, f := range []fault{answering(401, ""), answering(200, `{"sub": "bob", "groups": ["staff"]}`)} {
 		runLogin(t, "the session needs it", dialect{infoOnly: true, rotates: true}, func(r *loginRig) {

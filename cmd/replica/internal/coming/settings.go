@@ -43,14 +43,17 @@ func limited(field string) func(stored, record.Key, any) bool {
 	return func(all stored, k record.Key, _ any) bool { return all.assembled.Limits(k, field) }
 }
 
-// mayIgnoreUpgrades reports whether an object is a Gateway that may serve HTTP, and allows no upgrade on all listeners.
+// mayIgnoreUpgrades reports whether an object is a Gateway that serves HTTP or admits ListenerSets, and has no policy
+// that allows an upgrade on all its listeners.
 func mayIgnoreUpgrades(all stored, k record.Key, value any) bool {
 	g, ok := value.(*record.Gateway)
 	if !ok {
 		return false
 	}
 	ofAll := slices.DeleteFunc(slices.Clone(g.Policies), func(a record.Attached) bool { return a.Section != "" })
+	if hasSetting("upgrades")(all, k, &record.Gateway{Policies: ofAll}) {
+		return false
+	}
 	http := func(l record.Listener) bool { return strings.HasPrefix(l.Protocol, "HTTP") }
-	return (g.AllowedListeners != nil || slices.ContainsFunc(g.Listeners, http)) &&
-		!hasSetting("upgrades")(all, k, &record.Gateway{Policies: ofAll})
+	return g.AllowedListeners != nil && g.AllowedListeners.From != "None" || slices.ContainsFunc(g.Listeners, http)
 }

@@ -77,6 +77,6 @@ var table = []change{
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
 		"the allowed origins can read the answer. Remove the filter first if they must not.", limited("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
-		"Tailscale, in place of 403. Its connections drain once. Choose a time at which WebSockets may end, or give " +
-		"the Gateway a TrafficPolicy with upgrades first.", mayIgnoreUpgrades},
+		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end, or " +
+		"first give the Gateway a TrafficPolicy that allows one of them on all routes.", mayIgnoreUpgrades},
 }
