@@ -106,10 +106,13 @@ func (c *conversion) readAddresses(ing *ingress) {
 		case err != nil:
 			ing.deny(key, err.Error())
 		case len(parsed) > 0 && c.controller.otherAddressHeader():
-			ing.deny(key, "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there")
+			ing.deny(key, onlyForwardedFor)
 			fallthrough
 		case len(parsed) > 0:
 			addresses[field], ing.access.addresses = parsed, addresses
+		}
+		if len(parsed) > 0 && c.controller.own("block-cidrs") {
+			c.controller.differs("block-cidrs", "it also applies to paths with ranges of their own, which nginx exempts")
 		}
 		if len(parsed) > 0 && c.controller.mayMissClients() {
 			from := ing.settings

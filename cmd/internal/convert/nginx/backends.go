@@ -46,6 +46,10 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 	spec, port := c.service(namespace, b)
 	number := int(cmp.Or(port.Port, b.Port.Number))
 	switch {
+	case number == 0 && len(spec.Ports) > 0 && spec.Type != corev1.ServiceTypeExternalName:
+		ing.notes.Different("Service "+b.Name, fmt.Sprintf("it has no port %q, so its rules answer 500 where nginx "+
+			"answers 503", b.Port.Name))
+		return nil
 	case number == 0:
 		ing.lose("Service "+b.Name, fmt.Sprintf("routes name ports by number, and the input does not have the port "+
 			"%q, so its rules answer 500. Add the Service to the input", b.Port.Name))
@@ -127,7 +131,8 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 	declared, expressible := true, !ing.own("rewrite-target") && !ing.own("upstream-vhost") &&
 		!ing.own("permanent-redirect") && !ing.own("temporal-redirect") && !ing.own("app-root")
 	for _, s := range ing.servers {
-		expressible = expressible && !s.answersBySnippet() // a GRPCRoute would be tried before these answers
+		// A GRPCRoute would be tried before the rules that answer by themselves.
+		expressible = expressible && !s.answersBySnippet() && !c.controller.blocksInRoutes()
 		for _, l := range s.locationsOf[ing] {
 			if l.backend != nil {
 				_, port := c.service(ing.namespace, l.backend)

@@ -207,3 +207,41 @@ func TestASnippetDeniesUnlessAllOfItIsKnown(t *testing.T) {
 		}
 	}
 }
+
+func configMapText(namespace, name, data string) string {
+	return fmt.Sprintf("---\n{apiVersion: v1, kind: ConfigMap, metadata: {namespace: %s, name: %s}, data: {%s}}\n",
+		namespace, name, data)
+}
+
+// deniesWith reports whether the data of the controller's ConfigMap deny the Gateway.
+func deniesWith(t *testing.T, data string) bool {
+	result := converted(t, plainIngress("")+configMapText("edge", "nginx-configuration", data), nil)
+	translates(t, result.Manifests)
+	return bytes.Contains(result.Manifests, []byte(convert.ReviewAnnotation))
+}
+
+func TestABlocklistDeniesUnlessAllOfItIsConverted(t *testing.T) {
+	many := func(format string, n int) (list string) {
+		for i := range n {
+			list += fmt.Sprintf(format+",", i)
+		}
+		return list
+	}
+	for list, want := range map[string]bool{"a,~b,~*c,": false, `"a b",\default`: false, many("bot%d", 300): false,
+		many("~*crawler%d", 150): false, many("~*crawler%d", 400): true, "a b": true, "default": true, `""`: true,
+		"~(?!a)": true, "~a)|(b": true, `~\Qa`: true, "a 0; b": true, "#a": true, "ä": true, "~": true} {
+		if got := deniesWith(t, fmt.Sprintf("block-user-agents: %q, block-referers: %[1]q", list)); got != want {
+			t.Errorf("%.40s: denies = %t", list, got)
+		}
+	}
+}
+
+func TestBlockedRangesDenyIfTheAddressIsInAnotherHeader(t *testing.T) {
+	for with, want := range map[string]bool{"use-forwarded-headers: true": true, "enable-real-ip: true": true,
+		"use-forwarded-headers: true, use-proxy-protocol: true": true,
+		"enable-real-ip: true, use-proxy-protocol: true":        false, "": false} {
+		if got := deniesWith(t, "block-cidrs: 192.0.2.0/24, forwarded-for-header: CF-Connecting-IP, "+with); got != want {
+			t.Errorf("with %q: denies = %t", with, got)
+		}
+	}
+}

@@ -40,7 +40,9 @@ var configMapKeys = []entry{
 	likeAnnotation("global-auth-snippet", "auth-snippet"),
 	{"*-snippet", denies, "", snippets},
 	{"enable-modsecurity enable-owasp-modsecurity-crs", denies, "false", firewall},
-	{"block-user-agents block-referers", denies, "", "add rules that match the header and answer 403"},
+	{"block-user-agents block-referers", different, "", "rules of the Gateway's AccessPolicy, which also refuse a " +
+		"value in a list with commas. For an expression, each rule of a route gets a twin that answers 403. One that " +
+		"RE2 lacks denies"},
 	{"global-auth-method", denies, "GET", "the server is asked with GET. Make sure that it decides in the same way"},
 	{"bind-address bind-address-ipv4 bind-address-ipv6", denies, "", "Envoys listen on all addresses of their pod. " +
 		"Restrict who reaches them"},

@@ -22,6 +22,7 @@ type controller struct {
 	certificate            string // NAMESPACE/NAME of the default certificate, "" = unknown
 	request, response      edits
 	inServers, inLocations snippet
+	blocklists             []blocklist
 }
 
 // readController reads the ConfigMap, the flags and the Service of ingress-nginx.
@@ -118,9 +119,20 @@ func (k *controller) trustsAddresses() bool {
 	return k.behindProxy() || realIP
 }
 
+// otherAddressHeader reports whether nginx takes the client's address from another header than X-Forwarded-For.
 func (k *controller) otherAddressHeader() bool {
-	return k.trustsAddresses() && !keysByName["forwarded-for-header"].isHarmless(k.values["forwarded-for-header"])
+	return k.readsAddressHeader() && !keysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey])
 }
+
+// readsAddressHeader reports whether nginx takes the client's address from any header.
+func (k *controller) readsAddressHeader() bool {
+	return k.behindProxy() || k.trustsAddresses() && !k.proxyProtocol()
+}
+
+const (
+	addressHeaderKey = "forwarded-for-header"
+	onlyForwardedFor = "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there"
+)
 
 // defaults returns the fields of the Gateway's TrafficPolicy.
 func (k *controller) defaults() Map {
@@ -201,6 +213,10 @@ func (k *controller) tls() Map {
 }
 
 func (k *controller) report() {
+	if !k.readsAddressHeader() && !keysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey]) {
+		k.differs(addressHeaderKey, "nginx takes no address from this header here. Backends still get the header, "+
+			"but no copy in X-Original-Forwarded-For")
+	}
 	k.reportBy(lookupKey, restrictingKeys, "no Ingress uses it, or another setting switches it off")
 	for _, d := range silentDefaults {
 		if d.names != "load balancer" {

@@ -3,7 +3,6 @@ package nginx
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -372,35 +371,4 @@ func (g *gateway) dnsTargets() map[string]string {
 		return nil
 	}
 	return targets
-}
-
-func (c *conversion) writeGatewayPolicies(g *gateway) {
-	k, target := c.controller, convert.Target("Gateway", g.name, "")
-	defaults := k.defaults()
-	defaults["targetRefs"] = []Map{target}
-	c.once(k.notes, convert.Fleetgate, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
-	blocked, err := ranges(k.text("block-cidrs"))
-	if err != nil {
-		k.deny("block-cidrs", err.Error())
-	}
-	addresses := Map{}
-	for field, list := range map[string][]netip.Prefix{"deny": blocked, "allow": k.balancer.allowed} {
-		if len(list) > 0 {
-			addresses[field] = list
-		}
-	}
-	switch {
-	case len(k.denials) > 0: // a target has only one AccessPolicy
-		if len(blocked) > 0 {
-			k.lose("block-cidrs", "the Gateway's AccessPolicy denies all addresses. Leave these in it")
-		}
-		if len(k.balancer.allowed) > 0 {
-			k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", "the Gateway's AccessPolicy denies all "+
-				"addresses. Allow only these in it")
-		}
-		k.notes.Deny(g.namespace, c.name("AccessPolicy", g.namespace, g.name, "review"), k.whyDenied(), target)
-	case len(addresses) > 0:
-		c.once(k.notes, convert.Fleetgate, "AccessPolicy", g.namespace, g.name+"-blocked",
-			Map{"targetRefs": []Map{target}, "addresses": addresses})
-	}
 }

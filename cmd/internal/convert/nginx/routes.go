@@ -73,9 +73,9 @@ func (c *conversion) draftHost(ing *ingress, s *server, d *drafts) {
 	var served, plain []rule
 	for _, l := range s.locationsOf[ing] {
 		if s.passthrough == nil && s.https != nil {
-			served = append(served, c.rulesOf(s, l, nil, true)...)
+			served = append(served, c.withTwins(ing, c.rulesOf(s, l, nil, true))...)
 		}
-		plain = append(plain, c.plainRules(s, l)...)
+		plain = append(plain, c.withTwins(ing, c.plainRules(s, l))...)
 	}
 	switch {
 	case s.passthrough == ing:
