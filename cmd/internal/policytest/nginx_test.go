@@ -204,6 +204,10 @@ var trafficCases = []ingressCase{
 	{name: "unlimited", with: annotated{"proxy-body-size": "0"}, asks: []string{"200 <- POST / | Body: 2097153"}},
 	{name: "read", paths: []string{"Prefix / silent"}, with: annotated{"proxy-read-timeout": "1"},
 		asks: []string{"504 <- GET /"}},
+	// ingress-nginx refuses these directives as duplicates, so the expected values are those of the annotations.
+	{name: "directives", paths: []string{"Prefix / silent"},
+		with: annotated{"configuration-snippet": "proxy_read_timeout 1s; client_max_body_size 1k;"},
+		asks: []string{"504 <- GET /", "413 <- POST / | Body: 1025"}},
 	{name: "send", paths: []string{"Prefix / silent"},
 		with: annotated{"proxy-read-timeout": "1", "proxy-send-timeout": "2"},
 		check: func(t *testing.T, r *nginxRig) {

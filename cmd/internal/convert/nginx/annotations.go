@@ -67,7 +67,7 @@ func lookupAnnotation(name string) (entry, bool) {
 const (
 	ownGateway    = "the hosts with this setting get a Gateway of their own, with another address"
 	snippets      = "this snippet is not interpreted. Express it with filters and policies"
-	knownSnippets = "filters, if it only changes headers, redirects or refuses. Any other directive denies"
+	knownSnippets = "filters, if it changes headers, redirects or refuses. A directive that may restrict access denies"
 	firewall      = "Fleetgate has no web application firewall. Put one in front of the Gateway"
 	byHand        = "Fleetgate cannot change this part of a response. Configure the backend to send it"
 )

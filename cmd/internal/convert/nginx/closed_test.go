@@ -178,12 +178,26 @@ func TestNeighboursOpenNothing(t *testing.T) {
 var (
 	knownDirectives = []string{`more_set_headers "X-A: b; deny all";`, `add_header X-B 'a "b" }' always;`,
 		"proxy_set_header X-C a#b;", "more_clear_headers Server;", "# allow 10.0.0.1;\n", `proxy_hide_header "X-D";`,
-		`more_set_input_headers "X-E: \"; auth_basic on;";`, "proxy_http_version 1.1;", "return 403;"}
+		`more_set_input_headers "X-E: \"; auth_basic on;";`, "proxy_http_version 1.1;", "return 403;",
+		"proxy_read_timeout 5m;", "proxy_send_timeout 90;", "proxy_connect_timeout 9s;", "client_max_body_size 8m;",
+		"proxy_buffering on;", "set $limited 1;", `sub_filter "a;" 'deny all;';`, "proxy_cache pages;", "gzip on;",
+		"access_log off;", "expires 1d;", "grpc_read_timeout 1h;"}
 	restrictingDirectives = []string{"deny all;", "allow 10.0.0.0/8;", `"deny" 192.0.2.1;`, "auth_request /check;",
 		"if ($http_x) { return 403; }", "limit_except GET { deny all; }", "internal;", "rewrite ^/a /b last;",
-		"} location /a {", "return 200 $host;", "set $limited 1;", "access_by_lua_block { ngx.exit(403) }",
+		"} location /a {", "return 200 $host;", "set $proxy_upstream_name a;", "access_by_lua_block { ngx.exit(403) }",
 		"location /a { allow 10.0.0.1; deny all; }", "location ~ \\s { deny all; }", "proxy_pass http://other;",
-		`more_clear_input_headers Authorization;`, `more_set_headers -s 404 "X-A: b";`}
+		`more_clear_input_headers Authorization;`, `more_set_headers -s 404 "X-A: b";`,
+		"set $HTTP_authorization a;", "set $args a;", "limit_req zone=a;", "gzip { deny all; }", "include a.conf;"}
+	knownInHTTP = []string{`map $http_origin $known { default 0; "~a;}" 1; }`, "geo $inside { 10.0.0.0/8 1; }",
+		"log_format short '$status; deny all';", "access_log /dev/null short;", "proxy_cache_path /tmp/a keys_zone=a:1m;",
+		"limit_req_zone $binary_remote_addr zone=a:1m rate=1r/s;", `more_set_headers "X-A: b";`,
+		"large_client_header_buffers 4 16k;", "proxy_read_timeout 1h;", "client_max_body_size 0;"}
+	restrictingInHTTP = []string{"deny all;", "limit_req zone=a;", "map $uri $block_ua { default 1; }",
+		"map $uri $http_authorization { default a; }", "server { listen 80; return 308 https://a.example; }",
+		"server { listen 2443; return 308 https://$host$request_uri; }", "upstream auth { server 192.0.2.1; }",
+		"real_ip_header X-Client;", "ssl_verify_client on;", "return 403;", "include a.conf;", "auth_request /a;"}
+	knownInMain       = []string{"env TOKEN;", "worker_priority -5;", "load_module /etc/nginx/modules/otel_ngx_module.so;"}
+	restrictingInMain = []string{"load_module /opt/firewall.so;", "include a.conf;", `more_set_headers "X-A: b";`}
 )
 
 // TestASnippetDeniesUnlessAllOfItIsKnown, however its directives are separated, and whatever stands in quotes.
@@ -242,6 +256,24 @@ func TestBlockedRangesDenyIfTheAddressIsInAnotherHeader(t *testing.T) {
 		"enable-real-ip: true, use-proxy-protocol: true":        false, "": false} {
 		if got := deniesWith(t, "block-cidrs: 192.0.2.0/24, forwarded-for-header: CF-Connecting-IP, "+with); got != want {
 			t.Errorf("with %q: denies = %t", with, got)
+		}
+	}
+}
+
+func TestASnippetOfTheConfigMapDeniesUnlessAllOfItIsKnown(t *testing.T) {
+	for seed := range uint64(2 * *seeds) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		key, known, restricting := "http-snippet", knownInHTTP, restrictingInHTTP
+		if seed%5 == 0 {
+			key, known, restricting = "main-snippet", knownInMain, restrictingInMain
+		}
+		parts, restricts := []string{oneOf(random, known...), oneOf(random, known...)}, seed%3 > 0
+		if restricts {
+			parts = slices.Insert(parts, random.IntN(3), oneOf(random, restricting...))
+		}
+		text := strings.Join(parts, oneOf(random, "", " ", "\n"))
+		if got := deniesWith(t, fmt.Sprintf("%s: %q", key, text)); got != restricts {
+			t.Errorf("seed %d: %s %q: denies = %t", seed, key, text, got)
 		}
 	}
 }

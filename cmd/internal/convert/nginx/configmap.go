@@ -36,7 +36,8 @@ var configMapKeys = []entry{
 	{"use-forwarded-headers", different, "", "X-Forwarded-Host is passed on, but does not replace Host. " + lastAddress +
 		", so a proxy that ends TLS must connect to port 443, or redirects to HTTPS are endless"},
 	{"enable-real-ip", different, "", lastAddress},
-	{"server-snippet location-snippet", exact, "", knownSnippets},
+	{"http-snippet server-snippet location-snippet", exact, "", knownSnippets},
+	{"main-snippet", needless, "", "it may tune nginx. Any other directive denies"},
 	likeAnnotation("global-auth-snippet", "auth-snippet"),
 	{"*-snippet", denies, "", snippets},
 	{"enable-modsecurity enable-owasp-modsecurity-crs", denies, "false", firewall},

@@ -17,12 +17,12 @@ import (
 type controller struct {
 	*settings
 	workload
-	configured             bool // the input has the ConfigMap
-	balancer               *balancer
-	certificate            string // NAMESPACE/NAME of the default certificate, "" = unknown
-	request, response      edits
-	inServers, inLocations snippet
-	blocklists             []blocklist
+	configured                     bool // the input has the ConfigMap
+	balancer                       *balancer
+	certificate                    string // NAMESPACE/NAME of the default certificate, "" = unknown
+	request, response              edits
+	inHTTP, inServers, inLocations snippet
+	blocklists                     []blocklist
 }
 
 // readController reads the ConfigMap, the flags and the Service of ingress-nginx.
@@ -49,12 +49,16 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	k.denyBy(lookupKey)
 	k.readArgs()
 	c.readHeaders(k)
+	readSnippet(k.settings, "main-snippet", inMain)
+	k.inHTTP = readSnippet(k.settings, "http-snippet", inHTTP)
+	k.response = append(k.response, k.inHTTP.response...)
 	k.inServers = readSnippet(k.settings, "server-snippet", inServer)
 	k.inLocations = readSnippet(k.settings, "location-snippet", inLocation)
 	if k.inServers.answer != nil || k.inServers.locations != nil {
 		k.differs("server-snippet", "it does not answer for hosts that no Ingress names")
 	}
 	k.balancer = c.readBalancer(k, served)
+	k.checkRedirectServer()
 	return k, nil
 }
 

@@ -16,6 +16,7 @@ type gateway struct {
 	listeners       map[string]*listener // listeners on port 443, by hostname
 	ingresses       []*ingress           // may contain duplicates
 	offloaded       bool                 // the load balancer ends TLS, so port 443 has HTTP
+	redirectsHTTP   bool                 // port 80 only redirects, so the Ingresses are served on port 443 alone
 	mixedTargets    bool                 // the Ingresses have different targets for external-dns
 }
 
@@ -74,7 +75,7 @@ func (c *conversion) assignGateways(cl *class) {
 // beside the main Gateway, so that removing one application does not take the others down.
 func (c *conversion) newGateway(cl *class, p profile, owners []*ingress) *gateway {
 	g := &gateway{profile: p, namespace: c.Gateway.Namespace, listeners: map[string]*listener{},
-		offloaded: c.controller.balancer.offloaded}
+		offloaded: c.controller.balancer.offloaded, redirectsHTTP: c.controller.balancer.redirectsHTTP()}
 	parts := []string{c.Gateway.Name}
 	switch {
 	case slices.ContainsFunc(owners, func(ing *ingress) bool { return ing.namespace != owners[0].namespace }):
@@ -276,7 +277,10 @@ func (g *gateway) parent(section string, from *ingress) Map {
 
 // plainParents returns the listeners without TLS.
 func (g *gateway) plainParents(from *ingress) []Map {
-	if g.offloaded {
+	switch {
+	case g.redirectsHTTP:
+		return []Map{g.parent("offloaded", from)}
+	case g.offloaded:
 		return []Map{g.parent("http", from), g.parent("offloaded", from)}
 	}
 	return []Map{g.parent("http", from)}
@@ -326,6 +330,7 @@ func (c *conversion) writeGateway(g *gateway) {
 	u.SetAnnotations(g.dnsTargets())
 	notes.Add(u)
 	c.writeGatewayPolicies(g)
+	c.writeRedirectServer(g)
 }
 
 func (g *gateway) tls(secret func(ref string) Map) Map {

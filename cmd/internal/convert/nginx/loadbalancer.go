@@ -22,15 +22,20 @@ import (
 // A Gateway never becomes reachable for more clients than ingress-nginx is. Whatever may limit who reaches it is either
 // carried over, or the Gateways get no load balancer until a person has looked: see withhold.
 type balancer struct {
-	notes     *convert.Notes // nil if the input says nothing
-	service   Map            // spec.service of the EnvoyFleet of the GatewayClass
-	allowed   []netip.Prefix // for the AccessPolicies of the Gateways
-	offloaded bool           // the load balancer ends TLS, and sends port 443 to nginx's port for HTTP
-	withheld  bool
-	class     string // the GatewayClass
+	notes      *convert.Notes // nil if the input says nothing
+	service    Map            // spec.service of the EnvoyFleet of the GatewayClass
+	allowed    []netip.Prefix // for the AccessPolicies of the Gateways
+	offloaded  bool           // the load balancer ends TLS, and sends port 443 to nginx's port for HTTP
+	toRedirect bool           // it sends port 80 to the server of the http-snippet
+	withheld   bool
+	class      string // the GatewayClass
 }
 
-// withhold gives the Gateways a Service that only the cluster reaches.
+// redirectsHTTP reports whether all requests on port 80 are redirected, and the Ingresses are served on port 443.
+func (b *balancer) redirectsHTTP() bool { return b.offloaded && b.toRedirect }
+
+// withhold makes the Gateways' Services ClusterIP, because the input does not show who may reach ingress-nginx. It
+// reports the field as not converted, with the reason.
 func (b *balancer) withhold(field, why string) {
 	b.withheld = true
 	b.notes.NotConverted(field, why+". So that nothing becomes public, the Gateway gets no load balancer. Check "+
@@ -137,15 +142,24 @@ func (w workload) hasService(o convert.Object) bool {
 		o.GetNamespace() == w.GetNamespace() && labels.SelectorFromValidatedSet(selector).Matches(w.podLabels)
 }
 
+// targetOf returns the port of the pods to which a port of a Service leads, or 0 if the pods lack its name.
+func (w workload) targetOf(p corev1.ServicePort) int32 {
+	if p.TargetPort.Type != intstr.String {
+		return cmp.Or(p.TargetPort.IntVal, p.Port)
+	}
+	for _, own := range w.ports {
+		if own.Name == p.TargetPort.StrVal {
+			return own.ContainerPort
+		}
+	}
+	return 0
+}
+
 // schemeOf returns what nginx speaks at the target of a port: http, https, or "" for anything else.
 func (w workload) schemeOf(p corev1.ServicePort) string {
-	number := cmp.Or(p.TargetPort.IntVal, p.Port)
-	if p.TargetPort.Type == intstr.String {
-		i := slices.IndexFunc(w.ports, func(own corev1.ContainerPort) bool { return own.Name == p.TargetPort.StrVal })
-		if i < 0 {
-			return map[string]string{"http": "http", "https": "https"}[p.TargetPort.StrVal]
-		}
-		number = w.ports[i].ContainerPort
+	number := w.targetOf(p)
+	if number == 0 {
+		return map[string]string{"http": "http", "https": "https"}[p.TargetPort.StrVal]
 	}
 	return map[string]string{cmp.Or(w.args["http-port"], "80"): "http",
 		cmp.Or(w.args["https-port"], "443"): "https"}[strconv.Itoa(int(number))]
@@ -213,6 +227,9 @@ func (b *balancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 		case p.Port == 443 && scheme == "http":
 			b.offloaded = true
 			b.notes.Different(field, "the load balancer ends TLS, so the listener has HTTP, and spec.tls is not used")
+		case p.Port == 80 && scheme == "" && k.inHTTP.server != nil && k.inHTTP.server.port == k.targetOf(p):
+			b.toRedirect = true
+			b.notes.Exact(field)
 		case p.Port == 80 && scheme == "http", p.Port == 443 && scheme == "https":
 			b.notes.Exact(field)
 		default:

@@ -26,8 +26,13 @@ func (s *snippet) readLocation(d directive) error {
 	if err := inner.read(d.block, inOwnLocation); err != nil {
 		return err
 	}
-	if inner.answer == nil || len(d.args) == 0 || len(d.args) > 2 {
-		return errors.New("it has a location without return or deny all")
+	if len(d.args) == 0 || len(d.args) > 2 {
+		return errSyntax
+	}
+	if inner.answer == nil {
+		inner.answer = []filter{respond("not-found", 404)}
+		s.note(convert.Different, "a location without proxy_pass reaches no backend, and nginx looks for a file. It "+
+			"answers 404: remove it if that was not meant")
 	}
 	l := snippetLocation{path: d.args[len(d.args)-1], answer: inner.answer, response: inner.response}
 	if len(d.args) == 2 {

@@ -20,6 +20,8 @@ type snippet struct {
 	input             edits    // changes of the request itself, which gRPC gets too, and which request overrides
 	answer            []filter // nil if requests go on
 	locations         []snippetLocation
+	server            *redirectServer
+	annotations       [][2]string // names and values of the annotations that some directives stand for
 
 	status            int // of an answer that is no redirect
 	body, contentType string
@@ -37,7 +39,9 @@ type finding struct {
 type level int
 
 const (
-	inServer level = iota
+	inMain level = iota
+	inHTTP
+	inServer
 	inLocation
 	inOwnLocation // a location that the snippet itself declares
 )
@@ -56,7 +60,14 @@ func readSnippet(from *settings, key string, at level) snippet {
 	for _, f := range *s.findings {
 		from.judge(key, f.verdict, f.message)
 	}
+	if s.hasEffect() && !slices.ContainsFunc(*s.findings, func(f finding) bool { return f.verdict != convert.NoEffect }) {
+		from.judge(key, convert.Exact, "")
+	}
 	return s
+}
+
+func (s *snippet) hasEffect() bool {
+	return len(s.request)+len(s.response)+len(s.input)+len(s.answer)+len(s.locations) > 0 || s.server != nil
 }
 
 func (s *snippet) note(verdict convert.Verdict, message string) {
@@ -78,9 +89,10 @@ func (s *snippet) read(all []directive, at level) error {
 			if err := s.readLocation(d); err != nil {
 				return err
 			}
-		case d.block != nil:
+		case d.name == "server" && at == inHTTP && s.readServer(d):
+		case d.block == nil && idle.MatchString(d.String()), s.readInert(d, at):
+		case d.block != nil, at == inMain, at == inHTTP && (d.name == "return" || d.name == "rewrite"):
 			return unsupported(d.name)
-		case idle.MatchString(d.String()):
 		case strings.EqualFold(d.String(), "proxy_set_header X-Forwarded-Proto https"):
 			s.note(convert.Different, "X-Forwarded-Proto has the scheme of the request")
 		case !s.readDirective(d, at):
@@ -121,8 +133,6 @@ func (s *snippet) readDirective(d directive, at level) bool {
 		s.refuses = true
 	case d.name == "default_type" && fixedValue.MatchString(d.args[0]):
 		s.contentType = d.args[0]
-	case d.name == "access_log" && d.args[0] == "off":
-		s.note(convert.Different, "the requests of its locations are logged")
 	default:
 		return false
 	}

@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"cmp"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -25,6 +26,7 @@ type traffic struct {
 func (c *conversion) readTraffic(ing *ingress) {
 	t := &ing.traffic
 	t.policy = trafficPolicy(ing.settings)
+	maps.Copy(t.policy, ing.snippetPolicy())
 	if ing.flag("disable-proxy-intercept-errors", false) {
 		t.policy["errorPages"] = []Map{}
 	}
