@@ -98,8 +98,8 @@ func convertSuite(t *testing.T, manifests string) *convert.Result {
 
 var gatewayName = regexp.MustCompile(`(?m)^kind: Gateway\nmetadata:\n(?:  .*\n)*?  name: (.*)$`)
 
-// onTestPorts gives the Gateway of the cases the name and the ports that the rig serves. If their hosts have got a
-// Gateway of their own, it is that one.
+// onTestPorts renames the Gateway that serves the cases to "edge", and moves ports 80 and 443 to the ports of the rig.
+// That is the common Gateway, unless the conversion has given the hosts a separate one.
 func onTestPorts(t *testing.T, manifests string, tlsPort int) string {
 	name := commonGateway
 	for _, m := range gatewayName.FindAllStringSubmatch(manifests, -1) {
@@ -110,7 +110,7 @@ func onTestPorts(t *testing.T, manifests string, tlsPort int) string {
 		}
 	}
 	return strings.NewReplacer(name, "edge", "HTTP\n    port: 80\n", "HTTP\n    port: $PORT\n",
-		"port: 443\n", fmt.Sprintf("port: %d\n", tlsPort)).Replace(manifests)
+		"HTTP, port: 80}", "HTTP, port: $PORT}", "port: 443\n", fmt.Sprintf("port: %d\n", tlsPort)).Replace(manifests)
 }
 
 // findings returns the warnings about the Ingresses of the case, and about the controller.

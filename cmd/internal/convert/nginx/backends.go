@@ -67,7 +67,7 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 			ing.lose("Service "+b.Name, "its rules answer 500, because "+err.Error())
 		}
 		return ref
-	case from != "AccessPolicy":
+	case from != "AccessPolicy" && !c.controller.isDefaultService(b):
 		c.tuneBackend(ing, servicePort{namespace, b.Name, port.Name}, spec)
 	}
 	return c.serviceRef(ing, namespace, b.Name, number, from)

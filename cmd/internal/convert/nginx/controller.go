@@ -22,6 +22,8 @@ type controller struct {
 	certificate                    string // NAMESPACE/NAME of the default certificate, "" = unknown
 	request, response              edits
 	inHTTP, inServers, inLocations snippet
+	streams                        []*stream
+	defaultService                 *defaultService // nil = there is none
 	blocklists                     []blocklist
 }
 
@@ -47,7 +49,8 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	}
 	k.certificate = cmp.Or(c.DefaultCertificate, k.args["default-ssl-certificate"])
 	k.denyBy(lookupKey)
-	k.readArgs()
+	c.readStreams(k)
+	c.readDefaultService(k)
 	c.readHeaders(k)
 	readSnippet(k.settings, "main-snippet", inMain)
 	k.inHTTP = readSnippet(k.settings, "http-snippet", inHTTP)
@@ -90,18 +93,6 @@ func (c *conversion) findConfigMap(named string) (convert.Object, error) {
 func ofController(o convert.Object) bool {
 	return o.GetLabels()["app.kubernetes.io/name"] == "ingress-nginx" ||
 		strings.HasPrefix(o.GetLabels()["helm.sh/chart"], "ingress-nginx-")
-}
-
-func (k *controller) readArgs() {
-	for _, arg := range [][2]string{
-		{"default-backend-service", "requests without a route get an empty 404. Add a route without hostnames"},
-		{"tcp-services-configmap", "its ports are not served. Add TCP listeners and TCPRoutes"},
-		{"udp-services-configmap", "its ports are not served. Add UDP listeners and UDPRoutes"},
-	} {
-		if k.args[arg[0]] != "" {
-			k.lose("--"+arg[0], arg[1])
-		}
-	}
 }
 
 func (k *controller) proxyProtocol() bool { return k.flag("use-proxy-protocol", false) }

@@ -2,7 +2,6 @@ package nginx
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -17,21 +16,21 @@ type gateway struct {
 	ingresses       []*ingress           // may contain duplicates
 	offloaded       bool                 // the load balancer ends TLS, so port 443 has HTTP
 	redirectsHTTP   bool                 // port 80 only redirects, so the Ingresses are served on port 443 alone
-	mixedTargets    bool                 // the Ingresses have different targets for external-dns
+	streams         []*stream
+	annotations     map[string]string
+	mixedTargets    bool // the Ingresses have different targets for external-dns
 }
 
-// listener is a listener on port 443.
+// listener is a listener on port 443, or that of one host on port 80.
 type listener struct {
 	hostname   string
 	owner      *ingress // whose ListenerSet has it; nil for the Gateway's own, with the default certificate
 	gateway    *gateway
-	secret     string // "" for passthrough
+	plain      bool   // it is on port 80
+	secret     string // "" for passthrough, and on port 80
 	set        string // name of the ListenerSet
 	namespaces map[string]bool
 }
-
-// maxListeners is the limit of a ListenerSet.
-const maxListeners = 64
 
 // assignGateways gives each server a Gateway, and a listener for HTTPS.
 func (c *conversion) assignGateways(cl *class) {
@@ -61,13 +60,9 @@ func (c *conversion) assignGateways(cl *class) {
 	for _, s := range cl.hosts {
 		s.attach()
 	}
+	c.assignDNSTargets(cl)
 	for _, ing := range cl.ingresses {
-		for _, set := range ing.listenerSets() {
-			name := c.name("ListenerSet", ing.namespace, ing.name)
-			for _, l := range set {
-				l.set = name
-			}
-		}
+		c.nameListenerSets(ing)
 	}
 }
 
@@ -214,53 +209,6 @@ func (s *server) attach() {
 	}
 }
 
-func (ing *ingress) listenerSets() (sets [][]*listener) {
-	var gateways []*gateway
-	byGateway := map[*gateway][]*listener{}
-	for _, l := range ing.listeners {
-		gateways, byGateway[l.gateway] = append(gateways, l.gateway), append(byGateway[l.gateway], l)
-	}
-	for _, g := range distinct(gateways) {
-		sets = slices.AppendSeq(sets, slices.Chunk(byGateway[g], maxListeners))
-	}
-	return sets
-}
-
-func (ing *ingress) writeListenerSets() {
-	for _, set := range ing.listenerSets() {
-		var listeners []Map
-		var owners []owner
-		names := map[string]bool{}
-		for _, l := range set {
-			name := convert.Name(strings.Replace(l.hostname, "*", "any", 1))
-			if names[name] {
-				name = l.hostname
-			}
-			if names[name] = true; l.secret != "" {
-				owners = []owner{certManager}
-			}
-			listeners = append(listeners, l.spec(name))
-		}
-		g := set[0].gateway
-		ing.add(convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].set,
-			Map{"parentRef": reference(g.namespace, g.name, ing), "listeners": listeners}), owners...)
-	}
-}
-
-func (l *listener) spec(name string) Map {
-	spec := Map{"name": name, "hostname": l.hostname, "port": 443, "protocol": "HTTPS",
-		"tls": Map{"certificateRefs": []Map{{"name": l.secret}}}}
-	if l.secret == "" {
-		spec["protocol"], spec["tls"] = "TLS", Map{"mode": "Passthrough"}
-	}
-	if len(l.namespaces) > 1 {
-		spec["allowedRoutes"] = Map{"namespaces": Map{"from": "Selector", "selector": Map{"matchExpressions": []Map{{
-			"key": "kubernetes.io/metadata.name", "operator": "In",
-			"values": slices.Sorted(maps.Keys(l.namespaces))}}}}}
-	}
-	return spec
-}
-
 // reference names an object, with its namespace if that is not the one of the Ingress.
 func reference(namespace, name string, from *ingress) Map {
 	if namespace == from.namespace {
@@ -319,6 +267,7 @@ func (c *conversion) writeGateway(g *gateway) {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
 			"tls": Map{"certificateRefs": []Map{secret(cmp.Or(c.controller.certificate, "default-certificate"))}}})
 	}
+	listeners = append(listeners, g.streamListeners()...)
 	spec := Map{"gatewayClassName": c.controller.balancer.class, "listeners": listeners, "allowedListeners": fromAll}
 	if tls := g.tls(secret); len(tls) > 0 {
 		spec["tls"] = tls
@@ -327,10 +276,12 @@ func (c *conversion) writeGateway(g *gateway) {
 		"name": g.name}}
 	notes.Add(convert.New(convert.Fleetgate, "EnvoyFleet", g.namespace, g.name, g.fleet(c.controller.fleet())))
 	u := convert.New(convert.GatewayAPI, "Gateway", g.namespace, g.name, spec)
-	u.SetAnnotations(g.dnsTargets())
+	u.SetAnnotations(g.annotations)
 	notes.Add(u)
 	c.writeGatewayPolicies(g)
 	c.writeRedirectServer(g)
+	c.writeDefaultRoute(g)
+	c.writeStreams(g)
 }
 
 func (g *gateway) tls(secret func(ref string) Map) Map {
@@ -364,16 +315,4 @@ func (g *gateway) fleet(spec Map) Map {
 		spec["tls"] = Map{"cipherSuites": strings.Split(g.ciphers, ":"), "maxVersion": tls["maxVersion"]}
 	}
 	return spec
-}
-
-// dnsTargets returns the annotations for external-dns that all Ingresses of the Gateway have in common.
-func (g *gateway) dnsTargets() map[string]string {
-	targets := g.ingresses[0].dnsTargets()
-	g.mixedTargets = slices.ContainsFunc(g.ingresses, func(ing *ingress) bool {
-		return !maps.Equal(targets, ing.dnsTargets())
-	})
-	if g.mixedTargets || len(targets) == 0 {
-		return nil
-	}
-	return targets
 }

@@ -32,16 +32,17 @@ type ingress struct {
 	named           bool // the Ingress names its class
 	proven          bool // an IngressClass or the flags of ingress-nginx say that it serves it
 
-	controller    *controller
-	snippets      []snippet // its own for locations, and that of the ConfigMap
-	serverSnippet snippet
-	class         *class
-	servers       []*server   // servers of its hosts and their aliases
-	listeners     []*listener // listeners for its certificates
-	access        access
-	grpc          bool
-	traffic       traffic
-	denyName      string // name of the AccessPolicy that denies its paths
+	controller     *controller
+	snippets       []snippet // its own for locations, and that of the ConfigMap
+	serverSnippet  snippet
+	class          *class
+	servers        []*server   // servers of its hosts and their aliases
+	listeners      []*listener // listeners for its certificates
+	plainListeners []*listener // listeners on port 80, for its target of external-dns
+	access         access
+	grpc           bool
+	traffic        traffic
+	denyName       string // name of the AccessPolicy that denies its paths
 }
 
 // readIngresses returns the Ingresses to convert, sorted by namespace and name.

@@ -69,6 +69,7 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 	case k.hostNetwork || slices.ContainsFunc(k.ports, func(p corev1.ContainerPort) bool { return p.HostPort != 0 }):
 		b.notes = c.out.About(k.Object)
 		b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
+		k.exposeStreamsOnNodes()
 		b.notes.Different("host ports", "Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
 	case k.found():
 		b.notes = c.out.About(k.Object)
@@ -224,6 +225,7 @@ func (b *balancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 	for _, p := range spec.Ports {
 		field := fmt.Sprint("port ", p.Port)
 		switch scheme := k.schemeOf(p); {
+		case k.exposeStream(p): // The verdict is on the entry of the stream.
 		case p.Port == 443 && scheme == "http":
 			b.offloaded = true
 			b.notes.Different(field, "the load balancer ends TLS, so the listener has HTTP, and spec.tls is not used")

@@ -53,22 +53,13 @@ func (ing *ingress) annotationsFor(owners ...owner) map[string]string {
 // managed reports whether cert-manager issues the certificates, for the hosts that spec.tls lists.
 func (ing *ingress) managed() bool { return len(ing.annotationsFor(certManager)) > 0 }
 
-func isDNSTarget(annotation string) bool {
-	return ownerOf(annotation) == externalDNS && strings.HasSuffix(annotation, "/target")
-}
-
-// dnsTargets returns the annotations that external-dns reads from a Gateway, and not from its routes.
-func (ing *ingress) dnsTargets() map[string]string {
-	out := maps.Clone(ing.others)
-	maps.DeleteFunc(out, func(key, _ string) bool { return !isDNSTarget(key) })
-	return out
-}
-
-// add adds an object with the labels of the Ingress, and the annotations that some owners read.
+// add adds an object with the labels of the Ingress, and the annotations that some owners read. The object's own
+// annotations stay.
 func (ing *ingress) add(u *unstructured.Unstructured, owners ...owner) {
 	annotations := ing.annotationsFor(owners...)
 	maps.DeleteFunc(annotations, func(key, _ string) bool { return isDNSTarget(key) || isForSolver(key) })
-	if len(annotations) > 0 {
+	if own := u.GetAnnotations(); len(annotations) > 0 {
+		maps.Copy(annotations, own)
 		u.SetAnnotations(annotations)
 	}
 	u.SetLabels(convert.WithoutOwners(ing.object.GetLabels()))
@@ -81,16 +72,16 @@ func isForSolver(annotation string) bool {
 		strings.HasPrefix(annotation, "acme.cert-manager.io/http01-ingress-")
 }
 
+const needsRouteSource = "external-dns needs the source gateway-httproute to read it"
+
 // reportTools records verdicts for the annotations of cert-manager and external-dns.
 func (ing *ingress) reportTools() {
-	mixed := slices.ContainsFunc(ing.servers, func(s *server) bool { return s.gateway.mixedTargets })
 	for _, key := range slices.Sorted(maps.Keys(ing.annotationsFor(certManager, externalDNS))) {
 		switch {
-		case isDNSTarget(key) && mixed:
-			ing.notes.NotConverted(key, "external-dns reads it from the Gateway, whose Ingresses differ in it. "+
-				"Convert those with the same target to a Gateway of their own, or create a DNSEndpoint")
+		case isDNSTarget(key):
+			ing.reportDNSTarget(key)
 		case ownerOf(key) == externalDNS:
-			ing.notes.Different(key, "external-dns needs the source gateway-httproute to read it")
+			ing.notes.Different(key, needsRouteSource)
 		case isForSolver(key):
 			ing.notes.NoEffect(key, "the solver gatewayHTTPRoute creates a route of its own")
 		case len(ing.listeners) == 0:

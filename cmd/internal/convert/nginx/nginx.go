@@ -78,6 +78,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 		cl.buildServers(c.controller.inServers)
 		c.assignGateways(cl)
 	}
+	c.assignStreams()
 	c.readBlocklists()
 	c.writeGateways()
 	for i, ing := range all { // all reasons to deny must be known before the first route is written

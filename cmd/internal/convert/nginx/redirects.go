@@ -60,7 +60,8 @@ func (l *location) readTarget() {
 			return
 		}
 	}
-	if target := ing.text("rewrite-target"); target != "" && target != l.written && !l.readRewrite(target) {
+	if target := ing.text("rewrite-target"); target != "" && target != l.written && !l.readRewrite(target) &&
+		!ing.controller.isDefaultService(l.backend) {
 		ing.deny("rewrite-target", "the target must be a path or a URL without a query, and with no variables but "+
 			"groups. Write a RouteFilter")
 	}

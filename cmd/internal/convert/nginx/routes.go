@@ -14,6 +14,7 @@ type draft struct {
 	parents      []Map
 	hostnames    []string // nil = all others
 	rules        [][]Map  // the rules of each route
+	unpublished  bool     // external-dns must skip it, since another route has the host's target
 	forwards     bool     // the Ingress's TrafficPolicy concerns it
 }
 
@@ -69,7 +70,10 @@ func (c *conversion) writeIngress(ing *ingress) {
 
 // draftHost drafts the routes of an Ingress for one host. If both schemes get the same, one route serves them.
 func (c *conversion) draftHost(ing *ingress, s *server, d *drafts) {
-	http := s.gateway.plainParents(ing)
+	http := draft{parents: s.gateway.plainParents(ing)}
+	if s.http != nil {
+		http.parents = []Map{s.http.parent(ing)}
+	}
 	var served, plain []rule
 	for _, l := range s.locationsOf[ing] {
 		if s.passthrough == nil && s.https != nil {
@@ -82,12 +86,12 @@ func (c *conversion) draftHost(ing *ingress, s *server, d *drafts) {
 		c.draftPassthrough(ing, s, d)
 		fallthrough
 	case s.https == nil || s.passthrough != nil:
-		d.addRules(s.host, "", http, plain)
-	case !slices.EqualFunc(served, plain, sameRule):
-		d.addRules(s.host, "", []Map{s.https.parent(ing)}, served)
-		d.addRules(s.host, "http", http, plain)
+		d.addRules(s.host, http, plain)
+	case s.http != nil || !slices.EqualFunc(served, plain, sameRule):
+		d.addRules(s.host, draft{parents: []Map{s.https.parent(ing)}, unpublished: s.http != nil}, served)
+		d.addRules(s.host, draft{parents: http.parents, suffix: "http"}, plain)
 	default:
-		d.addRules(s.host, "", append(http, s.https.parent(ing)), served)
+		d.addRules(s.host, draft{parents: append(http.parents, s.https.parent(ing))}, served)
 	}
 }
 
@@ -109,7 +113,7 @@ func sameRule(a, b rule) bool {
 }
 
 // addRules puts the rules that forward gRPC into a GRPCRoute, and all others into an HTTPRoute.
-func (d *drafts) addRules(host, suffix string, parents []Map, rules []rule) {
+func (d *drafts) addRules(host string, one draft, rules []rule) {
 	byKind, forwards := map[string][]rule{}, map[string]bool{}
 	for _, r := range rules {
 		kind := "HTTPRoute"
@@ -120,8 +124,8 @@ func (d *drafts) addRules(host, suffix string, parents []Map, rules []rule) {
 		byKind[kind] = append(byKind[kind], r)
 	}
 	for _, kind := range slices.Sorted(maps.Keys(byKind)) {
-		d.add(host, draft{kind: kind, suffix: suffix, parents: parents, rules: pack(kind, byKind[kind]),
-			forwards: forwards[kind]})
+		one.kind, one.rules, one.forwards = kind, pack(kind, byKind[kind]), forwards[kind]
+		d.add(host, one)
 	}
 }
 
@@ -151,7 +155,7 @@ func (c *conversion) draftPassthrough(ing *ingress, s *server, d *drafts) {
 	if port.Port == 0 {
 		port.Port = backend.Port.Number
 	}
-	d.add(s.host, draft{kind: "TLSRoute", parents: []Map{s.https.parent(ing)},
+	d.add(s.host, draft{kind: "TLSRoute", parents: []Map{s.https.parent(ing)}, unpublished: s.http != nil,
 		rules: [][]Map{{{"backendRefs": []Map{{"name": backend.Name, "port": port.Port}}}}}})
 }
 
@@ -173,7 +177,11 @@ func (c *conversion) writeRoutes(ing *ingress, all []*draft) {
 			if d.forwards {
 				forwarding = append(forwarding, convert.Target(d.kind, name, ""))
 			}
-			ing.add(convert.New(convert.GatewayAPI, d.kind, ing.namespace, name, spec), ownersOf(d)...)
+			route := convert.New(convert.GatewayAPI, d.kind, ing.namespace, name, spec)
+			if d.unpublished {
+				route.SetAnnotations(ing.skippedByDNS())
+			}
+			ing.add(route, ownersOf(d)...)
 		}
 	}
 	for targets := range slices.Chunk(forwarding, maxTargets) {

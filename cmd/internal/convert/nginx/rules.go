@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -158,7 +159,7 @@ func (c *conversion) backendRefs(l *location, ch choice, sticky string) (refs []
 		}
 	}
 	if ch.main > 0 {
-		add(c.backendRef(ing, ing.namespace, l.backend, ing.routeKind()), ch.main, "never")
+		add(c.backendRef(ing, cmp.Or(l.namespace, ing.namespace), l.backend, ing.routeKind()), ch.main, "never")
 	}
 	if ch.canary > 0 {
 		add(c.backendRef(ing, l.canary.ingress.namespace, l.canary.backend, ing.routeKind()), ch.canary, "always")

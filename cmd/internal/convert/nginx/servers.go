@@ -26,6 +26,7 @@ type server struct {
 	gateway *gateway
 	clients clientTLS
 	https   *listener // nil = it is served only over HTTP
+	http    *listener // nil = the Gateway's own listener on port 80 serves it
 	secured bool      // spec.tls covers it, so ssl-redirect applies
 }
 
@@ -39,15 +40,16 @@ type locationKey struct {
 // location models nginx's location block. A Prefix path yields two: one for the path, and one for all paths below it.
 type location struct {
 	locationKey
-	ingress  *ingress
-	written  string                              // the path as the Ingress has it
-	backend  *networkingv1.IngressServiceBackend // nil if it only answers
-	fallback bool                                // backend is the default backend, for which no path is rewritten
-	match    Map                                 // nil if that of another location covers it
-	answer   []filter                            // filters that answer in place of a backend
-	rewrite  []filter
-	canary   *canary
-	regex    bool // it makes all paths of its server regular expressions
+	ingress   *ingress
+	written   string                              // the path as the Ingress has it
+	backend   *networkingv1.IngressServiceBackend // nil if it only answers
+	namespace string                              // that of the backend, "" = that of the Ingress
+	fallback  bool                                // backend is the default backend, for which no path is rewritten
+	match     Map                                 // nil if that of another location covers it
+	answer    []filter                            // filters that answer in place of a backend
+	rewrite   []filter
+	canary    *canary
+	regex     bool // it makes all paths of its server regular expressions
 
 	inSnippet bool  // a server-snippet declares it, so no annotation applies
 	first     bool  // it is an expression of such a snippet, which nginx tries before the paths of Ingresses
@@ -85,6 +87,7 @@ func (cl *class) buildServers(global snippet) {
 		s.regex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.regex })
 		s.addAppRoot()
 		s.addSnippets(global)
+		s.addDefaultService()
 		s.orderLocations()
 		cl.addAliases(s)
 	}

@@ -21,10 +21,10 @@ func (p servicePort) target() Map {
 }
 
 // servicePolicy returns the spec of the one TrafficPolicy of a port, to which the caller adds its fields.
-func (c *conversion) servicePolicy(ing *ingress, p servicePort) Map {
+func (c *conversion) servicePolicy(from *convert.Notes, p servicePort) Map {
 	if c.servicePolicies[p] == nil {
 		c.servicePolicies[p] = Map{"targetRefs": []Map{p.target()}}
-		ing.notes.Add(convert.New(convert.Fleetgate, "TrafficPolicy", p.namespace,
+		from.Add(convert.New(convert.Fleetgate, "TrafficPolicy", p.namespace,
 			c.name("TrafficPolicy", p.namespace, p.service, p.port, "backend"), c.servicePolicies[p]))
 	}
 	return c.servicePolicies[p]
@@ -33,7 +33,7 @@ func (c *conversion) servicePolicy(ing *ingress, p servicePort) Map {
 // tuneBackend adds the policies for how a port is reached. spec is zero if the input lacks the Service.
 func (c *conversion) tuneBackend(ing *ingress, p servicePort, spec corev1.ServiceSpec) {
 	if ing.flag("service-upstream", false) && spec.ClusterIP != corev1.ClusterIPNone {
-		c.servicePolicy(ing, p)["sendTo"] = "ClusterIP"
+		c.servicePolicy(ing.notes, p)["sendTo"] = "ClusterIP"
 	}
 	if !ing.speaksTLS() {
 		return
@@ -45,7 +45,7 @@ func (c *conversion) tuneBackend(ing *ingress, p servicePort, spec corev1.Servic
 		c.addBackendTLS(ing, from, p)
 		return
 	}
-	c.servicePolicy(ing, p)["unverifiedTLS"] = Map{}
+	c.servicePolicy(ing.notes, p)["unverifiedTLS"] = Map{}
 }
 
 // verifier returns the Ingress whose proxy-ssl-secret applies to the backends, or nil. An Ingress without one has the

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nginx
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+)
+
+// maxListeners is the limit of a ListenerSet.
+const maxListeners = 64
+
+// listenerSets divides the listeners of an Ingress among ListenerSets. Those on port 80 get sets of their own.
+func (ing *ingress) listenerSets() (sets [][]*listener) {
+	for _, listeners := range [][]*listener{ing.listeners, ing.plainListeners} {
+		var gateways []*gateway
+		byGateway := map[*gateway][]*listener{}
+		for _, l := range listeners {
+			gateways, byGateway[l.gateway] = append(gateways, l.gateway), append(byGateway[l.gateway], l)
+		}
+		for _, g := range distinct(gateways) {
+			sets = slices.AppendSeq(sets, slices.Chunk(byGateway[g], maxListeners))
+		}
+	}
+	return sets
+}
+
+func (c *conversion) nameListenerSets(ing *ingress) {
+	for _, set := range ing.listenerSets() {
+		parts := []string{ing.name}
+		if set[0].plain {
+			parts = append(parts, "http")
+		}
+		name := c.name("ListenerSet", ing.namespace, parts...)
+		for _, l := range set {
+			l.set = name
+		}
+	}
+}
+
+func (ing *ingress) writeListenerSets() {
+	for _, set := range ing.listenerSets() {
+		var listeners []Map
+		var owners []owner
+		names := map[string]bool{}
+		for _, l := range set {
+			name := convert.Name(strings.Replace(l.hostname, "*", "any", 1))
+			if names[name] {
+				name = l.hostname
+			}
+			if names[name] = true; l.secret != "" {
+				owners = []owner{certManager}
+			}
+			listeners = append(listeners, l.spec(name))
+		}
+		g := set[0].gateway
+		u := convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].set,
+			Map{"parentRef": reference(g.namespace, g.name, ing), "listeners": listeners})
+		if set[0].plain {
+			u.SetAnnotations(ing.dnsTargets())
+		}
+		ing.add(u, owners...)
+	}
+}
+
+func (l *listener) spec(name string) Map {
+	spec := Map{"name": name, "hostname": l.hostname, "port": 443}
+	switch {
+	case l.plain:
+		spec["protocol"], spec["port"] = "HTTP", 80
+	case l.secret == "":
+		spec["protocol"], spec["tls"] = "TLS", Map{"mode": "Passthrough"}
+	default:
+		spec["protocol"], spec["tls"] = "HTTPS", Map{"certificateRefs": []Map{{"name": l.secret}}}
+	}
+	if len(l.namespaces) > 1 {
+		spec["allowedRoutes"] = routesFrom(slices.Sorted(maps.Keys(l.namespaces)))
+	}
+	return spec
+}
+
+// routesFrom returns the allowedRoutes of a listener for some namespaces.
+func routesFrom(namespaces []string) Map {
+	return Map{"namespaces": Map{"from": "Selector", "selector": Map{"matchExpressions": []Map{{
+		"key": "kubernetes.io/metadata.name", "operator": "In", "values": namespaces}}}}}
+}
