@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ const Screen = 40
 
 const (
 	screenWidth  = 120
+	urgentRows   = 9   // for what to check, however much denies or is lost
 	namedObjects = 2   // for each cause
 	longestCause = 330 // characters; the list of all findings has the whole text
 )
@@ -30,6 +32,7 @@ type cause struct {
 type section struct {
 	title  string
 	causes []*cause
+	least  int // the rows that the sections before it leave for its causes
 }
 
 var (
@@ -49,11 +52,12 @@ func causeOf(f Finding) string {
 }
 
 // sections groups what a person must know. An object that denies is listed under the findings that are the reason.
-func (r *Result) sections() []*section {
+// The defaults are left out unless withUsual is set.
+func (r *Result) sections(withUsual bool) []*section {
 	denied := &section{title: "Denied: requests get 403 until you edit the AccessPolicies with the annotation " +
 		ReviewAnnotation}
 	lost, different := &section{title: "Not converted"}, &section{title: "Converted with a difference"}
-	urgent := &section{title: "Check before you apply"}
+	urgent := &section{title: "Check before you apply", least: urgentRows}
 	explained := map[string]bool{}
 	for _, f := range r.Findings {
 		explained[f.Object] = explained[f.Object] || f.Denies
@@ -66,7 +70,7 @@ func (r *Result) sections() []*section {
 		} else if f.urgent {
 			s = urgent
 		}
-		if s == nil {
+		if s == nil || f.usual && !withUsual {
 			continue
 		}
 		key := causeOf(f)
@@ -78,7 +82,8 @@ func (r *Result) sections() []*section {
 			c.objects = append(c.objects, f.Object)
 		}
 	}
-	all := slices.DeleteFunc([]*section{denied, urgent, lost, different}, func(s *section) bool { return s.causes == nil })
+	all := slices.DeleteFunc([]*section{denied, lost, urgent, different},
+		func(s *section) bool { return s.causes == nil })
 	for _, s := range all {
 		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(len(b.objects), len(a.objects)) })
 	}
@@ -92,7 +97,12 @@ func (c *cause) rows() []string {
 		objects += fmt.Sprintf(" and %d more", more)
 	}
 	text := shortened(c.first.text(), longestCause) + " (" + shortened(escape.Line(objects), screenWidth) + ")"
-	rows := []string{fmt.Sprintf("%5d ", len(c.objects))}
+	return wrapped(fmt.Sprintf("%5d ", len(c.objects)), text)
+}
+
+// wrapped breaks a text into indented rows, of which the first begins with head.
+func wrapped(head, text string) []string {
+	rows := []string{head}
 	for word := range strings.FieldsSeq(text) {
 		word = shortened(word, screenWidth-7)
 		if len(rows[len(rows)-1])+1+len(word) > screenWidth {
@@ -110,23 +120,54 @@ func shortened(text string, most int) string {
 	return strings.ToValidUTF8(text[:most-3], "") + "..."
 }
 
+// usualRows names the defaults that differ.
+func (r *Result) usualRows() []string {
+	var names []string
+	for _, f := range r.Findings {
+		if f.usual {
+			names = append(names, strings.TrimPrefix(f.Field, "default: "))
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return wrapped("Defaults that differ, which --report FILE explains:", strings.Join(names, ", "))
+}
+
+// reserved returns the rows that a section needs for its title, its first causes, and the count of the others.
+func (s *section) reserved() int {
+	rows := 0
+	for _, c := range s.causes[:min(len(s.causes), s.least)] {
+		rows += len(c.rows())
+	}
+	return 2 + min(rows, s.least)
+}
+
 // WriteOverview writes what denies, what is lost and what differs, by cause, with the number of objects that have it.
-// It takes at most so many rows, and counts the causes that it leaves out.
+// It takes at most so many rows, and counts the causes that it leaves out. Only math.MaxInt explains the defaults.
 func (r *Result) WriteOverview(to io.Writer, most int) error {
-	var rows []string
-	sections := r.sections()
+	var rows, usual []string
+	if most < math.MaxInt {
+		usual = r.usualRows()
+	}
+	sections := r.sections(usual == nil)
 	for i, s := range sections {
 		rows = append(rows, s.title)
-		reserved := 1 + 2*(len(sections)-1-i) // for the titles and the counts that are still to come
+		reserved := 1 + len(usual)
+		for _, later := range sections[i+1:] {
+			reserved += later.reserved()
+		}
 		for j, c := range s.causes {
 			more := c.rows()
 			if len(rows)+len(more)+reserved > most {
-				rows = append(rows, fmt.Sprintf("       Causes not shown: %d. --report FILE lists all.", len(s.causes)-j))
+				rows = append(rows,
+					fmt.Sprintf("       Causes not shown: %d. --report FILE lists all.", len(s.causes)-j))
 				break
 			}
 			rows = append(rows, more...)
 		}
 	}
+	rows = append(rows, usual...)
 	if rows == nil {
 		return nil
 	}

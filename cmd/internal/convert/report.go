@@ -37,6 +37,7 @@ type Finding struct {
 	Denies  bool    `json:"denies,omitempty"`  // it is a reason for the verdict Denied on its object
 
 	urgent bool // the overview shows it before all other differences
+	usual  bool // every conversion has it, so a short overview only names it
 }
 
 func (f Finding) isLoss() bool { return f.Verdict == NotConverted || f.Verdict == Denied }
@@ -113,6 +114,11 @@ func (n *Notes) Different(field, how string) { n.Record(field, Different, how) }
 // Warn is Different for what changes who is served.
 func (n *Notes) Warn(field, how string) {
 	n.record(Finding{Field: field, Verdict: Different, Message: how, urgent: true})
+}
+
+// Usual is Different for a default, which differs in every conversion.
+func (n *Notes) Usual(field, how string) {
+	n.record(Finding{Field: field, Verdict: Different, Message: how, usual: true})
 }
 
 // NoEffect records why a field needs no conversion.

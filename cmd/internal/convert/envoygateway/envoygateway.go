@@ -144,16 +144,13 @@ func (c *converter) unusedName(kind, namespace string, parts ...string) string {
 	return name
 }
 
-// reportUnused reports the objects that nothing in the input refers to.
+// reportUnused reports the objects that nothing in the input refers to. Whatever could refer to one from outside of the
+// input is reported where it is missed: a Gateway without its class denies, and so does a route without its Gateway.
 func (c *converter) reportUnused() {
 	for _, kind := range []string{"EnvoyProxy", "HTTPRouteFilter", "Backend"} {
 		for _, o := range c.in.All(group, kind) {
-			switch {
-			case c.added[refTo(o).at("used")]:
-			case kind != "EnvoyProxy" || o.Source == "": // Only an EnvoyProxy can be named outside of the input.
+			if !c.added[refTo(o).at("used")] {
 				c.out.About(o).NoEffect("", "nothing that was converted refers to it")
-			default:
-				c.out.About(o).NotConverted("", "nothing that was converted refers to it. Add what does to the input")
 			}
 		}
 	}
@@ -176,8 +173,6 @@ func reportDefaults(n *convert.Notes) {
 	for _, d := range [][2]string{
 		{"names", "Gateways, ListenerSets and routes are copied, and their names end in -" + suffix + ". Between " +
 			"equal matches of two routes, the copy that is created first wins"},
-		{"DNS", "external-dns would publish the addresses of both gateways. Before you apply the copies, give it " +
-			"--label-filter '!" + copyLabel + "'"},
 		{"request timeout", "a response may take longer than 15 s, unless the rule has timeouts.request"},
 		{"X-Forwarded-For", "a client's own Forwarded, X-Real-IP and X-Forwarded-* headers are removed, unless " +
 			"clientIPDetection trusts it"},
@@ -189,6 +184,8 @@ func reportDefaults(n *convert.Notes) {
 			"hour, and there is no limit of 1,024 requests or connections"},
 		{"access log", "unless an EnvoyProxy gives it a format, its JSON has other fields"},
 	} {
-		n.Different(d[0], d[1])
+		n.Usual(d[0], d[1])
 	}
+	n.Warn("DNS", "external-dns would publish the addresses of both gateways. Before you apply the copies, give it "+
+		"--label-filter '!"+copyLabel+"'")
 }

@@ -214,10 +214,13 @@ func (k *controller) report() {
 	}
 	k.reportBy(lookupKey, restrictingKeys, "no Ingress uses it, or another setting switches it off")
 	for _, d := range silentDefaults {
-		if d.names != "load balancer" {
-			k.notes.Record("default: "+d.names, verdicts[d.fate], d.note)
-		} else if k.balancer.notes == nil {
-			k.notes.Warn("default: "+d.names, d.note)
+		switch field := "default: " + d.names; {
+		case d.fate == exact:
+			k.notes.Record(field, convert.Exact, d.note)
+		case d.names != "load balancer":
+			k.notes.Usual(field, d.note)
+		case k.balancer.notes == nil:
+			k.notes.Warn(field, d.note)
 		}
 	}
 }

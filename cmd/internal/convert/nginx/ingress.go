@@ -100,7 +100,32 @@ func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string
 		controller == "" && (annotated || strings.Contains(ing.className, "nginx")):
 		return ""
 	}
+	c.skipped[ing.className]++
 	return "nothing shows that ingress-nginx serves its class. If it does, pass --ingress-class " + ing.className
+}
+
+// isServed reports whether any ingress-nginx of the input serves a class.
+func (c *conversion) isServed(class string) bool {
+	return slices.ContainsFunc(c.workloads(), func(o convert.Object) bool { return c.serves(readWorkload(o), class) })
+}
+
+// skipsServed reports whether Ingresses were left out although an ingress-nginx of the input serves them.
+func (c *conversion) skipsServed() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(c.skipped)), c.isServed)
+}
+
+// reportSkipped puts the classes that were left out into the overview, if the user may have meant them.
+func (c *conversion) reportSkipped(othersConverted bool) {
+	for _, class := range slices.Sorted(maps.Keys(c.skipped)) {
+		field, count := "class "+class, fmt.Sprintf("its Ingresses (%d) are left out", c.skipped[class])
+		switch notes := c.out.AboutText("ingress-nginx"); {
+		case c.ConfigMap.Name == "" && c.isServed(class):
+			notes.NotConverted(field, count+", since another ingress-nginx serves them. Convert them with "+
+				"--ingress-class "+class)
+		case !othersConverted:
+			notes.Warn(field, count+". If ingress-nginx serves them, pass --ingress-class "+class)
+		}
+	}
 }
 
 func parseIngress(o convert.Object, prefix string) (*ingress, error) {

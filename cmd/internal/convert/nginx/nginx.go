@@ -43,6 +43,7 @@ type conversion struct {
 	controller *controller
 	classes    []*class
 	gateways   []*gateway
+	skipped    map[string]int    // the number of Ingresses of each class that nothing shows to be the controller's
 	taken      map[string]int    // how often KIND/NAMESPACE/NAME was asked for
 	shared     map[string]string // names of the objects that Ingresses share, by what they are for
 
@@ -60,14 +61,18 @@ type class struct {
 
 func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	c := &conversion{Options: o, in: in, out: out, taken: map[string]int{}, shared: map[string]string{},
+		skipped:    map[string]int{},
 		backendTLS: map[servicePort]Map{}, servicePolicies: map[servicePort]Map{}}
 	pods, ambiguous := c.findWorkload()
 	all, err := c.readIngresses(pods)
-	if err != nil || len(all) == 0 {
+	switch {
+	case err != nil:
 		return err
-	}
-	if ambiguous != nil {
+	case ambiguous != nil && (len(all) > 0 || c.skipsServed()):
 		return ambiguous
+	}
+	if c.reportSkipped(len(all) > 0); len(all) == 0 {
+		return nil
 	}
 	if c.controller, err = c.readController(pods, all); err != nil {
 		return err

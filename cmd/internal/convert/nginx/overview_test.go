@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 )
 
 func overviewOf(t *testing.T, text string) []string {
@@ -37,7 +38,8 @@ func TestOverviewBeginsWithWhatDenies(t *testing.T) {
 			heads = append(heads, strings.Join(strings.Fields(head), " "))
 		}
 	}
-	const want = "Denied|30 auth-method|Check before you apply|1 default|Not converted|60 limit-connections|Converted with a difference|"
+	const want = "Denied|30 auth-method|Not converted|60 limit-connections|Check before you apply|1 default|" +
+		"Converted with a difference|"
 	if got := strings.Join(heads, "|"); !strings.HasPrefix(got, want) {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -49,9 +51,50 @@ func TestOverviewCountsWhatDoesNotFit(t *testing.T) {
 		text += randomIngress(random, fmt.Sprint("web-", i))
 	}
 	all := strings.Join(overviewOf(t, text), "\n")
-	for _, want := range []string{"Denied:", "\nNot converted\n", "\nConverted with a difference\n", "Causes not shown"} {
+	for _, want := range []string{"Denied:", "\nNot converted\n", "\nConverted with a difference\n",
+		"default: load balancer", "Causes not shown"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("%q is missing in\n%s", want, all)
 		}
+	}
+}
+
+// controllerText returns an ingress-nginx with a class of its own, and an Ingress of that class.
+func controllerText(class, flags string) string {
+	return fmt.Sprintf(`---
+{apiVersion: apps/v1, kind: Deployment, metadata: {namespace: edge, name: %s}, spec: {template: {spec: {containers: [
+  {args: [/nginx-ingress-controller, --controller-class=k8s.io/%[1]s, %s]}]}}}}
+---
+{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: %[1]s}, spec: {controller: k8s.io/%[1]s}}
+`, class, flags) + strings.NewReplacer("nginx", class, "name: web,", "name: "+class+",").Replace(plainIngress(""))
+}
+
+func TestTwoControllersAreNamed(t *testing.T) {
+	text := controllerText("inside", "--configmap=edge/a") + controllerText("outside", "--configmap=edge/b")
+	in, err := convert.FromFiles(gitops.Files{"in.yaml": {Data: []byte(text)}}, "", Origin.Kinds)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = convert.Run(in, convert.Options{}, Origin)
+	if err == nil || !strings.Contains(err.Error(), "--ingress-class inside or outside") {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestOverviewNamesTheClassesThatAreLeftOut(t *testing.T) {
+	for text, want := range map[string]string{
+		controllerText("inside", "") + controllerText("outside", ""): "class outside: its Ingresses (1) are left out",
+		strings.Replace(plainIngress(""), "nginx", "public", 1):      "pass --ingress-class public",
+	} {
+		if got := strings.Join(overviewOf(t, text), "\n"); !strings.Contains(got, want) {
+			t.Errorf("%q is missing in\n%s", want, got)
+		}
+	}
+}
+
+func TestOverviewOnlyNamesTheDefaults(t *testing.T) {
+	rows := overviewOf(t, plainIngress(""))
+	if all := strings.Join(rows, "\n"); len(rows) > 10 || !strings.Contains(all, "HTTPS, certificates") {
+		t.Errorf("the overview of a plain Ingress is\n%s", all)
 	}
 }

@@ -67,8 +67,9 @@ func (c *conversion) findWorkload() (found workload, _ error) {
 			continue
 		}
 		if found.found() && w.args["configmap"] != found.args["configmap"] {
-			return workload{}, fmt.Errorf("both %s and %s run ingress-nginx. Convert one at a time, with "+
-				"--ingress-class and --configmap", found, o)
+			return workload{}, fmt.Errorf("both %s and %s run ingress-nginx. Convert one at a time: pass "+
+				"--ingress-class %s or %s, each with a --gateway of its own. If they share a class, pass --configmap",
+				found, o, c.classOf(found), c.classOf(w))
 		}
 		if !found.found() || chosen {
 			found = w
@@ -147,6 +148,16 @@ func (c *conversion) serves(w workload, class string) bool {
 		return w.found() && controller == cmp.Or(w.args["controller-class"], "k8s.io/ingress-nginx")
 	}
 	return w.found() && w.class() == class
+}
+
+// classOf returns the name of a class that the workload serves.
+func (c *conversion) classOf(w workload) string {
+	for _, o := range c.in.All(ingressGroup, "IngressClass") {
+		if c.serves(w, o.GetName()) {
+			return o.GetName()
+		}
+	}
+	return w.class()
 }
 
 // watches reports whether the workload reads the Ingresses of a namespace. known is false if the input cannot tell.
