@@ -63,6 +63,16 @@ func TestServicesAndWorkloads(t *testing.T) {
 		"a patch of the selector": {denies: true, in: service("patch: {value: {spec: {selector: {a: b}}}}")},
 		"node ports beside ranges": {denies: true,
 			in: service("allocateLoadBalancerNodePorts: false, loadBalancerSourceRanges: [10.0.0.0/8]")},
+		"a patch that places the pods": {has: []string{"role: edge", "key: spot"},
+			in: kubernetes("envoyDeployment: {pod: {tolerations: [{key: spot, operator: Exists}]}, patch: {type: " +
+				"StrategicMerge, value: {spec: {revisionHistoryLimit: 1, template: {spec: {nodeSelector: {role: edge}, " +
+				"terminationGracePeriodSeconds: 90}}}}}}")},
+		"a patch of the pods' network and of a field that they have": {lacks: []string{"role: edge"},
+			verdicts: verdicts{"spec.hostNetwork": lost, "spec.nodeSelector": lost},
+			in: kubernetes("envoyDaemonSet: {pod: {nodeSelector: {zone: a}}, patch: {value: {spec: {template: {spec: " +
+				"{hostNetwork: true, nodeSelector: {role: edge}}}}}}}")},
+		"an EnvoyProxy that nothing refers to": {in: served + object("EnvoyProxy", "spare", "concurrency: 7"),
+			lacks: []string{"concurrency"}},
 		"a DaemonSet with an autoscaler": {in: kubernetes("envoyDaemonSet: {}, envoyHpa: {maxReplicas: 3}"),
 			has: []string{"kind: DaemonSet"}},
 		"a refused field keeps the Service private": {verdicts: verdicts{"concurrency": lost},

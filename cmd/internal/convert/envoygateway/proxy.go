@@ -170,25 +170,47 @@ func workload(k field) Map {
 	for _, name := range []string{"image", "imageRepository"} {
 		w.at("container." + name).needless("Envoys run Fleetgate's image")
 	}
-	w.at("strategy").different("pods are replaced by a rolling update of Fleetgate's own")
+	w.at("strategy").different(ownRollout)
 	w.at("name").needless("Fleetgate names the workload")
 	k.at("envoyPDB").different("a fleet has a disruption budget of Fleetgate's own")
 	for _, name := range []string{"labels", "annotations"} {
 		w.at("pod." + name).lose("move them to spec.infrastructure of the Gateways")
 	}
-	placement := Map{}
-	for _, name := range []string{"affinity", "nodeSelector", "tolerations", "topologySpreadConstraints",
-		"priorityClassName"} {
-		placement[name] = w.at("pod." + name).take()
-	}
-	for _, name := range []string{"affinity", "topologySpreadConstraints"} {
-		w.at("pod." + name).different("the pods have other labels, so check its selectors")
-	}
-	out["placement"], out["resources"] = orNil(placement), w.at("container.resources").take()
+	out["placement"], out["resources"] = placement(w), w.at("container.resources").take()
+	readRollout(w.at("patch"))
 	out["imagePullSecrets"] = w.at("pod.imagePullSecrets").take()
 	w.at("pod.imagePullSecrets").different("the pods run in the namespaces of their Gateways, which need the Secrets")
 	return compact(out)
 }
+
+// placement returns that field of an EnvoyFleet. A patch supplies the fields that the pod does not set.
+func placement(workload field) Map {
+	out := Map{}
+	for _, name := range []string{"affinity", "nodeSelector", "tolerations", "topologySpreadConstraints",
+		"priorityClassName"} {
+		f := workload.at("pod." + name)
+		if !f.isSet() {
+			f = workload.at("patch.value.spec.template.spec." + name)
+		}
+		if out[name] = f.take(); name == "affinity" || name == "topologySpreadConstraints" {
+			f.different("the pods have other labels, so check its selectors")
+		}
+	}
+	return orNil(out)
+}
+
+// readRollout judges the fields of a workload's patch that concern only how its pods are replaced.
+func readRollout(patch field) {
+	patch.at("type").take()
+	for _, name := range []string{"strategy", "updateStrategy", "minReadySeconds", "progressDeadlineSeconds",
+		"revisionHistoryLimit"} {
+		patch.at("value.spec." + name).different(ownRollout)
+	}
+	patch.at("value.spec.template.spec.terminationGracePeriodSeconds").different("a pod gets the time that drain " +
+		"of the EnvoyFleet needs")
+}
+
+const ownRollout = "pods are replaced by a rolling update of Fleetgate's own"
 
 func cpuTarget(metrics field) any {
 	for _, m := range metrics.items() {

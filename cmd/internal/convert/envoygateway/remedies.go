@@ -19,7 +19,7 @@ var remedies = map[string]string{
 	"healthCheck":         "give the path a rule with a RouteFilter that has a directResponse",
 	"credentialInjection": "let the backend, or a server of forward authentication, add the credential",
 	"bootstrap":           "Envoy's own configuration is never interpreted. Look for a field of EnvoyFleet",
-	"patch":               "patches are never interpreted. Look for a field of EnvoyFleet, or use a mutating policy",
+	"patch":               patchRemedy,
 	"tracing":             "tracing is set for a whole Gateway, in its XTelemetryPolicy",
 	"preserveRouteOrder": "rules are matched in the order that the Gateway API defines. Check them with fleetgate " +
 		"plan",
@@ -27,7 +27,12 @@ var remedies = map[string]string{
 	"cookieDomain": "a session is valid for one host. Browsers log in for each",
 }
 
+const patchRemedy = "this part of a patch is not interpreted. Look for a field of EnvoyFleet, or use a mutating policy"
+
 func remedyFor(path string) string {
+	if strings.Contains(path, ".patch.") {
+		return patchRemedy
+	}
 	if remedy, ok := remedies[path[strings.LastIndex(path, ".")+1:]]; ok {
 		return remedy
 	}
