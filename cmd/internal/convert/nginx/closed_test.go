@@ -181,7 +181,8 @@ var (
 		`more_set_input_headers "X-E: \"; auth_basic on;";`, "proxy_http_version 1.1;", "return 403;",
 		"proxy_read_timeout 5m;", "proxy_send_timeout 90;", "proxy_connect_timeout 9s;", "client_max_body_size 8m;",
 		"proxy_buffering on;", "set $limited 1;", `sub_filter "a;" 'deny all;';`, "proxy_cache pages;", "gzip on;",
-		"access_log off;", "expires 1d;", "grpc_read_timeout 1h;"}
+		"access_log off;", "expires 1d;", "grpc_read_timeout 1h;", "proxy_ssl_name a.example;",
+		"underscores_in_headers on;", "auth_request_set $user $upstream_http_x_user;"}
 	restrictingDirectives = []string{"deny all;", "allow 10.0.0.0/8;", `"deny" 192.0.2.1;`, "auth_request /check;",
 		"if ($http_x) { return 403; }", "limit_except GET { deny all; }", "internal;", "rewrite ^/a /b last;",
 		"} location /a {", "return 200 $host;", "set $proxy_upstream_name a;", "access_by_lua_block { ngx.exit(403) }",

@@ -33,6 +33,9 @@ var inertDirectives = index([]entry{
 		lost, "off", "Fleetgate caches nothing. Make sure that the backend can take all requests"},
 	{"sub_filter sub_filter_once sub_filter_types sub_filter_last_modified expires charset proxy_redirect " +
 		"proxy_cookie_path proxy_cookie_domain proxy_cookie_flags", lost, "off", byHand},
+	{"proxy_ssl_server_name proxy_ssl_name", lost, "off", "name the backend in its BackendTLSPolicy, or in " +
+		"unverifiedTLS of its TrafficPolicy"},
+	{"underscores_in_headers", lost, "off", "set headers.withUnderscoresAction in the EnvoyFleet"},
 	{"grpc_read_timeout grpc_send_timeout", lost, "", "set streamIdleTimeout in a TrafficPolicy"},
 })
 
@@ -76,7 +79,7 @@ var (
 func definesUnread(d directive) bool {
 	var variable string
 	switch n := len(d.args); {
-	case d.block == nil && d.name == "set" && n == 2:
+	case d.block == nil && (d.name == "set" || d.name == "auth_request_set") && n == 2:
 		variable = d.args[0]
 	case d.block != nil && slices.Contains([]string{"map", "geo", "split_clients"}, d.name) && n > 0:
 		variable = d.args[n-1]
