@@ -14,7 +14,8 @@ import (
 
 const setForwarded = "headers: {setForwarded: true, withUnderscoresAction: Allow}"
 
-// claimed are headers about a request that a proxy may send, and then those that nobody may.
+// claimed lists headers that describe a request. A trusted proxy may send those of the first group. Those of the second
+// group are forged, whoever sends them.
 var claimed = []string{"x-forwarded-for: 192.0.2.7:1", "x-forwarded-host: outer.example", "x-forwarded-port: 8443",
 	"x-forwarded-proto: https", "x-forwarded-prefix: /outer", "x-forwarded-f: outer", "x-forwarded-form: outer",
 	"forwarded: host=outer", "x-request-id: outer",

@@ -24,8 +24,8 @@ const (
 	unverifiedNoted = record.ConditionUnverifiedTLS + "=True"
 )
 
-// secureService returns a Service whose backend has a certificate that nobody trusts, and describes its handshakes.
-// connections counts those that reach it, with or without TLS.
+// secureService returns the manifests of a Service whose backend speaks TLS with an untrusted certificate. The backend
+// answers with the details of the handshake. Each connection to it, with or without TLS, increments connections.
 func secureService(t *testing.T, name string, connections *atomic.Int32) string {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		fmt.Fprintf(w, "name=%s. %s certificates=%d", req.TLS.ServerName, req.Proto, len(req.TLS.PeerCertificates))

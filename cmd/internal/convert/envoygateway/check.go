@@ -10,6 +10,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
+	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 	"github.com/fleetgate/fleetgate/cmd/translation"
 )
 
@@ -57,7 +58,7 @@ func (t trials) refusals(kind string, spec Map) []string {
 
 // try returns why an API server or the compiler would refuse a spec. The compiler has rules that no schema shows.
 func try(kind string, spec Map) (reasons []string) {
-	out, err := translation.New(map[string][]byte{"trial.yaml": trialManifests(kind, spec)}, translation.Config{
+	out, err := translation.Statuses(gitops.Files{"trial.yaml": {Data: trialManifests(kind, spec)}}, translation.Config{
 		Cluster: trial, ControllerNames: []string{convert.ControllerName}, ListenAddress: "0.0.0.0",
 		Assume: []string{"Service/*/*", "Secret/*/*", "ConfigMap/*/*"}})
 	if err != nil {

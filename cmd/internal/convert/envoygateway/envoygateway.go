@@ -83,7 +83,7 @@ type converter struct {
 	clients   map[ref]*client
 	denied    map[ref]string // targets of what cannot be converted at all, with the reason
 	backends  map[ref]*backend
-	ports     map[ref]Map       // the specs of the TrafficPolicies of Services
+	ports     convert.PortPolicies
 	externals map[string]string // the names of XBackends, by namespace and content
 	granted   map[string]bool   // what the new ReferenceGrants allow
 	filters   map[ref]*routeFilter
@@ -96,7 +96,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	c := &converter{in: in, options: o, out: out, parents: map[ref]*parent{}, denied: map[ref]string{},
 		backends: map[ref]*backend{}, filters: map[ref]*routeFilter{}, classes: map[ref]*class{},
 		added: map[ref]bool{}, names: map[string]bool{}, trials: trials{},
-		externals: map[string]string{}, granted: map[string]bool{}, ports: map[ref]Map{}}
+		externals: map[string]string{}, granted: map[string]bool{}, ports: convert.PortPolicies{}}
 	parents := c.findParents()
 	if len(parents) == 0 && !c.hasOwnKinds() {
 		return nil

@@ -24,15 +24,7 @@ func (c *converter) portOf(service ref, number any) (target ref, known bool) {
 
 // tunePort adds fields to the one TrafficPolicy of a port, and reports whether it has no other values for them.
 func (c *converter) tunePort(n *convert.Notes, port ref, fields Map) bool {
-	spec := c.ports[port]
-	if spec == nil {
-		target := compact(Map{"kind": "Service", "name": port.name, "sectionName": port.section})
-		target["group"] = ""
-		spec = Map{"targetRefs": []Map{target}}
-		c.ports[port] = spec
-		c.add(n, convert.Fleetgate, "TrafficPolicy", port.namespace,
-			c.unusedName("TrafficPolicy", port.namespace, port.name, port.section, "backend"), spec)
-	}
+	spec := c.ports.Of(convert.Port{Namespace: port.namespace, Service: port.name, Name: port.section}, n, c.unusedName)
 	for name, value := range fields {
 		if spec[name] != nil && key(spec[name]) != key(value) {
 			return false
@@ -83,7 +75,8 @@ func (r *route) allowUnverifiedTLS() {
 var streamSettings = []string{"loadBalancing", "proxyProtocol", "healthCheck", "outlierDetection", "connectTimeout",
 	"tcpKeepalive", "circuitBreaker"}
 
-// tuneStream gives the settings of a stream to the ports of its Services, since no TrafficPolicy can target the route.
+// tuneStream converts the BackendTrafficPolicy of a TCP, TLS or UDP route. A TrafficPolicy cannot target such a route,
+// so the settings go into the policies of the Service ports that the rule leads to.
 func (w ruleWriter) tuneStream(rule, traffic Map) {
 	fields := Map{}
 	for _, name := range streamSettings {

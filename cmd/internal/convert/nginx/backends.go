@@ -13,6 +13,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
 const experimentalGroup = "gateway.networking.x-k8s.io"
@@ -68,7 +70,7 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 		}
 		return ref
 	case from != "AccessPolicy" && !c.controller.isDefaultService(b):
-		c.tuneBackend(ing, servicePort{namespace, b.Name, port.Name}, spec)
+		c.tuneBackend(ing, convert.Port{Namespace: namespace, Service: b.Name, Name: port.Name}, spec)
 	}
 	return c.serviceRef(ing, namespace, b.Name, number, from)
 }

@@ -154,7 +154,7 @@ func (c *conversion) keepAlive(ing *ingress, server Map) {
 	switch {
 	case c.shared[key] == "" && server["kind"] == nil:
 		c.shared[key] = idle
-		c.servicePolicy(ing.notes, servicePort{namespace, name, ""})["connectionIdleTimeout"] = idle
+		c.servicePolicies.Of(convert.Port{namespace, name, ""}, ing.notes, c.name)["connectionIdleTimeout"] = idle
 	case c.shared[key] == "":
 		c.shared[key] = idle
 		c.once(ing.notes, convert.Fleetgate, "TrafficPolicy", namespace, name+"-keepalive",

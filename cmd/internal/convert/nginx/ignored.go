@@ -15,8 +15,8 @@ var inspected = regexp.MustCompile(
 var snippetKeys = []string{"auth-snippet", "configuration-snippet", "modsecurity-snippet", "server-snippet",
 	"stream-snippet"}
 
-// withoutIgnored leaves out the Ingresses and the snippets that ingress-nginx ignores, since converting them would serve
-// what nobody reaches today. Where the input leaves a doubt, they are converted: they may protect something.
+// withoutIgnored removes the Ingresses and the snippets that ingress-nginx ignores. Converting them would serve what
+// nobody reaches today. If the input does not show whether one is ignored, it stays, because it may protect something.
 func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 	k := c.controller
 	if level := k.text("annotations-risk-level"); strings.EqualFold(level, "Low") || strings.EqualFold(level, "Medium") {
@@ -54,7 +54,9 @@ func (c *conversion) whyIgnored(ing *ingress) string {
 	return ""
 }
 
-// whyClassless judges an Ingress without a class. An API server gives the default class only to a new one.
+// whyClassless says why ingress-nginx ignores an Ingress that names no class, or returns "" if it may serve it. An API
+// server adds the default class when an Ingress is created, so one in a file may still get it, but one in a cluster
+// cannot.
 func (c *conversion) whyClassless(ing *ingress) string {
 	_, hasDefault := c.defaultClass()
 	switch inFile := ing.object.Source != ""; {

@@ -47,8 +47,8 @@ type conversion struct {
 	taken      map[string]int    // how often KIND/NAMESPACE/NAME was asked for
 	shared     map[string]string // names of the objects that Ingresses share, by what they are for
 
-	backendTLS      map[servicePort]Map // the validation of its BackendTLSPolicy
-	servicePolicies map[servicePort]Map // the spec of its TrafficPolicy
+	backendTLS      map[convert.Port]Map // the validation of its BackendTLSPolicy
+	servicePolicies convert.PortPolicies
 }
 
 // class holds the Ingresses of one class. Classes never share a Gateway, because one is often internal.
@@ -62,7 +62,7 @@ type class struct {
 func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	c := &conversion{Options: o, in: in, out: out, taken: map[string]int{}, shared: map[string]string{},
 		skipped:    map[string]int{},
-		backendTLS: map[servicePort]Map{}, servicePolicies: map[servicePort]Map{}}
+		backendTLS: map[convert.Port]Map{}, servicePolicies: convert.PortPolicies{}}
 	pods, ambiguous := c.findWorkload()
 	all, err := c.readIngresses(pods)
 	switch {

@@ -9,43 +9,22 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// servicePort names a port of a Service, or all its ports if port is "".
-type servicePort struct{ namespace, service, port string }
-
-func (p servicePort) target() Map {
-	target := Map{"group": "", "kind": "Service", "name": p.service}
-	if p.port != "" {
-		target["sectionName"] = p.port
-	}
-	return target
-}
-
-// servicePolicy returns the spec of the one TrafficPolicy of a port, to which the caller adds its fields.
-func (c *conversion) servicePolicy(from *convert.Notes, p servicePort) Map {
-	if c.servicePolicies[p] == nil {
-		c.servicePolicies[p] = Map{"targetRefs": []Map{p.target()}}
-		from.Add(convert.New(convert.Fleetgate, "TrafficPolicy", p.namespace,
-			c.name("TrafficPolicy", p.namespace, p.service, p.port, "backend"), c.servicePolicies[p]))
-	}
-	return c.servicePolicies[p]
-}
-
 // tuneBackend adds the policies for how a port is reached. spec is zero if the input lacks the Service.
-func (c *conversion) tuneBackend(ing *ingress, p servicePort, spec corev1.ServiceSpec) {
+func (c *conversion) tuneBackend(ing *ingress, p convert.Port, spec corev1.ServiceSpec) {
 	if ing.flag("service-upstream", false) && spec.ClusterIP != corev1.ClusterIPNone {
-		c.servicePolicy(ing.notes, p)["sendTo"] = "ClusterIP"
+		c.servicePolicies.Of(p, ing.notes, c.name)["sendTo"] = "ClusterIP"
 	}
 	if !ing.speaksTLS() {
 		return
 	}
 	if len(spec.Ports) == 0 {
-		ing.notes.Different("Service "+p.service, "the input lacks it, so all its ports get TLS. Add it to the input")
+		ing.notes.Different("Service "+p.Service, "the input lacks it, so all its ports get TLS. Add it to the input")
 	}
 	if from := ing.verifier(); from != nil {
 		c.addBackendTLS(ing, from, p)
 		return
 	}
-	c.servicePolicy(ing.notes, p)["unverifiedTLS"] = Map{}
+	c.servicePolicies.Of(p, ing.notes, c.name)["unverifiedTLS"] = Map{}
 }
 
 // verifier returns the Ingress whose proxy-ssl-secret applies to the backends, or nil. An Ingress without one has the
@@ -69,23 +48,23 @@ func (ing *ingress) needsUnverifiedTLS() bool { return ing.speaksTLS() && ing.ve
 
 // addBackendTLS adds the policy that verifies a port. If it cannot read the authority, it names a ConfigMap that is
 // missing, so that nothing is sent.
-func (c *conversion) addBackendTLS(ing, from *ingress, p servicePort) {
-	authority := Map{"group": "", "kind": "ConfigMap", "name": convert.Name(p.service, "ca")}
-	if namespace, secret := qualified(from.text("proxy-ssl-secret"), from.namespace); namespace == p.namespace {
+func (c *conversion) addBackendTLS(ing, from *ingress, p convert.Port) {
+	authority := Map{"group": "", "kind": "ConfigMap", "name": convert.Name(p.Service, "ca")}
+	if namespace, secret := qualified(from.text("proxy-ssl-secret"), from.namespace); namespace == p.Namespace {
 		authority["kind"], authority["name"] = "Secret", secret
 	} else {
 		ing.lose("proxy-ssl-secret", fmt.Sprintf("a policy reads only its own namespace, so the rules answer 500 until "+
-			"the ConfigMap %s/%s has the authority in ca.crt. Create it", p.namespace, authority["name"]))
+			"the ConfigMap %s/%s has the authority in ca.crt. Create it", p.Namespace, authority["name"]))
 	}
 	validation := Map{"hostname": cmp.Or(ing.text("proxy-ssl-name"), from.text("proxy-ssl-name"),
-		p.service+"."+p.namespace+".svc"), "caCertificateRefs": []Map{authority}}
+		p.Service+"."+p.Namespace+".svc"), "caCertificateRefs": []Map{authority}}
 	if first := c.backendTLS[p]; first != nil {
 		if fingerprint(first) != fingerprint(validation) {
-			ing.notes.Different("Service "+p.service, "it is verified as another Ingress demands")
+			ing.notes.Different("Service "+p.Service, "it is verified as another Ingress demands")
 		}
 		return
 	}
 	c.backendTLS[p] = validation
-	c.once(ing.notes, convert.GatewayAPI, "BackendTLSPolicy", p.namespace, p.service,
-		Map{"targetRefs": []Map{p.target()}, "validation": validation})
+	c.once(ing.notes, convert.GatewayAPI, "BackendTLSPolicy", p.Namespace, p.Service,
+		Map{"targetRefs": []Map{p.Target()}, "validation": validation})
 }

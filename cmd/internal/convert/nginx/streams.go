@@ -23,7 +23,7 @@ type stream struct {
 	protocol corev1.Protocol
 	target   int32   // the port on which nginx listens
 	ports    []int32 // the ports on which clients reach it, which the Gateway's listeners get
-	backend  servicePort
+	backend  convert.Port
 	number   int32 // the backend's port
 	// These are true if the client sends a PROXY header, and if the backend gets one.
 	readsProxy, sendsProxy bool
@@ -95,8 +95,8 @@ func (w workload) isReserved(port int32) bool {
 }
 
 func (c *conversion) findStreamBackend(s *stream, service, port string) error {
-	s.backend.namespace, s.backend.service = qualified(service, "")
-	spec, _ := c.service(s.backend.namespace, &networkingv1.IngressServiceBackend{Name: s.backend.service})
+	s.backend.Namespace, s.backend.Service = qualified(service, "")
+	spec, _ := c.service(s.backend.Namespace, &networkingv1.IngressServiceBackend{Name: s.backend.Service})
 	number, _ := strconv.ParseUint(port, 10, 16)
 	i := slices.IndexFunc(spec.Ports, func(p corev1.ServicePort) bool {
 		return cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol && (p.Name == port || p.Port == int32(number))
@@ -105,7 +105,7 @@ func (c *conversion) findStreamBackend(s *stream, service, port string) error {
 	case spec.Type == corev1.ServiceTypeExternalName:
 		return errors.New("a route cannot lead to an ExternalName. Create a Service with an EndpointSlice")
 	case i >= 0:
-		s.number, s.backend.port = spec.Ports[i].Port, spec.Ports[i].Name
+		s.number, s.backend.Name = spec.Ports[i].Port, spec.Ports[i].Name
 	case number == 0 || s.sendsProxy: // The policy for the PROXY header needs the name of the port.
 		return fmt.Errorf("the input lacks the port %s of the Service %s. Add it", port, service)
 	default:
@@ -181,7 +181,7 @@ func (g *gateway) streamListeners() (out []Map) {
 	for _, s := range g.streams {
 		for _, port := range s.ports {
 			out = append(out, Map{"name": s.listenerName(port), "protocol": s.protocol, "port": port,
-				"allowedRoutes": routesFrom([]string{s.backend.namespace})})
+				"allowedRoutes": routesFrom([]string{s.backend.Namespace})})
 		}
 	}
 	return out
@@ -195,11 +195,11 @@ func (c *conversion) writeStreams(g *gateway) {
 			parents = append(parents, Map{"name": g.name, "namespace": g.namespace, "sectionName": s.listenerName(port)})
 			listeners = append(listeners, convert.Target("Gateway", g.name, s.listenerName(port)))
 		}
-		c.once(s.notes, convert.GatewayAPI, string(s.protocol)+"Route", s.backend.namespace,
-			fmt.Sprint(s.backend.service, "-", s.target), Map{"parentRefs": parents,
-				"rules": []Map{{"backendRefs": []Map{{"name": s.backend.service, "port": s.number}}}}})
+		c.once(s.notes, convert.GatewayAPI, string(s.protocol)+"Route", s.backend.Namespace,
+			fmt.Sprint(s.backend.Service, "-", s.target), Map{"parentRefs": parents,
+				"rules": []Map{{"backendRefs": []Map{{"name": s.backend.Service, "port": s.number}}}}})
 		if s.sendsProxy {
-			c.servicePolicy(s.notes, s.backend)["proxyProtocol"] = "V1"
+			c.servicePolicies.Of(s.backend, s.notes, c.name)["proxyProtocol"] = "V1"
 		}
 	}
 	c.exemptStreams(g, listeners)
