@@ -37,7 +37,8 @@ func udpEcho(t *testing.T) string {
 			conn.WriteTo(datagram[:n], from)
 		}
 	}()
-	return strings.ReplaceAll(serviceAt("echo", conn.LocalAddr().(*net.UDPAddr).Port), "[{port:", "[{protocol: UDP, port:")
+	return strings.ReplaceAll(serviceAt("echo", conn.LocalAddr().(*net.UDPAddr).Port), "[{port:",
+		"[{protocol: UDP, port:")
 }
 
 // TestConvertedStreams sends TCP and UDP through a Gateway that blocks the client's HTTP requests, as nginx does.

@@ -15,8 +15,8 @@ import (
 
 // ingresses returns n Ingresses with a host and a certificate each, and with several mixtures of annotations and paths.
 func ingresses(n int) string {
-	const path = "      - path: %s\n        pathType: %s\n        backend:\n          service:\n            name: %s-%d\n" +
-		"            port:\n              number: 80\n"
+	const path = "      - path: %s\n        pathType: %s\n        backend:\n          service:\n            name: " +
+		"%s-%d\n            port:\n              number: 80\n"
 	var out strings.Builder
 	for i := range n {
 		fmt.Fprintf(&out, "---\napiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata:\n  name: web-%d\n"+

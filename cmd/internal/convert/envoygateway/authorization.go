@@ -48,8 +48,8 @@ func authorization(f field, jwt Map) Map {
 func allows(rule field) bool { return valueAt(rule.value, "action") == "Allow" }
 
 // needOrder reports whether lists of addresses and claims cannot say what the rules do. Those lists also work for
-// streams, and refuse a client before it is asked to log in. They take the claims of the only rule that allows, if every
-// request has a token of one issuer.
+// streams, and refuse a client before it is asked to log in. They take the claims of the only rule that allows, if
+// every request has a token of one issuer.
 func needOrder(rules []field, allowsRest bool, jwt Map) bool {
 	allowing := len(slices.DeleteFunc(slices.Clone(rules), func(rule field) bool { return !allows(rule) }))
 	return slices.ContainsFunc(rules, func(rule field) bool {
@@ -78,7 +78,8 @@ func ordered(rules []field, allowsRest bool, jwt Map) (out []Map) {
 			match["claims"] = claims
 		}
 		if !allows(rule) && (match["paths"] != nil || headers != nil || valueAt(rule.value, "operation") != nil) {
-			rule.at("action").different("it also denies other spellings, such as a path in upper case, and HEAD for GET")
+			rule.at("action").different("it also denies other spellings, such as a path in upper case, and HEAD for " +
+				"GET")
 		}
 		out = append(out, compact(Map{"action": rule.at("action").text(), "match": orNil(match)}))
 	}

@@ -38,10 +38,12 @@ func TestTokensAndRules(t *testing.T) {
 			has: []string{"optional: true"}},
 		// The field claims would admit a request without a token.
 		"the claims of an optional token": {has: []string{"optional: true", "action: Allow"},
-			lacks: []string{"\n  claims:"}, in: secured("jwt: {optional: true, providers: [" + issuer("b", "") + "]}" + admins)},
+			lacks: []string{"\n  claims:"},
+			in:    secured("jwt: {optional: true, providers: [" + issuer("b", "") + "]}" + admins)},
 		"methods and headers": {in: secured(writers), has: []string{"methods: [PUT, DELETE]", "anyOf: [a, b]"}},
-		"a limit for a range": {has: []string{"addresses: [10.0.0.0/8]"}, in: policy("BackendTrafficPolicy", "HTTPRoute",
-			"rateLimit: {local: {rules: [{limit: {requests: 1, unit: Hour}, clientSelectors: [{sourceCIDR: "+
-				"{value: 10.0.0.0/8}}]}]}}")},
+		"a limit for a range": {has: []string{"addresses: [10.0.0.0/8]"},
+			in: policy("BackendTrafficPolicy", "HTTPRoute",
+				"rateLimit: {local: {rules: [{limit: {requests: 1, unit: Hour}, clientSelectors: [{sourceCIDR: "+
+					"{value: 10.0.0.0/8}}]}]}}")},
 	})
 }

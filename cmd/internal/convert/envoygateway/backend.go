@@ -104,7 +104,8 @@ func (c *converter) backendTLS(spec field, endpoints []field) (validation Map) {
 		"wellKnownCACertificates": tls.at("wellKnownCACertificates").text(), "hostname": tls.at("sni").text()}))
 	switch {
 	case tls.at("insecureSkipVerify").isSet():
-		tls.lose("the certificate of a hostname is always verified. Give it caCertificateRefs and sni, and convert again")
+		tls.lose("the certificate of a hostname is always verified. Give it caCertificateRefs and sni, and convert " +
+			"again")
 	case validation["hostname"] != nil:
 	case len(endpoints) == 1 && endpoints[0].at("fqdn").isSet():
 		validation["hostname"] = hostnameIn(endpoints[0].at("fqdn.hostname"))

@@ -4,8 +4,8 @@ package envoygateway
 
 import "testing"
 
-const twoPorts = "---\n{apiVersion: v1, kind: Service, metadata: {name: api}, spec: {ports: [{name: plain, port: 80}, " +
-	"{name: tls, port: 8080}]}}\n"
+const twoPorts = "---\n{apiVersion: v1, kind: Service, metadata: {name: api}, spec: {ports: [{name: plain, port: " +
+	"80}, {name: tls, port: 8080}]}}\n"
 
 func TestBackends(t *testing.T) {
 	const to = "backendRefs: [{group: " + group + ", kind: Backend, name: api"
@@ -35,11 +35,14 @@ func TestBackends(t *testing.T) {
 			in: routed("endpoints: [{ip: {address: 192.0.2.1, port: 443}}], tls: {insecureSkipVerify: true}") +
 				object("Gateway", "second", "gatewayClassName: eg, listeners: ["+plainListener+"]")},
 		"a server without verification": {denies: true, in: policy("SecurityPolicy", "HTTPRoute",
-			"extAuth: {http: {"+to+"}]}}") + object("Backend", "api", named("a.b.svc", ", tls: {insecureSkipVerify: true}"))},
+			"extAuth: {http: {"+to+"}]}}") +
+			object("Backend", "api", named("a.b.svc", ", tls: {insecureSkipVerify: true}"))},
 		"the PROXY protocol for a stream": {has: []string{"sectionName: tls", "proxyProtocol: V2"},
 			in: edge("{name: db, protocol: TCP, port: 25}") + twoPorts +
-				object("TCPRoute", "mail", "parentRefs: [{name: edge}], rules: [{backendRefs: [{name: api, port: 8080}]}]") +
-				object("BackendTrafficPolicy", "mail", "targetRef: {kind: TCPRoute, name: mail}, proxyProtocol: {version: V2}")},
+				object("TCPRoute", "mail",
+					"parentRefs: [{name: edge}], rules: [{backendRefs: [{name: api, port: 8080}]}]") +
+				object("BackendTrafficPolicy", "mail",
+					"targetRef: {kind: TCPRoute, name: mail}, proxyProtocol: {version: V2}")},
 		"HTTP/2 to a Service": {verdicts: verdicts{"spec.rules": lost},
 			in: routed(named("api.default.svc", ", appProtocols: ["+group+"/h2c]"))},
 		"a domain that only looks like a Service": {in: routed(named("api.shop.svc.example.com.", "")),

@@ -41,16 +41,18 @@ func TestLossesThatAdmitNobodyNew(t *testing.T) {
 			", " + issuer("b", ", claimToHeaders: [{claim: sub, header: X-User}]") + "]}")},
 		"a second Secret of keys": {verdicts: verdicts{"credentialRefs[1]": lost}, has: []string{"{name: first}"},
 			in: secured("apiKeyAuth: {credentialRefs: [{name: first}, {name: b}], extractFrom: [{headers: [k]}]}")},
-		"a rule that allows by an expression": {verdicts: verdicts{"rules[0]": lost}, has: []string{"allow: [10.0.0.0/8]"},
-			in: secured(strings.Replace(office, "[", "[{action: Allow, cel: 'true'}, ", 1))},
+		"a rule that allows by an expression": {verdicts: verdicts{"rules[0]": lost},
+			has: []string{"allow: [10.0.0.0/8]"},
+			in:  secured(strings.Replace(office, "[", "[{action: Allow, cel: 'true'}, ", 1))},
 		"a rule that denies by an expression": {denies: true,
 			in: secured("authorization: {defaultAction: Allow, rules: [{action: Deny, cel: 'true'}]}")},
 		"a header with the address, and a rule": {denies: true,
 			in: secured("authorization: {defaultAction: Allow, rules: [{action: Deny, operation: {methods: [PUT]}, "+
 				"principal: {clientCIDRs: [10.0.0.0/8]}}]}") + onEdge("ClientTrafficPolicy", "", header)},
 		"a header with the address, and a limit": {denies: true,
-			in: policy("BackendTrafficPolicy", "HTTPRoute", "rateLimit: {local: {rules: [{limit: {requests: 1, unit: Hour}, "+
-				"clientSelectors: [{sourceCIDR: {value: 10.0.0.0/8}}]}]}}") + onEdge("ClientTrafficPolicy", "", header)},
+			in: policy("BackendTrafficPolicy", "HTTPRoute", "rateLimit: {local: {rules: [{limit: {requests: 1, unit: "+
+				"Hour}, clientSelectors: [{sourceCIDR: {value: 10.0.0.0/8}}]}]}}") +
+				onEdge("ClientTrafficPolicy", "", header)},
 		"the settings of a server": {verdicts: verdicts{"backendSettings": lost}, has: []string{"ExternalAuth"},
 			in: secured("extAuth: {http: {backendRefs: [{name: a, port: 80}], backendSettings: {retry: {}}}}")},
 		"an optional certificate": {verdicts: verdicts{"clientValidation": lost}, in: policy("ClientTrafficPolicy",

@@ -65,8 +65,8 @@ func TestServicesAndWorkloads(t *testing.T) {
 			in: service("allocateLoadBalancerNodePorts: false, loadBalancerSourceRanges: [10.0.0.0/8]")},
 		"a patch that places the pods": {has: []string{"role: edge", "key: spot"},
 			in: kubernetes("envoyDeployment: {pod: {tolerations: [{key: spot, operator: Exists}]}, patch: {type: " +
-				"StrategicMerge, value: {spec: {revisionHistoryLimit: 1, template: {spec: {nodeSelector: {role: edge}, " +
-				"terminationGracePeriodSeconds: 90}}}}}}")},
+				"StrategicMerge, value: {spec: {revisionHistoryLimit: 1, template: {spec: {nodeSelector: {role: " +
+				"edge}, terminationGracePeriodSeconds: 90}}}}}}")},
 		"a patch of the pods' network and of a field that they have": {lacks: []string{"role: edge"},
 			verdicts: verdicts{"spec.hostNetwork": lost, "spec.nodeSelector": lost},
 			in: kubernetes("envoyDaemonSet: {pod: {nodeSelector: {zone: a}}, patch: {value: {spec: {template: {spec: " +

@@ -66,7 +66,8 @@ func (c *conversion) readAccess(ing *ingress) {
 			a.logins = append(a.logins, login)
 		}
 	}
-	if a.anyWay = ing.text("satisfy") == "any" && (len(a.logins) > 1 || a.logins != nil && a.addresses != nil); a.anyWay {
+	a.anyWay = ing.text("satisfy") == "any" && (len(a.logins) > 1 || a.logins != nil && a.addresses != nil)
+	if a.anyWay {
 		for _, other := range a.logins[1:] {
 			maps.Copy(a.logins[0], other)
 		}
@@ -112,7 +113,8 @@ func (c *conversion) readAddresses(ing *ingress) {
 			addresses[field], ing.access.addresses = parsed, addresses
 		}
 		if len(parsed) > 0 && c.controller.own("block-cidrs") {
-			c.controller.differs("block-cidrs", "it also applies to paths with ranges of their own, which nginx exempts")
+			c.controller.differs("block-cidrs",
+				"it also applies to paths with ranges of their own, which nginx exempts")
 		}
 		if len(parsed) > 0 && c.controller.mayMissClients() {
 			from := ing.settings

@@ -113,8 +113,8 @@ var annotations = []entry{
 	{"auth-method", denies, "GET", "the server is asked with GET. Make sure that it decides in the same way"},
 	{"auth-proxy-set-headers", denies, "", "no fixed header can be sent to the server. Let it read X-Forwarded-Host " +
 		"and X-Forwarded-Uri, or put the values into the query of its path"},
-	{"satisfy", different, "all", "`any` becomes satisfy: Any. A wrong password is refused without asking the server, " +
-		"and a denied address cannot log in"},
+	{"satisfy", different, "all", "`any` becomes satisfy: Any. A wrong password is refused without asking the " +
+		"server, and a denied address cannot log in"},
 	{"limit-rps limit-rpm limit-burst-multiplier", different, "", "excess requests get 429 instead of 503. Rate and " +
 		"burst are two limits, so a client can repeat its burst until it has used the rate of 60 periods"},
 	{"limit-whitelist limit-allowlist", different, "", "only IPv4 clients are exempt, and none if a proxy in front " +
@@ -191,8 +191,8 @@ var annotations = []entry{
 	{"canary-weight canary-weight-total", exact, "", "weights in all rules for the port of the main Service"},
 	{"canary-by-header canary-by-header-value canary-by-header-pattern canary-by-cookie", exact, "",
 		"more rules in the route of the main Ingress"},
-	{"affinity-canary-behavior", different, "sticky", "a second cookie keeps the choice; with `legacy`, the session's " +
-		"hash does"},
+	{"affinity-canary-behavior", different, "sticky", "a second cookie keeps the choice; with `legacy`, the " +
+		"session's hash does"},
 
 	// Requests and responses.
 	{"proxy-body-size", exact, "", "maxRequestBody"},

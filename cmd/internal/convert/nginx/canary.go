@@ -60,8 +60,8 @@ func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngress
 	}
 }
 
-// spreadCanaries gives a canary all locations with the backend of its main path. ingress-nginx keeps it with the port of
-// the Service, and not with the path.
+// spreadCanaries gives a canary all locations with the backend of its main path. ingress-nginx keeps it with the port
+// of the Service, and not with the path.
 func (cl *class) spreadCanaries() {
 	type upstream struct {
 		namespace string

@@ -20,7 +20,8 @@ func oneOf[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(
 
 func plainIngress(annotations string) string {
 	return strings.Replace(ingressText("shop", "web", annotations, "",
-		"{host: a.example, http: {paths: ["+pathText("/", "web")+"]}}"), "spec: {", "spec: {ingressClassName: nginx, ", 1)
+		"{host: a.example, http: {paths: ["+pathText("/", "web")+"]}}"),
+		"spec: {", "spec: {ingressClassName: nginx, ", 1)
 }
 
 // fence is a way in which a Service keeps the internet out, and a text by which a load balancer still does.
@@ -50,7 +51,8 @@ func randomInstallation(random *rand.Rand, f fence, kind, policy string) string 
 	if selector != "{}" {
 		publish = oneOf(random, publish, "")
 	}
-	annotations := oneOf(random, "", "external-dns.alpha.kubernetes.io/hostname: a.corp, ", "a.example/team: internal, ",
+	annotations := oneOf(random, "", "external-dns.alpha.kubernetes.io/hostname: a.corp, ",
+		"a.example/team: internal, ",
 		"service.beta.kubernetes.io/aws-load-balancer-additional-resource-tags: env=internal, ") + f.annotation
 	return fmt.Sprintf(`---
 {apiVersion: apps/v1, kind: %s, metadata: {namespace: edge, name: pods}, spec: {template: {
@@ -138,7 +140,8 @@ func TestAControllerMayServeAClassByItsName(t *testing.T) {
 	const class = "---\n{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: nginx}, " +
 		"spec: {controller: k8s.io/ingress-nginx}}\n"
 	for flag, served := range map[string]bool{"": false, ", --ingress-class-by-name": true} {
-		text := strings.Replace(pods, "/nginx-ingress-controller", "/nginx-ingress-controller, --controller-class=a"+flag, 1)
+		text := strings.Replace(pods, "/nginx-ingress-controller",
+			"/nginx-ingress-controller, --controller-class=a"+flag, 1)
 		if got := converted(t, text+class+plainIngress(""), nil); got.Complete() != served {
 			t.Errorf("with %q: %v", flag, got.Findings)
 		}
@@ -162,8 +165,8 @@ func TestNeighboursOpenNothing(t *testing.T) {
 			in: at("a", "/", "backend-protocol: HTTPS", "proxy-ssl-secret: shop/ca", `proxy-ssl-verify: "on"`) +
 				at("b", "/b", "backend-protocol: HTTPS")},
 		"no exempt path": {has: "kind: AccessPolicy", lacks: convert.ReviewAnnotation,
-			in: at("a", "/.well-known/acme-challenge", "auth-type: basic", "auth-secret: users") + "---\n" +
-				`{apiVersion: v1, kind: ConfigMap, metadata: {name: nginx-configuration}, data: {no-auth-locations: ""}}`},
+			in: at("a", "/.well-known/acme-challenge", "auth-type: basic", "auth-secret: users") +
+				configMapText("default", "nginx-configuration", `no-auth-locations: ""`)},
 		"a header of the login": {has: "responseHeaders: [X-User]", lacks: "remove:",
 			in: at("a", "/", "auth-url: 'http://auth/'", "auth-response-headers: X-User",
 				"configuration-snippet: more_clear_input_headers X-User;")},
@@ -190,14 +193,16 @@ var (
 		`more_clear_input_headers Authorization;`, `more_set_headers -s 404 "X-A: b";`,
 		"set $HTTP_authorization a;", "set $args a;", "limit_req zone=a;", "gzip { deny all; }", "include a.conf;"}
 	knownInHTTP = []string{`map $http_origin $known { default 0; "~a;}" 1; }`, "geo $inside { 10.0.0.0/8 1; }",
-		"log_format short '$status; deny all';", "access_log /dev/null short;", "proxy_cache_path /tmp/a keys_zone=a:1m;",
+		"log_format short '$status; deny all';", "access_log /dev/null short;",
+		"proxy_cache_path /tmp/a keys_zone=a:1m;",
 		"limit_req_zone $binary_remote_addr zone=a:1m rate=1r/s;", `more_set_headers "X-A: b";`,
 		"large_client_header_buffers 4 16k;", "proxy_read_timeout 1h;", "client_max_body_size 0;"}
 	restrictingInHTTP = []string{"deny all;", "limit_req zone=a;", "map $uri $block_ua { default 1; }",
 		"map $uri $http_authorization { default a; }", "server { listen 80; return 308 https://a.example; }",
 		"server { listen 2443; return 308 https://$host$request_uri; }", "upstream auth { server 192.0.2.1; }",
 		"real_ip_header X-Client;", "ssl_verify_client on;", "return 403;", "include a.conf;", "auth_request /a;"}
-	knownInMain       = []string{"env TOKEN;", "worker_priority -5;", "load_module /etc/nginx/modules/otel_ngx_module.so;"}
+	knownInMain = []string{"env TOKEN;", "worker_priority -5;",
+		"load_module /etc/nginx/modules/otel_ngx_module.so;"}
 	restrictingInMain = []string{"load_module /opt/firewall.so;", "include a.conf;", `more_set_headers "X-A: b";`}
 )
 
@@ -255,7 +260,8 @@ func TestBlockedRangesDenyIfTheAddressIsInAnotherHeader(t *testing.T) {
 	for with, want := range map[string]bool{"use-forwarded-headers: true": true, "enable-real-ip: true": true,
 		"use-forwarded-headers: true, use-proxy-protocol: true": true,
 		"enable-real-ip: true, use-proxy-protocol: true":        false, "": false} {
-		if got := deniesWith(t, "block-cidrs: 192.0.2.0/24, forwarded-for-header: CF-Connecting-IP, "+with); got != want {
+		data := "block-cidrs: 192.0.2.0/24, forwarded-for-header: CF-Connecting-IP, " + with
+		if got := deniesWith(t, data); got != want {
 			t.Errorf("with %q: denies = %t", with, got)
 		}
 	}

@@ -33,8 +33,9 @@ var configMapKeys = []entry{
 	{"use-proxy-protocol enable-underscores-in-headers disable-access-log keep-alive client-header-timeout " +
 		"ssl-protocols proxy-real-ip-cidr", exact, "", "the Gateway's EnvoyFleet"},
 	{"ssl-ciphers", different, "", "suites that Envoy lacks are left out"},
-	{"use-forwarded-headers", different, "", "X-Forwarded-Host is passed on, but does not replace Host. " + lastAddress +
-		", so a proxy that ends TLS must connect to port 443, or redirects to HTTPS are endless"},
+	{"use-forwarded-headers", different, "",
+		"X-Forwarded-Host is passed on, but does not replace Host. " + lastAddress +
+			", so a proxy that ends TLS must connect to port 443, or redirects to HTTPS are endless"},
 	{"enable-real-ip", different, "", lastAddress},
 	{"http-snippet server-snippet location-snippet", exact, "", knownSnippets},
 	{"main-snippet", needless, "", "it may tune nginx. Any other directive denies"},
@@ -83,15 +84,17 @@ var silentDefaults = []entry{
 	{"HTTPS", different, "", "hosts with a certificate get 308 and HSTS, but the redirect keeps a trailing slash. " +
 		"Without a default certificate, the handshake fails for other hosts"},
 	{"certificates", different, "", "a host whose Secret is missing or invalid gets 421 or no handshake, and not the " +
-		"default certificate. One whose certificate is for another name presents it. fleetgate plan names such Secrets"},
+		"default certificate. One whose certificate is for another name presents it. fleetgate plan names such " +
+		"Secrets"},
 	{"errors", different, "", "a missing Service or Secret gives 500 and not 503, and Envoy's own answers have no " +
 		"page of HTML"},
 	{"passwords", different, "", "a user with crypt, plain text or a bcrypt cost above 12 in an htpasswd file gets " +
 		"401, and a file with no other user gives 500. fleetgate plan names such lines"},
 	{"retries", different, "", "a GET is tried twice if its connection fails. nginx tries each request three times"},
 	{"buffering", different, "", "bodies are streamed, so a backend sees the beginning of one that is too large"},
-	{"headers", different, "", "backends get X-Real-IP, X-Request-ID and the X-Forwarded headers. X-Original-Forwarded " +
-		"headers come only from a trusted proxy, whose address is added to X-Forwarded-For. A client's Proxy passes"},
+	{"headers", different, "", "backends get X-Real-IP, X-Request-ID and the X-Forwarded headers. " +
+		"X-Original-Forwarded headers come only from a trusted proxy, whose address is added to X-Forwarded-For. A " +
+		"client's Proxy passes"},
 	{"upgrades", different, "", "only WebSocket, SPDY, DERP and Tailscale are passed on"},
 	{"health checks", different, "", "/healthz is not answered for hosts without an Ingress. Check the port with TCP"},
 	{"paths", different, "", "backends get the normalized path, expressions see the encoded one, and a path with %2F " +

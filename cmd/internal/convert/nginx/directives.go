@@ -16,8 +16,8 @@ type directive struct {
 // String returns the name and the arguments, without quotes.
 func (d directive) String() string { return d.name + " " + strings.Join(d.args, " ") }
 
-// token matches what comes next, as nginx's ngx_conf_read_token reads it: a comment, a sign, a word in quotes, or a word
-// without. A quote, a # or a closing brace has a meaning only where a word begins.
+// token matches what comes next, as nginx's ngx_conf_read_token reads it: a comment, a sign, a word in quotes, or a
+// word without. A quote, a # or a closing brace has a meaning only where a word begins.
 var token = regexp.MustCompile(`(?s)^[ \t\r\n]*(?:(#[^\n]*)|([;{}])|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|` +
 	`((?:\$\{|\\.|[^ \t\r\n;{"'\\])(?:\$\{|\\.|[^ \t\r\n;{\\])*))`)
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// external-dns reads a target from the parent of a route, and not from the route. The Gateway gets a target that all its
-// Ingresses have. If they differ, each host with a target gets a listener on port 80 in a ListenerSet that has the
+// external-dns reads a target from the parent of a route, and not from the route. The Gateway gets a target that all
+// its Ingresses have. If they differ, each host with a target gets a listener on port 80 in a ListenerSet that has the
 // target, and external-dns is told to skip the host's other routes.
 
 func isDNSTarget(annotation string) bool {
@@ -48,7 +48,8 @@ func (c *conversion) assignDNSTargets(cl *class) {
 			continue
 		}
 		owner := s.ingresses[0]
-		s.http = &listener{hostname: s.host, owner: owner, gateway: s.gateway, plain: true, namespaces: map[string]bool{}}
+		s.http = &listener{hostname: s.host, owner: owner, gateway: s.gateway, plain: true,
+			namespaces: map[string]bool{}}
 		for _, ing := range s.ingresses {
 			s.http.namespaces[ing.namespace] = true
 		}
@@ -92,8 +93,8 @@ func (ing *ingress) reportDNSTarget(key string) {
 		ing.notes.NotConverted(key, "external-dns reads it from the Gateway, whose Ingresses differ in "+
 			"it. Convert those with the same target to a Gateway of their own, or create a DNSEndpoint")
 	case slices.ContainsFunc(ing.servers, func(s *server) bool { return s.http != nil }):
-		ing.notes.Different(key, "it is on a ListenerSet, so external-dns needs --gateway-listener-sets and the source "+
-			"gateway-httproute to read it")
+		ing.notes.Different(key, "it is on a ListenerSet, so external-dns needs --gateway-listener-sets and the "+
+			"source gateway-httproute to read it")
 	default:
 		ing.notes.Different(key, needsRouteSource)
 	}

@@ -103,8 +103,8 @@ func (c *conversion) readPassthrough(s *server) {
 		s.passthrough = root.ingress
 		s.gateway.claim(s.host, root.ingress, "")
 		if !c.controller.found() {
-			ing.differs("ssl-passthrough", "it is assumed that ingress-nginx runs with --enable-ssl-passthrough, which "+
-				"is off by default. Add its Deployment to the input")
+			ing.differs("ssl-passthrough", "it is assumed that ingress-nginx runs with --enable-ssl-passthrough, "+
+				"which is off by default. Add its Deployment to the input")
 		}
 	}
 }
@@ -261,7 +261,8 @@ func (c *conversion) writeGateway(g *gateway) {
 	}
 	listeners := []Map{{"name": "http", "protocol": "HTTP", "port": 80, "allowedRoutes": fromAll}}
 	if g.offloaded {
-		listeners = append(listeners, Map{"name": "offloaded", "protocol": "HTTP", "port": 443, "allowedRoutes": fromAll})
+		listeners = append(listeners, Map{"name": "offloaded", "protocol": "HTTP", "port": 443,
+			"allowedRoutes": fromAll})
 	}
 	if g.listeners[""] != nil {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,

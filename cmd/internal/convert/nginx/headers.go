@@ -99,8 +99,8 @@ func (all edits) modifier() (settings Map, overflows bool) {
 			overflows = true
 		}
 		if e.from != nil {
-			e.from.lose(e.key, "a filter sets, adds and removes 16 headers each, and "+e.name+" does not fit. Change it "+
-				"elsewhere")
+			e.from.lose(e.key, "a filter sets, adds and removes 16 headers each, and "+e.name+" does not fit. Change "+
+				"it elsewhere")
 		}
 	}
 	settings = Map{}

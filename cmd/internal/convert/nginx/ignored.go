@@ -19,7 +19,8 @@ var snippetKeys = []string{"auth-snippet", "configuration-snippet", "modsecurity
 // nobody reaches today. If the input does not show whether one is ignored, it stays, because it may protect something.
 func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 	k := c.controller
-	if level := k.text("annotations-risk-level"); strings.EqualFold(level, "Low") || strings.EqualFold(level, "Medium") {
+	level := k.text("annotations-risk-level")
+	if strings.EqualFold(level, "Low") || strings.EqualFold(level, "Medium") {
 		k.differs("annotations-risk-level", "ingress-nginx ignores Ingresses with riskier annotations. Of those, only "+
 			"the ones with snippets are left out")
 	}
@@ -41,7 +42,8 @@ func (c *conversion) whyIgnored(ing *ingress) string {
 	case ing.object.Doubt != "" || len(k.denials) > 0:
 	case k.enabled("disable-catch-all") && ing.spec.DefaultBackend != nil:
 		return "it has a defaultBackend, and the controller has --disable-catch-all"
-	case k.atLeast(1, 2) && k.args["deep-inspect"] != "false" && slices.ContainsFunc(ing.texts(), inspected.MatchString):
+	case k.atLeast(1, 2) && k.args["deep-inspect"] != "false" &&
+		slices.ContainsFunc(ing.texts(), inspected.MatchString):
 		return "a path or a name of it looks like an attack on nginx"
 	case ing.hasWord(strings.Split(k.text("annotation-value-word-blocklist"), ",")):
 		return "an annotation has a word of annotation-value-word-blocklist"

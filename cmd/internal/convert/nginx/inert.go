@@ -15,14 +15,15 @@ import (
 // their effect is lost.
 var inertDirectives = index([]entry{
 	{"worker_priority worker_rlimit_core working_directory timer_resolution thread_pool pcre_jit env error_log aio " +
-		"sendfile_max_chunk output_buffers client_body_buffer_size client_header_buffer_size subrequest_output_buffer_size " +
-		"large_client_header_buffers proxy_buffer_size proxy_buffers proxy_busy_buffers_size proxy_buffering " +
-		"proxy_request_buffering proxy_max_temp_file_size proxy_temp_file_write_size proxy_headers_hash_max_size " +
-		"proxy_headers_hash_bucket_size map_hash_max_size map_hash_bucket_size variables_hash_max_size " +
-		"variables_hash_bucket_size grpc_buffer_size client_body_timeout client_header_timeout send_timeout " +
-		"keepalive_timeout keepalive_requests keepalive_time reset_timedout_connection proxy_socket_keepalive " +
-		"grpc_socket_keepalive chunked_transfer_encoding gzip_types gzip_comp_level gzip_min_length gzip_proxied " +
-		"gzip_vary gzip_buffers gzip_disable gzip_http_version brotli_types brotli_comp_level brotli_min_length",
+		"sendfile_max_chunk output_buffers client_body_buffer_size client_header_buffer_size " +
+		"subrequest_output_buffer_size large_client_header_buffers proxy_buffer_size proxy_buffers " +
+		"proxy_busy_buffers_size proxy_buffering proxy_request_buffering proxy_max_temp_file_size " +
+		"proxy_temp_file_write_size proxy_headers_hash_max_size proxy_headers_hash_bucket_size map_hash_max_size " +
+		"map_hash_bucket_size variables_hash_max_size variables_hash_bucket_size grpc_buffer_size " +
+		"client_body_timeout client_header_timeout send_timeout keepalive_timeout keepalive_requests keepalive_time " +
+		"reset_timedout_connection proxy_socket_keepalive grpc_socket_keepalive chunked_transfer_encoding gzip_types " +
+		"gzip_comp_level gzip_min_length gzip_proxied gzip_vary gzip_buffers gzip_disable gzip_http_version " +
+		"brotli_types brotli_comp_level brotli_min_length",
 		needless, "", "tunes nginx, and Envoy keeps its own defaults"},
 	{"log_format proxy_cache_path limit_req_zone limit_conn_zone lua_shared_dict", needless, "",
 		"only declares what another directive may use"},
@@ -70,9 +71,9 @@ var (
 	// readVariable matches the variables that a snippet can change, and that nginx, its template or its Lua code reads.
 	readVariable = regexp.MustCompile(`(?i)^\$((http|arg|cookie|sent|upstream|ssl|proxy|pass|request|remote|server|` +
 		`allowlist|whitelist|geoip2|force|service|forwarded|modsecurity)_.*|args|limit_rate|block_(ua|ref)|req_id|` +
-		`auth_(cookie|path|response_headers|keepalive_share_vars)|(tmp_)?cache_key|target|cors|namespace|ingress_name|` +
-		`location_path|best_http_host|full_x_forwarded_for|escaped_request_uri|literal_dollar|loggable|redirect_to|` +
-		`preserve_trailing_slash|use_port_in_redirects)$`)
+		`auth_(cookie|path|response_headers|keepalive_share_vars)|(tmp_)?cache_key|target|cors|namespace|` +
+		`ingress_name|location_path|best_http_host|full_x_forwarded_for|escaped_request_uri|literal_dollar|` +
+		`loggable|redirect_to|preserve_trailing_slash|use_port_in_redirects)$`)
 )
 
 // definesUnread reports whether a directive defines a variable that only other snippets and annotations can read.

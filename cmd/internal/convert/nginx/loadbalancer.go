@@ -70,15 +70,16 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 		b.notes = c.out.About(k.Object)
 		b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
 		k.exposeStreamsOnNodes()
-		b.notes.Different("host ports", "Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
+		b.notes.Different("host ports",
+			"Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
 	case k.found():
 		b.notes = c.out.About(k.Object)
 		b.withhold("Service", "the input has no Service for these pods, so who reaches them is unknown")
 	}
 	for _, ing := range served {
 		if k.found() && ing.named && !c.serves(k.workload, ing.className) {
-			b.withhold("class "+ing.className, k.String()+" may not serve it. Convert it with --ingress-class, and its "+
-				"own controller")
+			b.withhold("class "+ing.className, k.String()+" may not serve it. Convert it with --ingress-class, and "+
+				"its own controller")
 		}
 	}
 	if b.withheld {
@@ -170,13 +171,14 @@ func (b *balancer) reportOthers(k *controller, others []entrance) {
 	for _, other := range others {
 		switch {
 		case cmp.Or(other.service.Spec.Type, corev1.ServiceTypeClusterIP) == corev1.ServiceTypeClusterIP:
-			b.notes.Different(other.String(), "it goes on leading to ingress-nginx. Its clients need the Gateway's Service")
+			b.notes.Different(other.String(),
+				"it goes on leading to ingress-nginx. Its clients need the Gateway's Service")
 		case k.found():
 			b.notes.NotConverted(other.String(), "it leads to ingress-nginx too, and a Gateway has one Service. Add a "+
 				"Gateway of another class for it")
 		default:
-			b.withhold(other.String(), "it may be the Service of this ingress-nginx instead, which only its Deployment "+
-				"tells")
+			b.withhold(other.String(), "it may be the Service of this ingress-nginx instead, which only its "+
+				"Deployment tells")
 		}
 	}
 }
@@ -258,9 +260,10 @@ var (
 	// existing matches those among them that name something which was made elsewhere, and may be private.
 	existing = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
 	// internal matches the annotations with which clouds make a load balancer internal, or choose a pool of addresses.
-	internal = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|disable-public-network|` +
-		`cloud/internal)=(true|0\.0\.0\.0/0)$|balancer-(scheme|type|address-type|ip-type|network)=` +
-		`(internal|intranet|private)$|^metallb\.[.\w]+/address-pool=`)
+	internal = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
+		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +
+		`balancer-(scheme|type|address-type|ip-type|network)=(internal|intranet|private)$|` +
+		`^metallb\.[.\w]+/address-pool=`)
 	// carrierNAT is shared address space (RFC 6598), which the internet does not reach either.
 	carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
 )

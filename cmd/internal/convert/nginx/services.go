@@ -53,8 +53,8 @@ func (c *conversion) addBackendTLS(ing, from *ingress, p convert.Port) {
 	if namespace, secret := qualified(from.text("proxy-ssl-secret"), from.namespace); namespace == p.Namespace {
 		authority["kind"], authority["name"] = "Secret", secret
 	} else {
-		ing.lose("proxy-ssl-secret", fmt.Sprintf("a policy reads only its own namespace, so the rules answer 500 until "+
-			"the ConfigMap %s/%s has the authority in ca.crt. Create it", p.Namespace, authority["name"]))
+		ing.lose("proxy-ssl-secret", fmt.Sprintf("a policy reads only its own namespace, so the rules answer 500 "+
+			"until the ConfigMap %s/%s has the authority in ca.crt. Create it", p.Namespace, authority["name"]))
 	}
 	validation := Map{"hostname": cmp.Or(ing.text("proxy-ssl-name"), from.text("proxy-ssl-name"),
 		p.Service+"."+p.Namespace+".svc"), "caCertificateRefs": []Map{authority}}

@@ -60,7 +60,8 @@ func readSnippet(from *settings, key string, at level) snippet {
 	for _, f := range *s.findings {
 		from.judge(key, f.verdict, f.message)
 	}
-	if s.hasEffect() && !slices.ContainsFunc(*s.findings, func(f finding) bool { return f.verdict != convert.NoEffect }) {
+	differs := slices.ContainsFunc(*s.findings, func(f finding) bool { return f.verdict != convert.NoEffect })
+	if s.hasEffect() && !differs {
 		from.judge(key, convert.Exact, "")
 	}
 	return s
@@ -141,7 +142,8 @@ func (s *snippet) readDirective(d directive, at level) bool {
 
 var (
 	moreHeaders = regexp.MustCompile(`^more_(set|clear)(_input)?_headers$`)
-	// readByNginx matches the headers of a request that nginx itself reads or replaces after a snippet has changed them.
+	// readByNginx matches the headers of a request that nginx itself reads or replaces after a snippet has changed
+	// them.
 	readByNginx = regexp.MustCompile(`(?i)^(authorization|cookie|origin|x-(real-ip|scheme|request-id|forwarded-.*))$`)
 )
 

@@ -114,7 +114,8 @@ func (c *conversion) findStreamBackend(s *stream, service, port string) error {
 	return nil
 }
 
-// exposeStream gives a port of the controller's Service to the stream that it leads to. It reports whether there is one.
+// exposeStream gives a port of the controller's Service to the stream that it leads to. It reports whether there is
+// one.
 func (k *controller) exposeStream(p corev1.ServicePort) bool {
 	for _, s := range k.streams {
 		if s.protocol == cmp.Or(p.Protocol, corev1.ProtocolTCP) && s.target == k.targetOf(p) &&
@@ -151,8 +152,8 @@ func (c *conversion) assignStreams() {
 			s.notes.NotConverted(key, "it is not served, because the Service of ingress-nginx has no port for it. If "+
 				"clients reach it in another way, add a listener and a route")
 		case s.protocol == corev1.ProtocolUDP && k.balancer.allowed != nil:
-			s.notes.NotConverted(key, "it is not served, because no AccessPolicy can apply loadBalancerSourceRanges to "+
-				"UDP. If your load balancer does, add a listener and a route")
+			s.notes.NotConverted(key, "it is not served, because no AccessPolicy can apply loadBalancerSourceRanges "+
+				"to UDP. If your load balancer does, add a listener and a route")
 		default:
 			s.notes.Different(key, streamDifferences[s.protocol])
 			return false
@@ -192,7 +193,8 @@ func (c *conversion) writeStreams(g *gateway) {
 	for _, s := range g.streams {
 		var parents []Map
 		for _, port := range s.ports {
-			parents = append(parents, Map{"name": g.name, "namespace": g.namespace, "sectionName": s.listenerName(port)})
+			parents = append(parents, Map{"name": g.name, "namespace": g.namespace,
+				"sectionName": s.listenerName(port)})
 			listeners = append(listeners, convert.Target("Gateway", g.name, s.listenerName(port)))
 		}
 		c.once(s.notes, convert.GatewayAPI, string(s.protocol)+"Route", s.backend.Namespace,

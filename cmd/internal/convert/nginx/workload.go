@@ -170,5 +170,6 @@ func (c *conversion) watches(w workload, namespace string) (watched, known bool)
 		return true, err == nil
 	}
 	o, known := c.in.Get("", "Namespace", "", namespace)
-	return known && selector.Matches(labels.Merge(o.GetLabels(), labels.Set{corev1.LabelMetadataName: namespace})), known
+	name := labels.Set{corev1.LabelMetadataName: namespace}
+	return known && selector.Matches(labels.Merge(o.GetLabels(), name)), known
 }
