@@ -94,7 +94,8 @@ func (ing *ingress) reportDNSTarget(key string) {
 			"it. Convert those with the same target to a Gateway of their own, or create a DNSEndpoint")
 	case slices.ContainsFunc(ing.servers, func(s *server) bool { return s.http != nil }):
 		ing.notes.Different(key, "it is on a ListenerSet, so external-dns needs --gateway-listener-sets and the "+
-			"source gateway-httproute to read it")
+			"source gateway-httproute to read it. Other routes for port 80 of the host, such as those of HTTP-01 "+
+			"challenges, need that ListenerSet as their parent")
 	default:
 		ing.notes.Different(key, needsRouteSource)
 	}
