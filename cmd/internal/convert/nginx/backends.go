@@ -133,8 +133,7 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 	declared, expressible := true, !ing.own("rewrite-target") && !ing.own("upstream-vhost") &&
 		!ing.own("permanent-redirect") && !ing.own("temporal-redirect") && !ing.own("app-root")
 	for _, s := range ing.servers {
-		// A GRPCRoute would be tried before the rules that answer by themselves.
-		expressible = expressible && !s.answersBySnippet() && !c.controller.blocksInRoutes()
+		expressible = expressible && !s.answersBySnippet() // a GRPCRoute would be tried before these answers
 		for _, l := range s.locationsOf[ing] {
 			if l.backend != nil {
 				_, port := c.service(ing.namespace, l.backend)

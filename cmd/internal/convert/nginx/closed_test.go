@@ -241,15 +241,15 @@ func deniesWith(t *testing.T, data string) bool {
 }
 
 func TestABlocklistDeniesUnlessAllOfItIsConverted(t *testing.T) {
-	many := func(format string, n int) (list string) {
+	many := func(n int) (list string) {
 		for i := range n {
-			list += fmt.Sprintf(format+",", i)
+			list += fmt.Sprint("bot", i, ",")
 		}
 		return list
 	}
-	for list, want := range map[string]bool{"a,~b,~*c,": false, `"a b",\default`: false, many("bot%d", 300): false,
-		many("~*crawler%d", 150): false, many("~*crawler%d", 400): true, "a b": true, "default": true, `""`: true,
-		"~(?!a)": true, "~a)|(b": true, `~\Qa`: true, "a 0; b": true, "#a": true, "ä": true, "~": true} {
+	for list, want := range map[string]bool{`a,~*^b\.c$,`: false, `"a b",\default`: false, many(240): false,
+		many(241): true, "a b": true, "default": true, `""`: true, "a,~*b": true, "~^b$": true, "~*^b.c$": true,
+		"~*^a|b$": true, "~*^(?-i)a$": true, "a 0; b": true, "#a": true, "ä": true, "~": true} {
 		if got := deniesWith(t, fmt.Sprintf("block-user-agents: %q, block-referers: %[1]q", list)); got != want {
 			t.Errorf("%.40s: denies = %t", list, got)
 		}

@@ -43,8 +43,7 @@ var configMapKeys = []entry{
 	{"*-snippet", denies, "", snippets},
 	{"enable-modsecurity enable-owasp-modsecurity-crs", denies, "false", firewall},
 	{"block-user-agents block-referers", different, "", "rules of the Gateway's AccessPolicy, which also refuse a " +
-		"value in a list with commas. For an expression, each rule of a route gets a twin that answers 403. One that " +
-		"RE2 lacks denies"},
+		"value in a list with commas. An expression denies, unless it is a whole value in any case"},
 	{"global-auth-method", denies, "GET", "the server is asked with GET. Make sure that it decides in the same way"},
 	{"bind-address bind-address-ipv4 bind-address-ipv6", denies, "", "Envoys listen on all addresses of their pod. " +
 		"Restrict who reaches them"},

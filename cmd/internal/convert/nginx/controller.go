@@ -62,6 +62,7 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	}
 	k.balancer = c.readBalancer(k, served)
 	k.checkRedirectServer()
+	k.readBlocklists()
 	return k, nil
 }
 

@@ -55,8 +55,8 @@ func (c *conversion) writeDefaultRoute(g *gateway) {
 	switch {
 	case to == nil || g.profile != profile{} || slices.ContainsFunc(g.ingresses, (*ingress).servesAllHosts):
 		return
-	case k.inServers.answer != nil || k.inServers.locations != nil || k.inLocations.answer != nil || k.blocksInRoutes():
-		k.lose(defaultServiceFlag, "the ConfigMap answers or blocks some requests for other hosts, so all of these "+
+	case k.inServers.answer != nil || k.inServers.locations != nil || k.inLocations.answer != nil:
+		k.lose(defaultServiceFlag, "the ConfigMap answers some requests for other hosts, so all of these "+
 			"get an empty 404. Add a route without hostnames")
 		return
 	}

@@ -50,9 +50,7 @@ func (c *conversion) denyGateway(g *gateway, target Map) {
 		k.lose("block-cidrs", replaced+"Leave these in it")
 	}
 	for _, b := range k.blocklists {
-		if b.values != nil {
-			k.lose(b.key, replaced+"Give it rules that deny these values")
-		}
+		k.lose(b.key, replaced+"Give it rules that deny these values")
 	}
 	if len(k.balancer.allowed) > 0 {
 		k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", replaced+"Allow only these in it")

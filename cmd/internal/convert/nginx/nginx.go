@@ -84,7 +84,6 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 		c.assignGateways(cl)
 	}
 	c.assignStreams()
-	c.readBlocklists()
 	c.writeGateways()
 	for i, ing := range all { // all reasons to deny must be known before the first route is written
 		c.Progress.Step("reading annotations", i, len(all))

@@ -77,9 +77,9 @@ func (c *conversion) draftHost(ing *ingress, s *server, d *drafts) {
 	var served, plain []rule
 	for _, l := range s.locationsOf[ing] {
 		if s.passthrough == nil && s.https != nil {
-			served = append(served, c.withTwins(ing, c.rulesOf(s, l, nil, true))...)
+			served = append(served, c.rulesOf(s, l, nil, true)...)
 		}
-		plain = append(plain, c.withTwins(ing, c.plainRules(s, l))...)
+		plain = append(plain, c.plainRules(s, l)...)
 	}
 	switch {
 	case s.passthrough == ing:
@@ -134,6 +134,10 @@ func (d *drafts) addRules(host string, one draft, rules []rule) {
 func (s *server) checkPassthrough(ing *ingress) {
 	if s.passthrough != ing {
 		return
+	}
+	if ing.controller.blocklists != nil {
+		ing.deny("ssl-passthrough", "a stream cannot pass the Gateway's rules for block-user-agents or block-referers. "+
+			"Convert this Ingress without these keys, to a Gateway of its own")
 	}
 	for _, other := range s.ingresses {
 		if len(other.denials) > 0 || len(other.access.logins) > 0 || s.clients.secret != "" || s.answersBySnippet() ||
