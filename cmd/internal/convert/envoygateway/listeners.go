@@ -37,15 +37,30 @@ func (c *converter) clientSettings(g *parent) Map {
 	}
 	fleet := c.commonSettings(listeners)
 	g.validated = c.validatedPorts(g, listeners)
-	if why := obstacleToHTTP3(g, fleet); why != "" {
-		delete(fleet, "http3")
-		for _, l := range listeners {
-			if p := c.clientOf(l); p.fleet["http3"] != nil {
-				p.root().at("http3").lose(why)
-			}
+	c.settleHTTP3(g, fleet)
+	return fleet
+}
+
+// settleHTTP3 removes HTTP/3 from a fleet that cannot serve it, and lets it bypass the proxies of numTrustedHops.
+func (c *converter) settleHTTP3(g *parent, fleet Map) {
+	var sources []field
+	for _, l := range g.allListeners() {
+		if p := c.clientOf(l); p.fleet["http3"] != nil {
+			sources = append(sources, p.root().at("http3"))
 		}
 	}
-	return fleet
+	if why := obstacleToHTTP3(g, fleet); why != "" {
+		delete(fleet, "http3")
+		for _, f := range sources {
+			f.lose(why)
+		}
+	} else if http3, on := fleet["http3"].(Map); on &&
+		valueAt(fleet, "clientIPDetection", "xForwardedFor", "numTrustedHops") != nil {
+		fleet["http3"] = merged(http3, Map{"bypassProxies": true})
+		for _, f := range sources {
+			f.different("over QUIC, X-Forwarded-For is not trusted, and the client is the peer. Let proxies use TCP")
+		}
+	}
 }
 
 // commonSettings returns the fields of an EnvoyFleet on which all listeners of a Gateway agree. It loses the others.
@@ -129,8 +144,6 @@ func obstacleToHTTP3(g *parent, fleet Map) string {
 		return ""
 	case fleet["proxyProtocol"] != nil:
 		return "QUIC cannot carry the PROXY protocol" + outcome + "Remove one of the two"
-	case valueAt(fleet, "clientIPDetection", "xForwardedFor", "numTrustedHops") != nil:
-		return "QUIC would bypass the proxies that numTrustedHops trusts" + outcome + "Use trustedCIDRs"
 	}
 	listeners := g.allListeners()
 	for _, l := range listeners {

@@ -11,7 +11,8 @@ func TestClientSettings(t *testing.T) {
 		return example{in: client("http3: {}, " + spec), verdicts: verdicts{"http3": lost}, lacks: []string{"http3"}}
 	}
 	runExamples(t, map[string]example{
-		"HTTP/3 beside hops":         noHTTP3("clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}"),
+		"HTTP/3 beside hops": {verdicts: verdicts{"http3": different}, envoy: []string{"quicOptions"},
+			in: client("http3: {}, clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}")},
 		"HTTP/3 beside PROXY":        noHTTP3("enableProxyProtocol: true"),
 		"HTTP/3 beside certificates": noHTTP3("tls: {" + mutual + "}"),
 		"HTTP/3 beside TLS 1.2":      noHTTP3("tls: {maxVersion: '1.2'}"),

@@ -154,7 +154,8 @@ func (c *conversion) keepAlive(ing *ingress, server Map) {
 	switch {
 	case c.shared[key] == "" && server["kind"] == nil:
 		c.shared[key] = idle
-		c.servicePolicies.Of(convert.Port{namespace, name, ""}, ing.notes, c.name)["connectionIdleTimeout"] = idle
+		port := convert.Port{Namespace: namespace, Service: name}
+		c.servicePolicies.Of(port, ing.notes, c.name)["connectionIdleTimeout"] = idle
 	case c.shared[key] == "":
 		c.shared[key] = idle
 		c.once(ing.notes, convert.Fleetgate, "TrafficPolicy", namespace, name+"-keepalive",

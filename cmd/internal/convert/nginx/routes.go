@@ -136,8 +136,8 @@ func (s *server) checkPassthrough(ing *ingress) {
 		return
 	}
 	if ing.controller.blocklists != nil {
-		ing.deny("ssl-passthrough", "a stream cannot pass the Gateway's rules for block-user-agents or block-referers. "+
-			"Convert this Ingress without these keys, to a Gateway of its own")
+		ing.deny("ssl-passthrough", "a stream cannot pass the Gateway's rules for block-user-agents or "+
+			"block-referers. Convert this Ingress without these keys, to a Gateway of its own")
 	}
 	for _, other := range s.ingresses {
 		if len(other.denials) > 0 || len(other.access.logins) > 0 || s.clients.secret != "" || s.answersBySnippet() ||
