@@ -17,11 +17,14 @@ import (
 type controller struct {
 	*settings
 	workload
-	configured             bool // the input has the ConfigMap
-	balancer               *balancer
-	certificate            string // NAMESPACE/NAME of the default certificate, "" = unknown
-	request, response      edits
-	inServers, inLocations snippet
+	configured                     bool // the input has the ConfigMap
+	balancer                       *balancer
+	certificate                    string // NAMESPACE/NAME of the default certificate, "" = unknown
+	request, response              edits
+	inHTTP, inServers, inLocations snippet
+	streams                        []*stream
+	defaultService                 *defaultService // nil = there is none
+	blocklists                     []blocklist
 }
 
 // readController reads the ConfigMap, the flags and the Service of ingress-nginx.
@@ -46,14 +49,20 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	}
 	k.certificate = cmp.Or(c.DefaultCertificate, k.args["default-ssl-certificate"])
 	k.denyBy(lookupKey)
-	k.readArgs()
+	c.readStreams(k)
+	c.readDefaultService(k)
 	c.readHeaders(k)
+	readSnippet(k.settings, "main-snippet", inMain)
+	k.inHTTP = readSnippet(k.settings, "http-snippet", inHTTP)
+	k.response = append(k.response, k.inHTTP.response...)
 	k.inServers = readSnippet(k.settings, "server-snippet", inServer)
 	k.inLocations = readSnippet(k.settings, "location-snippet", inLocation)
 	if k.inServers.answer != nil || k.inServers.locations != nil {
 		k.differs("server-snippet", "it does not answer for hosts that no Ingress names")
 	}
 	k.balancer = c.readBalancer(k, served)
+	k.checkRedirectServer()
+	k.readBlocklists()
 	return k, nil
 }
 
@@ -87,18 +96,6 @@ func ofController(o convert.Object) bool {
 		strings.HasPrefix(o.GetLabels()["helm.sh/chart"], "ingress-nginx-")
 }
 
-func (k *controller) readArgs() {
-	for _, arg := range [][2]string{
-		{"default-backend-service", "requests without a route get an empty 404. Add a route without hostnames"},
-		{"tcp-services-configmap", "its ports are not served. Add TCP listeners and TCPRoutes"},
-		{"udp-services-configmap", "its ports are not served. Add UDP listeners and UDPRoutes"},
-	} {
-		if k.args[arg[0]] != "" {
-			k.lose("--"+arg[0], arg[1])
-		}
-	}
-}
-
 func (k *controller) proxyProtocol() bool { return k.flag("use-proxy-protocol", false) }
 
 // learnsScheme reports whether a request without TLS may count as one over HTTPS. With the PROXY protocol, nginx and
@@ -118,9 +115,20 @@ func (k *controller) trustsAddresses() bool {
 	return k.behindProxy() || realIP
 }
 
+// otherAddressHeader reports whether nginx takes the client's address from another header than X-Forwarded-For.
 func (k *controller) otherAddressHeader() bool {
-	return k.trustsAddresses() && !keysByName["forwarded-for-header"].isHarmless(k.values["forwarded-for-header"])
+	return k.readsAddressHeader() && !keysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey])
 }
+
+// readsAddressHeader reports whether nginx takes the client's address from any header.
+func (k *controller) readsAddressHeader() bool {
+	return k.behindProxy() || k.trustsAddresses() && !k.proxyProtocol()
+}
+
+const (
+	addressHeaderKey = "forwarded-for-header"
+	onlyForwardedFor = "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there"
+)
 
 // defaults returns the fields of the Gateway's TrafficPolicy.
 func (k *controller) defaults() Map {
@@ -201,12 +209,19 @@ func (k *controller) tls() Map {
 }
 
 func (k *controller) report() {
+	if !k.readsAddressHeader() && !keysByName[addressHeaderKey].isHarmless(k.values[addressHeaderKey]) {
+		k.differs(addressHeaderKey, "nginx takes no address from this header here. Backends still get the header, "+
+			"but no copy in X-Original-Forwarded-For")
+	}
 	k.reportBy(lookupKey, restrictingKeys, "no Ingress uses it, or another setting switches it off")
 	for _, d := range silentDefaults {
-		if d.names != "load balancer" {
-			k.notes.Record("default: "+d.names, verdicts[d.fate], d.note)
-		} else if k.balancer.notes == nil {
-			k.notes.Warn("default: "+d.names, d.note)
+		switch field := "default: " + d.names; {
+		case d.fate == exact:
+			k.notes.Record(field, convert.Exact, d.note)
+		case d.names != "load balancer":
+			k.notes.Usual(field, d.note)
+		case k.balancer.notes == nil:
+			k.notes.Warn(field, d.note)
 		}
 	}
 }

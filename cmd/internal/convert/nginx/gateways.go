@@ -2,8 +2,6 @@ package nginx
 
 import (
 	"cmp"
-	"maps"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -17,21 +15,22 @@ type gateway struct {
 	listeners       map[string]*listener // listeners on port 443, by hostname
 	ingresses       []*ingress           // may contain duplicates
 	offloaded       bool                 // the load balancer ends TLS, so port 443 has HTTP
-	mixedTargets    bool                 // the Ingresses have different targets for external-dns
+	redirectsHTTP   bool                 // port 80 only redirects, so the Ingresses are served on port 443 alone
+	streams         []*stream
+	annotations     map[string]string
+	mixedTargets    bool // the Ingresses have different targets for external-dns
 }
 
-// listener is a listener on port 443.
+// listener is a listener on port 443, or that of one host on port 80.
 type listener struct {
 	hostname   string
 	owner      *ingress // whose ListenerSet has it; nil for the Gateway's own, with the default certificate
 	gateway    *gateway
-	secret     string // "" for passthrough
+	plain      bool   // it is on port 80
+	secret     string // "" for passthrough, and on port 80
 	set        string // name of the ListenerSet
 	namespaces map[string]bool
 }
-
-// maxListeners is the limit of a ListenerSet.
-const maxListeners = 64
 
 // assignGateways gives each server a Gateway, and a listener for HTTPS.
 func (c *conversion) assignGateways(cl *class) {
@@ -61,13 +60,9 @@ func (c *conversion) assignGateways(cl *class) {
 	for _, s := range cl.hosts {
 		s.attach()
 	}
+	c.assignDNSTargets(cl)
 	for _, ing := range cl.ingresses {
-		for _, set := range ing.listenerSets() {
-			name := c.name("ListenerSet", ing.namespace, ing.name)
-			for _, l := range set {
-				l.set = name
-			}
-		}
+		c.nameListenerSets(ing)
 	}
 }
 
@@ -75,7 +70,7 @@ func (c *conversion) assignGateways(cl *class) {
 // beside the main Gateway, so that removing one application does not take the others down.
 func (c *conversion) newGateway(cl *class, p profile, owners []*ingress) *gateway {
 	g := &gateway{profile: p, namespace: c.Gateway.Namespace, listeners: map[string]*listener{},
-		offloaded: c.controller.balancer.offloaded}
+		offloaded: c.controller.balancer.offloaded, redirectsHTTP: c.controller.balancer.redirectsHTTP()}
 	parts := []string{c.Gateway.Name}
 	switch {
 	case slices.ContainsFunc(owners, func(ing *ingress) bool { return ing.namespace != owners[0].namespace }):
@@ -108,8 +103,8 @@ func (c *conversion) readPassthrough(s *server) {
 		s.passthrough = root.ingress
 		s.gateway.claim(s.host, root.ingress, "")
 		if !c.controller.found() {
-			ing.differs("ssl-passthrough", "it is assumed that ingress-nginx runs with --enable-ssl-passthrough, which "+
-				"is off by default. Add its Deployment to the input")
+			ing.differs("ssl-passthrough", "it is assumed that ingress-nginx runs with --enable-ssl-passthrough, "+
+				"which is off by default. Add its Deployment to the input")
 		}
 	}
 }
@@ -214,53 +209,6 @@ func (s *server) attach() {
 	}
 }
 
-func (ing *ingress) listenerSets() (sets [][]*listener) {
-	var gateways []*gateway
-	byGateway := map[*gateway][]*listener{}
-	for _, l := range ing.listeners {
-		gateways, byGateway[l.gateway] = append(gateways, l.gateway), append(byGateway[l.gateway], l)
-	}
-	for _, g := range distinct(gateways) {
-		sets = slices.AppendSeq(sets, slices.Chunk(byGateway[g], maxListeners))
-	}
-	return sets
-}
-
-func (ing *ingress) writeListenerSets() {
-	for _, set := range ing.listenerSets() {
-		var listeners []Map
-		var owners []owner
-		names := map[string]bool{}
-		for _, l := range set {
-			name := convert.Name(strings.Replace(l.hostname, "*", "any", 1))
-			if names[name] {
-				name = l.hostname
-			}
-			if names[name] = true; l.secret != "" {
-				owners = []owner{certManager}
-			}
-			listeners = append(listeners, l.spec(name))
-		}
-		g := set[0].gateway
-		ing.add(convert.New(convert.GatewayAPI, "ListenerSet", ing.namespace, set[0].set,
-			Map{"parentRef": reference(g.namespace, g.name, ing), "listeners": listeners}), owners...)
-	}
-}
-
-func (l *listener) spec(name string) Map {
-	spec := Map{"name": name, "hostname": l.hostname, "port": 443, "protocol": "HTTPS",
-		"tls": Map{"certificateRefs": []Map{{"name": l.secret}}}}
-	if l.secret == "" {
-		spec["protocol"], spec["tls"] = "TLS", Map{"mode": "Passthrough"}
-	}
-	if len(l.namespaces) > 1 {
-		spec["allowedRoutes"] = Map{"namespaces": Map{"from": "Selector", "selector": Map{"matchExpressions": []Map{{
-			"key": "kubernetes.io/metadata.name", "operator": "In",
-			"values": slices.Sorted(maps.Keys(l.namespaces))}}}}}
-	}
-	return spec
-}
-
 // reference names an object, with its namespace if that is not the one of the Ingress.
 func reference(namespace, name string, from *ingress) Map {
 	if namespace == from.namespace {
@@ -277,7 +225,10 @@ func (g *gateway) parent(section string, from *ingress) Map {
 
 // plainParents returns the listeners without TLS.
 func (g *gateway) plainParents(from *ingress) []Map {
-	if g.offloaded {
+	switch {
+	case g.redirectsHTTP:
+		return []Map{g.parent("offloaded", from)}
+	case g.offloaded:
 		return []Map{g.parent("http", from), g.parent("offloaded", from)}
 	}
 	return []Map{g.parent("http", from)}
@@ -310,12 +261,14 @@ func (c *conversion) writeGateway(g *gateway) {
 	}
 	listeners := []Map{{"name": "http", "protocol": "HTTP", "port": 80, "allowedRoutes": fromAll}}
 	if g.offloaded {
-		listeners = append(listeners, Map{"name": "offloaded", "protocol": "HTTP", "port": 443, "allowedRoutes": fromAll})
+		listeners = append(listeners, Map{"name": "offloaded", "protocol": "HTTP", "port": 443,
+			"allowedRoutes": fromAll})
 	}
 	if g.listeners[""] != nil {
 		listeners = append(listeners, Map{"name": "https", "protocol": "HTTPS", "port": 443, "allowedRoutes": fromAll,
 			"tls": Map{"certificateRefs": []Map{secret(cmp.Or(c.controller.certificate, "default-certificate"))}}})
 	}
+	listeners = append(listeners, g.streamListeners()...)
 	spec := Map{"gatewayClassName": c.controller.balancer.class, "listeners": listeners, "allowedListeners": fromAll}
 	if tls := g.tls(secret); len(tls) > 0 {
 		spec["tls"] = tls
@@ -324,9 +277,12 @@ func (c *conversion) writeGateway(g *gateway) {
 		"name": g.name}}
 	notes.Add(convert.New(convert.Fleetgate, "EnvoyFleet", g.namespace, g.name, g.fleet(c.controller.fleet())))
 	u := convert.New(convert.GatewayAPI, "Gateway", g.namespace, g.name, spec)
-	u.SetAnnotations(g.dnsTargets())
+	u.SetAnnotations(g.annotations)
 	notes.Add(u)
 	c.writeGatewayPolicies(g)
+	c.writeRedirectServer(g)
+	c.writeDefaultRoute(g)
+	c.writeStreams(g)
 }
 
 func (g *gateway) tls(secret func(ref string) Map) Map {
@@ -360,47 +316,4 @@ func (g *gateway) fleet(spec Map) Map {
 		spec["tls"] = Map{"cipherSuites": strings.Split(g.ciphers, ":"), "maxVersion": tls["maxVersion"]}
 	}
 	return spec
-}
-
-// dnsTargets returns the annotations for external-dns that all Ingresses of the Gateway have in common.
-func (g *gateway) dnsTargets() map[string]string {
-	targets := g.ingresses[0].dnsTargets()
-	g.mixedTargets = slices.ContainsFunc(g.ingresses, func(ing *ingress) bool {
-		return !maps.Equal(targets, ing.dnsTargets())
-	})
-	if g.mixedTargets || len(targets) == 0 {
-		return nil
-	}
-	return targets
-}
-
-func (c *conversion) writeGatewayPolicies(g *gateway) {
-	k, target := c.controller, convert.Target("Gateway", g.name, "")
-	defaults := k.defaults()
-	defaults["targetRefs"] = []Map{target}
-	c.once(k.notes, convert.Fleetgate, "TrafficPolicy", g.namespace, g.name+"-defaults", defaults)
-	blocked, err := ranges(k.text("block-cidrs"))
-	if err != nil {
-		k.deny("block-cidrs", err.Error())
-	}
-	addresses := Map{}
-	for field, list := range map[string][]netip.Prefix{"deny": blocked, "allow": k.balancer.allowed} {
-		if len(list) > 0 {
-			addresses[field] = list
-		}
-	}
-	switch {
-	case len(k.denials) > 0: // a target has only one AccessPolicy
-		if len(blocked) > 0 {
-			k.lose("block-cidrs", "the Gateway's AccessPolicy denies all addresses. Leave these in it")
-		}
-		if len(k.balancer.allowed) > 0 {
-			k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", "the Gateway's AccessPolicy denies all "+
-				"addresses. Allow only these in it")
-		}
-		k.notes.Deny(g.namespace, c.name("AccessPolicy", g.namespace, g.name, "review"), k.whyDenied(), target)
-	case len(addresses) > 0:
-		c.once(k.notes, convert.Fleetgate, "AccessPolicy", g.namespace, g.name+"-blocked",
-			Map{"targetRefs": []Map{target}, "addresses": addresses})
-	}
 }

@@ -43,11 +43,12 @@ type conversion struct {
 	controller *controller
 	classes    []*class
 	gateways   []*gateway
+	skipped    map[string]int    // the number of Ingresses of each class that nothing shows to be the controller's
 	taken      map[string]int    // how often KIND/NAMESPACE/NAME was asked for
 	shared     map[string]string // names of the objects that Ingresses share, by what they are for
 
-	backendTLS      map[servicePort]Map // the validation of its BackendTLSPolicy
-	servicePolicies map[servicePort]Map // the spec of its TrafficPolicy
+	backendTLS      map[convert.Port]Map // the validation of its BackendTLSPolicy
+	servicePolicies convert.PortPolicies
 }
 
 // class holds the Ingresses of one class. Classes never share a Gateway, because one is often internal.
@@ -60,14 +61,18 @@ type class struct {
 
 func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	c := &conversion{Options: o, in: in, out: out, taken: map[string]int{}, shared: map[string]string{},
-		backendTLS: map[servicePort]Map{}, servicePolicies: map[servicePort]Map{}}
+		skipped:    map[string]int{},
+		backendTLS: map[convert.Port]Map{}, servicePolicies: convert.PortPolicies{}}
 	pods, ambiguous := c.findWorkload()
 	all, err := c.readIngresses(pods)
-	if err != nil || len(all) == 0 {
+	switch {
+	case err != nil:
 		return err
-	}
-	if ambiguous != nil {
+	case ambiguous != nil && (len(all) > 0 || c.skipsServed()):
 		return ambiguous
+	}
+	if c.reportSkipped(len(all) > 0); len(all) == 0 {
+		return nil
 	}
 	if c.controller, err = c.readController(pods, all); err != nil {
 		return err
@@ -78,6 +83,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 		cl.buildServers(c.controller.inServers)
 		c.assignGateways(cl)
 	}
+	c.assignStreams()
 	c.writeGateways()
 	for i, ing := range all { // all reasons to deny must be known before the first route is written
 		c.Progress.Step("reading annotations", i, len(all))
