@@ -696,8 +696,8 @@ spec:
                           Without a key, that is auth, .htpasswd or the only one.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -943,8 +943,9 @@ spec:
                               key is ca.crt.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -960,8 +961,9 @@ spec:
                               public keys in PEM. The default key is jwks.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -1021,8 +1023,9 @@ spec:
                                     The default key is ca.crt.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -1038,8 +1041,9 @@ spec:
                                     or public keys in PEM. The default key is jwks.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -1100,8 +1104,8 @@ spec:
                           ca.crt.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -1157,8 +1161,8 @@ spec:
                           default key is client-id.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -1202,8 +1206,8 @@ spec:
                           The default key is client-secret. A new value ends all sessions.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -2559,8 +2563,8 @@ spec:
                 properties:
                   bypassProxies:
                     description: |-
-                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops, for clients that may connect directly. Over
-                      QUIC, a client's address is then that of its connection, and X-Forwarded-For is not trusted.
+                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops. Over QUIC, a client's address is that of its
+                      connection, and X-Forwarded-For is not trusted. TCP must still come only from the proxies.
                     type: boolean
                   disabled:
                     description: disabled lets the EnvoyFleet of a Gateway switch
@@ -3320,8 +3324,8 @@ spec:
                       of a ConfigMap that holds the body.
                     properties:
                       key:
-                        description: key is the key in its data. It can be left out
-                          if there is only one.
+                        description: key is the key in its data. Except in clientIDRef,
+                          it can be left out if there is only one.
                         maxLength: 253
                         type: string
                       name:
@@ -3529,8 +3533,8 @@ spec:
                         of a ConfigMap that holds the body.
                       properties:
                         key:
-                          description: key is the key in its data. It can be left
-                            out if there is only one.
+                          description: key is the key in its data. Except in clientIDRef,
+                            it can be left out if there is only one.
                           maxLength: 253
                           type: string
                         name:

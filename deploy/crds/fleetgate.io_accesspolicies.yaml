@@ -167,8 +167,8 @@ spec:
                           Without a key, that is auth, .htpasswd or the only one.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -414,8 +414,9 @@ spec:
                               key is ca.crt.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -431,8 +432,9 @@ spec:
                               public keys in PEM. The default key is jwks.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -492,8 +494,9 @@ spec:
                                     The default key is ca.crt.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -509,8 +512,9 @@ spec:
                                     or public keys in PEM. The default key is jwks.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -571,8 +575,8 @@ spec:
                           ca.crt.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -628,8 +632,8 @@ spec:
                           default key is client-id.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -673,8 +677,8 @@ spec:
                           The default key is client-secret. A new value ends all sessions.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:

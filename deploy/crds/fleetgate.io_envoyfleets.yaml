@@ -333,8 +333,8 @@ spec:
                 properties:
                   bypassProxies:
                     description: |-
-                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops, for clients that may connect directly. Over
-                      QUIC, a client's address is then that of its connection, and X-Forwarded-For is not trusted.
+                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops. Over QUIC, a client's address is that of its
+                      connection, and X-Forwarded-For is not trusted. TCP must still come only from the proxies.
                     type: boolean
                   disabled:
                     description: disabled lets the EnvoyFleet of a Gateway switch

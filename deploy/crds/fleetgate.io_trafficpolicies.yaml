@@ -149,8 +149,8 @@ spec:
                         of a ConfigMap that holds the body.
                       properties:
                         key:
-                          description: key is the key in its data. It can be left
-                            out if there is only one.
+                          description: key is the key in its data. Except in clientIDRef,
+                            it can be left out if there is only one.
                           maxLength: 253
                           type: string
                         name:

@@ -44,7 +44,8 @@ func TestMeasureUpgradeWithPolicies(t *testing.T) {
 		})
 	}
 	stopKnocking()
-	u.records("level-7")
+	u.hasNewDoor()
+	u.records("level-8")
 	u.speaksWith(u.release.Image)
 }
 
@@ -106,6 +107,18 @@ stringData: {auth: "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ="}`
 		y.kubectl("wait", "accesspolicies", "--all", patience,
 			`--for=jsonpath={.status.ancestors[0].conditions[?(@.type=="Programmed")].status}=True`)
 		y.allLive("external-")
+	}
+}
+
+// hasNewDoor creates a door with fields that the finished upgrade allows.
+func (u *upgrade) hasNewDoor() {
+	d := door{name: "rules", policy: needsPassword + ", skipAuthentication: [{methods: [GET]}], " +
+		"rules: [{action: Deny, match: {paths: [{prefix: /admin}]}}, {action: Allow}]"}
+	u.appliesEverywhere(d.manifests())
+	for _, y := range u.yards {
+		y.eventually("the exception", y.address, "rules.example", func(_ *http.Response, body string, err error) bool {
+			return err == nil && strings.Contains(body, welcome)
+		})
 	}
 }
 

@@ -46,6 +46,9 @@ func index(table []entry) map[string]entry {
 	return byName
 }
 
+// differsAsNothing are the needless annotations whose absence clients or backends can notice.
+var differsAsNothing = []string{"auth-tls-verify-depth", "connection-proxy-header", "relative-redirects"}
+
 // removed are annotations that only earlier versions of ingress-nginx have, and that some of them still obey.
 var removed = entry{"global-rate-limit global-rate-limit-window global-rate-limit-key global-rate-limit-ignored-cidrs",
 	lost, "", "ingress-nginx ignores it from v1.12 on. If yours is older, write a global limit into an AccessPolicy"}

@@ -256,9 +256,9 @@ func (ing *ingress) report() {
 			}
 		}
 	}
-	for _, key := range []string{"auth-tls-verify-depth", "connection-proxy-header", "relative-redirects"} {
+	for _, key := range differsAsNothing {
 		if e := annotationsByName[key]; !ing.judged[key] && !e.isHarmless(ing.values[key]) {
-			ing.differs(key, e.note) // They become nothing, but that shows.
+			ing.differs(key, e.note)
 		}
 	}
 	ing.reportBy(lookupAnnotation, annotationNames, unread)

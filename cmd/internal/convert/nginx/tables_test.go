@@ -56,13 +56,19 @@ func tableOf(head, quote string, entries []entry) string {
 func TestDocs(t *testing.T) {
 	const page = "../../../../deploy/docs/from-ingress-nginx.md"
 	n := map[fate]int{}
-	for _, e := range annotationsByName {
+	all := slices.Clone(annotations)
+	for i, e := range all {
+		if slices.Contains(differsAsNothing, e.names) {
+			all[i].fate = different
+		}
+	}
+	for _, e := range index(all) {
 		n[e.fate]++
 	}
 	counts := fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 documents, %d are converted: %d exactly, "+
 		"and %d with a difference.\n%d need no conversion, %d are not converted, and %d deny.\n\n",
 		len(annotationsByName), n[exact]+n[different], n[exact], n[different], n[needless], n[lost], n[denies])
-	all := append(slices.Clone(annotations), removed)
+	all = append(all, removed)
 	readme.Generated(t, page, "annotations", counts+tableOf("annotation", "`", all))
 	readme.Generated(t, page, "keys", tableOf("key", "`", configMapKeys))
 	readme.Generated(t, page, "defaults", tableOf("default", "", silentDefaults))
