@@ -37,7 +37,7 @@ var selectiveFeatures = []*pairFeature{
 	{name: "optional jwt of several issuers", takes: "authorization subject", add: func(tr *trial, d dice) func() {
 		tr.access(d, "authentication: {jwt: {optional: true, "+jwtFields+localKeys+", otherIssuers: [{issuer: b, "+
 			localKeys+"}, {issuer: c, audiences: [orders], keys: {url: '"+tr.keysURL+"', caConfigMapRef: {name: ca, "+
-			"key: text}}}]}}"+onlyAnn)
+			"key: text}}}]}}")
 		return func() {
 			for _, issuer := range []string{tokenIssuer, "b", "c"} {
 				tr.backendGets(tr.base.with(tr.key.bearer(tokenClaims{"iss": issuer}), "x-subject: forged"),
