@@ -36,6 +36,7 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 		dot := len(q.Host) - 1
 		q.Host, q.Header["host"] = q.Host[:dot], authority.Host[:dot]+authority.Host[dot+1:]
 	}
+	t.offer = offerOf(m, q.Header)
 	t.removeHeaders(m, q.Header)
 	t.client = t.clientOf(m, q.Header["x-forwarded-for"])
 	t.addHeaders(m, q.Header)
@@ -101,7 +102,7 @@ func (t *trace) normalize(m *hcmv3.HttpConnectionManager, q *Request) *Outcome {
 
 // removeHeaders removes the headers that concern only the connection, and those that clients must not set.
 func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
-	if !strings.EqualFold(header["upgrade"], "websocket") {
+	if t.offer == "" {
 		for name := range strings.SplitSeq(header["connection"], ",") {
 			if name = strings.ToLower(strings.TrimSpace(name)); name != "te" && name != "host" {
 				delete(header, name)

@@ -80,7 +80,7 @@ func (t *trace) route(config *routev3.RouteConfiguration, q Request) {
 		if limit > taken {
 			_, everywhere := config.TypedPerFilterConfig[envoy.LocationFilter]
 			share := 100 * float64(limit-taken) / million
-			if early := t.filter(host, r, q); early != nil {
+			if early := cmp.Or(t.refuseOffer(r), t.filter(host, r, q)); early != nil {
 				t.conclude(share, *early)
 			} else {
 				t.act(share, r, q, everywhere)

@@ -107,3 +107,21 @@ func TestUpgradesOfOneHTTPSListenerLeaveTheOthersAlone(t *testing.T) {
 		gets(host, http.StatusOK)
 	}
 }
+
+func TestExplainKnowsOffers(t *testing.T) {
+	t.Parallel()
+	alone := strings.Replace(edgeWith(httpListener, ""), "from: Same", "from: None", 1)
+	r := start(t, fleetWith("")+alone+route("a")+route("b"))
+	explains := func(want int, host, protocol string) {
+		t.Helper()
+		r.explainsAsEnvoy(want, "GET "+host+".example/", "connection: keep-alive, Upgrade", "upgrade: "+protocol)
+	}
+	explains(200, "b", "DERP")
+	r.apply(tuning("derp", "HTTPRoute/a", "upgrades: [DERP]"))
+	explains(403, "b", "DERP")
+	explains(200, "a", "TLS/1.2, derp")
+	explains(403, "a", "SPDY/3.1")
+	explains(200, "b", "TLS/1.2")
+	r.apply(tuning("all", "Gateway/edge", "upgrades: [SPDY/3.1]"))
+	explains(200, "b", "SPDY/3.1")
+}
