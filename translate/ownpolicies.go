@@ -136,14 +136,18 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 	v.setAccess(versions)
 	var enforced, reported regexBudget
 	for _, target.Section = range sections {
+		copies := 1
+		if target.Section == "" && owner.Kind == "ListenerSet" { // its proxies belong to another
+			copies = max(len(sections)-1, 1)
+		}
 		for _, p := range access.All(target) {
 			if v.reports(p) {
-				out = append(out, reported.chargeListener(v.ofTarget(p), target.Section))
+				out = append(out, reported.chargeListener(v.ofTarget(p), target.Section, copies))
 			}
 		}
 		own := v.enforcing(access).All(target)
 		for i, p := range own {
-			if out = append(out, enforced.chargeListener(v.guard(p), target.Section)); i == 0 {
+			if out = append(out, enforced.chargeListener(v.guard(p), target.Section, copies)); i == 0 {
 				replaced := identityHeaders(access.All(target.Whole())...)
 				removeForged(out[len(out)-1].Guard, forgeable(replaced, identityHeaders(own...)))
 			}

@@ -57,10 +57,10 @@ func (r *ruleCompiler) chargeGuards(a *action) (ok bool) {
 	return true
 }
 
-// chargeListener returns a policy as the record of a Gateway or a ListenerSet lists it. One that the budget cannot
-// afford is invalid there.
-func (b *regexBudget) chargeListener(g guarded, section string) record.Attached {
-	if b.spend(g.work) == nil {
+// chargeListener returns a policy as the record of a Gateway or a ListenerSet lists it. One whose copies the budget
+// cannot afford is invalid there.
+func (b *regexBudget) chargeListener(g guarded, section string, copies int) record.Attached {
+	if b.spend(g.work*copies) == nil {
 		return listenerGuard(g.Guard, section)
 	}
 	invalid := *g.Guard

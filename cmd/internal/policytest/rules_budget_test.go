@@ -35,13 +35,24 @@ func TestExpressionsOfPoliciesAreBounded(t *testing.T) {
 	for i := range 4 {
 		manifests += policy("AccessPolicy", fmt.Sprint("set", i), "ListenerSet/tenant", manyPaths(8))
 	}
+	manifests += policy("AccessPolicy", "wide", "ListenerSet/wide", manyPaths(8)) + `---
+apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: wide}
+spec:
+  parentRef: {name: edge}
+  listeners:
+`
+	for i := range 4 {
+		manifests += fmt.Sprintf("  - {name: l%d, port: $PORT, protocol: HTTP, hostname: wide%[1]d.example}\n", i)
+	}
 	r := start(t, manifests)
 	for target, want := range map[string]string{"fits.example/": "200", "fits.example/a/b/c/7-15": "403",
 		"copied.example/1": "500", "report.example/1": "200", "limit.example/": "500", "tenant.example/": "500"} {
 		r.answers(want, "GET "+target)
 	}
 	for name, want := range map[string]bool{"fits": false, "copied": true, "report": true, "limit": true,
-		"set3": true} {
+		"set3": true, "wide": true} {
 		got := r.conditions("AccessPolicy", name) + r.ancestorConditions("AccessPolicy", name)
 		if strings.Contains(got, "regular expressions") != want {
 			t.Errorf("the policy %s says\n%s", name, got)

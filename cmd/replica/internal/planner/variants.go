@@ -19,13 +19,14 @@ const (
 
 // variants returns all combinations of what the selectors of two answers ask of a probe, as far as their paths lead to
 // the same match. If these are too many, complete is false, and each selector gets only requests of its own.
+// It is false too if no variant stands for some requests of a selector.
 func (c *comparison) variants(at port, p explain.Probe, before, after explain.Answer) (out []explain.Probe,
 	complete bool, _ error) {
 	selectors := slices.Concat(before.Selectors, after.Selectors)
 	if len(selectors) == 0 || c.varied > maxAllVariants {
 		return nil, len(selectors) == 0, nil
 	}
-	out = []explain.Probe{p}
+	out, missed := []explain.Probe{p}, false
 	for _, path := range pathsOf(selectors) {
 		was, is, err := c.trace(at, withPath(p, path))
 		if err != nil {
@@ -33,6 +34,8 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 		}
 		if c.varied++; was.Route == before.Route || is.Route == after.Route {
 			out = append(out, withPath(p, path))
+		} else if maySelect(before, path) || maySelect(after, path) {
+			missed = true
 		}
 	}
 	out = multiply(out, methodsOf(selectors), withMethod)
@@ -44,7 +47,16 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 		out = ownVariants(p, selectors)
 	}
 	c.varied += len(out)
-	return out, complete, nil
+	return out, complete && !missed, nil
+}
+
+// maySelect reports whether a selector may select requests of an answer's match, although its sample path does not
+// lead there: the match is an expression, or has another case.
+func maySelect(a explain.Answer, path string) bool {
+	m := a.Taken.GetMatch()
+	own := m.GetPathSeparatedPrefix() + m.GetPrefix() + m.GetPath()
+	return m.GetSafeRegex() != nil ||
+		!strings.HasPrefix(path, own) && strings.HasPrefix(strings.ToLower(path), strings.ToLower(own))
 }
 
 // multiply adds a variant of each probe for each value. It stops once there are more than maxVariants.
