@@ -1383,7 +1383,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1401,6 +1414,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -1503,7 +1519,7 @@ spec:
                       type: string
                     match:
                       description: match selects the requests. Without it, the rule
-                        takes all.
+                        takes all, and must be the last.
                       minProperties: 1
                       properties:
                         addresses:
@@ -1560,7 +1576,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1578,6 +1607,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -1642,6 +1674,11 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: 'a rule without a match takes all requests, so the rules
+                    after it are never reached: put it last'
+                  rule: 'size(self) == 0 || self.filter(r, !has(r.match)).size() ==
+                    (has(self[size(self) - 1].match) ? 0 : 1)'
               satisfy:
                 description: |-
                   satisfy is All by default. With Any, a client needs only an address of addresses.allow, or one of the ways of
@@ -1713,7 +1750,19 @@ spec:
                         properties:
                           anyOf:
                             description: anyOf lists values, one of which the header
-                              must have. Without it, any value will do.
+                              must have. Without it and contains, any value will do.
+                            items:
+                              maxLength: 256
+                              pattern: ^[!-~]([ -~]*[!-~])?$
+                              type: string
+                            maxItems: 16
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          contains:
+                            description: contains lists texts, one of which the value
+                              must contain. Case matters only where the match admits
+                              requests.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1731,6 +1780,9 @@ spec:
                         required:
                         - name
                         type: object
+                        x-kubernetes-validations:
+                        - message: set either anyOf or contains
+                          rule: '!has(self.anyOf) || !has(self.contains)'
                       maxItems: 8
                       minItems: 1
                       type: array

@@ -854,7 +854,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -872,6 +885,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -974,7 +990,7 @@ spec:
                       type: string
                     match:
                       description: match selects the requests. Without it, the rule
-                        takes all.
+                        takes all, and must be the last.
                       minProperties: 1
                       properties:
                         addresses:
@@ -1031,7 +1047,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1049,6 +1078,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -1113,6 +1145,11 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: 'a rule without a match takes all requests, so the rules
+                    after it are never reached: put it last'
+                  rule: 'size(self) == 0 || self.filter(r, !has(r.match)).size() ==
+                    (has(self[size(self) - 1].match) ? 0 : 1)'
               satisfy:
                 description: |-
                   satisfy is All by default. With Any, a client needs only an address of addresses.allow, or one of the ways of
@@ -1184,7 +1221,19 @@ spec:
                         properties:
                           anyOf:
                             description: anyOf lists values, one of which the header
-                              must have. Without it, any value will do.
+                              must have. Without it and contains, any value will do.
+                            items:
+                              maxLength: 256
+                              pattern: ^[!-~]([ -~]*[!-~])?$
+                              type: string
+                            maxItems: 16
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          contains:
+                            description: contains lists texts, one of which the value
+                              must contain. Case matters only where the match admits
+                              requests.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1202,6 +1251,9 @@ spec:
                         required:
                         - name
                         type: object
+                        x-kubernetes-validations:
+                        - message: set either anyOf or contains
+                          rule: '!has(self.anyOf) || !has(self.contains)'
                       maxItems: 8
                       minItems: 1
                       type: array

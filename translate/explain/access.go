@@ -37,6 +37,10 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 		}
 		if !t.streams {
 			if refusal = t.passRequest(a, q); refusal != "" {
+				// A client whose address is not allowed gets the same answer.
+				t.answer.Requires = slices.DeleteFunc(t.answer.Requires, func(r Requirement) bool {
+					return r == AllowedAddress
+				})
 				return refusal
 			}
 		}

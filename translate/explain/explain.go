@@ -193,6 +193,10 @@ func matchesString(m *matcherv3.StringMatcher, value string) bool {
 	if prefix := m.GetPrefix(); prefix != "" {
 		return strings.HasPrefix(value, prefix)
 	}
+	if part := m.GetContains(); part != "" {
+		return strings.Contains(value, part) ||
+			m.IgnoreCase && strings.Contains(strings.ToLower(value), strings.ToLower(part))
+	}
 	return value == m.GetExact()
 }
 

@@ -105,7 +105,7 @@ func matchesText(m *matcherv3.StringMatcher, value string) bool {
 	case m.GetSafeRegex() != nil:
 		expr := strings.ReplaceAll(m.GetSafeRegex().Regex, `\C*`, `(?s:.*)`)
 		return matchesRegex(&matcherv3.RegexMatcher{Regex: expr}, value)
-	case m.IgnoreCase:
+	case m.IgnoreCase && m.GetExact() != "":
 		return strings.EqualFold(m.GetExact(), value)
 	}
 	return matchesString(m, value)

@@ -80,8 +80,10 @@ type AccessRule struct {
 
 // NamedValues is a condition on a header or a claim.
 type NamedValues struct {
-	Name  string
-	AnyOf []string `json:",omitempty"` // none = any value
+	Name string
+	// At most one of the lists is set. Without both, any value will do.
+	AnyOf    []string `json:",omitempty"`
+	Contains []string `json:",omitempty"` // only for a header
 }
 
 // GuardHeaders names the request headers that an AccessPolicy depends on or changes, in lower case.

@@ -128,7 +128,17 @@ func (s *schema) apply(ctx context.Context, object map[string]any, root *yaml.No
 	} else if s.rules != nil && !slices.ContainsFunc(errs, func(e *field.Error) bool { return !breaksPattern(e) }) {
 		errs = inWords(errs, s.checkRules(ctx, object))
 	}
-	return faultsOf(errs, root)
+	return s.namingFields(faultsOf(errs, root))
+}
+
+// namingFields adds the fields of an object to each remedy that asks for one.
+func (s *schema) namingFields(faults []fault) []fault {
+	for i, f := range faults {
+		if known := s.fieldsBeside(f.field + ".*"); len(known) > 0 && strings.HasSuffix(f.message, writeType+"object") {
+			faults[i].message += "; its fields are: " + strings.Join(slices.Sorted(slices.Values(known)), ", ")
+		}
+	}
+	return faults
 }
 
 func breaksPattern(e *field.Error) bool { return strings.Contains(e.Detail, " in body should match ") }
@@ -232,9 +242,11 @@ func wording(e *field.Error) string {
 	return sentence(detail) + " Correct it"
 }
 
+const writeType = "Write a value of type "
+
 // typeMismatch describes a wrong type. Most often YAML parsed an unquoted string as another type: 80, true, yes, on.
 func typeMismatch(want, got string) string {
-	remedy := "Write a value of type " + want
+	remedy := writeType + want
 	if want == "string" && got != "object" && got != "array" && got != "null" {
 		remedy = "Put it in quotes"
 	}

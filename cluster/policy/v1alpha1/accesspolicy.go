@@ -75,6 +75,7 @@ type AccessPolicySpec struct {
 	// rules are checked after authentication. The first that matches a request decides. If none does, it gets 403.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.filter(r, !has(r.match)).size() == (has(self[size(self) - 1].match) ? 0 : 1)",message="a rule without a match takes all requests, so the rules after it are never reached: put it last"
 	// +listType=atomic
 	Rules []AccessRule `json:"rules,omitempty"`
 	// rateLimits must all have room for a request, or it is answered with 429.

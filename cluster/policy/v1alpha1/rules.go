@@ -4,7 +4,7 @@ package v1alpha1
 type AccessRule struct {
 	// action is Allow, or Deny for the answer 403.
 	Action RuleAction `json:"action"`
-	// match selects the requests. Without it, the rule takes all.
+	// match selects the requests. Without it, the rule takes all, and must be the last.
 	Match *RequestMatch `json:"match,omitempty"`
 }
 
@@ -71,16 +71,24 @@ type PathMatch struct {
 }
 
 // HeaderMatch is a condition on a header of the request.
+// +kubebuilder:validation:XValidation:rule="!has(self.anyOf) || !has(self.contains)",message="set either anyOf or contains"
 type HeaderMatch struct {
 	// name is the name of the header. It cannot be Host.
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.-]+$`
 	Name string `json:"name"`
-	// anyOf lists values, one of which the header must have. Without it, any value will do.
+	// anyOf lists values, one of which the header must have. Without it and contains, any value will do.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=256
 	// +kubebuilder:validation:items:Pattern=`^[!-~]([ -~]*[!-~])?$`
 	// +listType=atomic
 	AnyOf []string `json:"anyOf,omitempty"`
+	// contains lists texts, one of which the value must contain. Case matters only where the match admits requests.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=256
+	// +kubebuilder:validation:items:Pattern=`^[!-~]([ -~]*[!-~])?$`
+	// +listType=atomic
+	Contains []string `json:"contains,omitempty"`
 }

@@ -18,16 +18,18 @@ const (
 var selectiveFeatures = []*pairFeature{
 	{name: "rules", takes: "authorization subject", add: func(tr *trial, d dice) func() {
 		tr.access(d, pairJWT+", rules: [{action: Deny, match: {"+pairRequests+"headers: [{name: x-role, anyOf: "+
-			"[guest, $]}]}}, {action: Allow, match: {claims: [{name: sub, anyOf: [ann]}]}}]")
+			"[guest, $]}]}}, {action: Deny, match: {headers: [{name: x-agent, contains: [bot, crawler]}]}}, "+
+			"{action: Allow, match: {claims: [{name: sub, anyOf: [ann]}]}}]")
 		login := tr.requiresToken("authorization", "Bearer ")
 		return func() {
 			login()
 			tr.refuses(http.StatusForbidden, tr.base.with("x-role: guest"))
+			tr.refuses(http.StatusForbidden, tr.base.with("x-agent: a-Bot/1"))
 		}
 	}},
 	{name: "skipAuthentication", takes: "authorization subject", add: func(tr *trial, d dice) func() {
 		tr.access(d, pairJWT+onlyAnn+", mode: Enforce, satisfy: All, skipAuthentication: [{"+pairRequests+
-			"headers: [{name: x-open, anyOf: [now]}]}]")
+			"headers: [{name: x-open, anyOf: [now]}, {name: x-open, contains: [ow]}]}]")
 		login := tr.requiresToken("authorization", "Bearer ")
 		return func() {
 			login()
@@ -65,8 +67,9 @@ var selectiveFeatures = []*pairFeature{
 }
 
 var selectiveLimit = limitBy("for some requests", "authorization subject", pairJWT+", rateLimits: [{requests: %d, "+
-	"per: Day, scope: $, match: {"+pairRequests+"headers: [{name: x-plan, anyOf: [free]}], "+
-	"claims: [{name: sub, anyOf: ['1']}]}}, {requests: 10000000, per: Day, scope: Global}]",
+	"per: Day, scope: $, match: {"+pairRequests+"headers: [{name: x-plan, anyOf: [free]}, "+
+	"{name: x-plan, contains: [RE]}], claims: [{name: sub, anyOf: ['1']}]}}, "+
+	"{requests: 10000000, per: Day, scope: Global}]",
 	func(tr *trial, n int) probe {
 		return tr.base.with(tr.key.bearer(tokenClaims{"sub": fmt.Sprint(n)}), "x-plan: free")
 	})

@@ -67,6 +67,50 @@ func TestRules(t *testing.T) {
 	}
 }
 
+func TestHeadersThatContainAText(t *testing.T) {
+	t.Parallel()
+	const bots = "{headers: [{name: X-Agent, contains: [GPTBot, a.b]}]}"
+	r := start(t, protected("deny", "rules: [{action: Deny, match: "+bots+"}, {action: Allow}]")+
+		protected("allow", "rules: [{action: Allow, match: "+bots+"}]")+
+		protected("skip", localJWT("")+", skipAuthentication: ["+bots+"]")+
+		textMap("keys", keySet(newTokenKey(t, "k", jose.ES256)))+
+		limited("limit", "{requests: 1, per: Day, match: "+bots+"}"))
+	for value, want := range map[string][2]int{"GPTBot": {403, 200}, "Mozilla (GPTBot/1.2)": {403, 200},
+		"\xffa.b": {403, 200}, "my gptbot": {403, 403}, "GPT Bot": {200, 403}, "axb": {200, 403}} {
+		r.explainsAsEnvoy(want[0], "GET deny.example/", "x-agent: "+value)
+		r.explainsAsEnvoy(want[1], "GET allow.example/", "x-agent: "+value)
+	}
+	r.explainsAsEnvoy(200, "GET deny.example/")
+	r.explainsAsEnvoy(403, "GET allow.example/")
+	r.explainsAsEnvoy(403, "GET deny.example/", "x-agent: a", "x-agent: GPTBot/1")
+	r.answers("200", "GET skip.example/", "x-agent: GPTBot/1")
+	r.answers("401", "GET skip.example/", "x-agent: gptbot/1")
+	r.admits(3, 3, "GET limit.example/", "x-agent: browser")
+	r.admits(1, 3, "GET limit.example/", "x-agent: gptbot/1")
+}
+
+func TestRulesWithoutAllowGetANotice(t *testing.T) {
+	t.Parallel()
+	const deny = "rules: [{action: Deny, match: {paths: [{prefix: /admin}]}}"
+	r := start(t, protected("none", deny+"]")+protected("rest", deny+", {action: Allow}]"))
+	r.answers("403", "GET none.example/")
+	for name, want := range map[string]bool{"none": true, "rest": false} {
+		if got := r.conditions("AccessPolicy", name); strings.Contains(got, "they admit nobody") != want {
+			t.Errorf("%s: want a notice = %t, got\n%s", name, want, got)
+		}
+	}
+}
+
+func TestExplainAsksForNoAddressIfARuleDeniesAll(t *testing.T) {
+	t.Parallel()
+	r := start(t, protected("a", "addresses: {allow: [127.0.0.1]}, rules: [{action: Allow, match: {methods: [GET]}}]"))
+	for line, want := range map[string]bool{"GET a.example/": true, "PUT a.example/": false} {
+		if a := r.explained("", line); slices.Contains(a.Requires, explain.AllowedAddress) != want {
+			t.Errorf("%s: %s", line, a)
+		}
+	}
+}
+
 func TestRulesOnClaims(t *testing.T) {
 	t.Parallel()
 	key := newTokenKey(t, "k", jose.ES256)
@@ -229,6 +273,10 @@ func TestSchemaOfRulesAndWays(t *testing.T) {
 	)
 	for _, c := range [][2]string{
 		{"rules: []", "rules"},
+		{"rules: [{action: Deny, match: {paths: [/admin]}}]", "its fields are: exact, prefix"},
+		{"rules: [{action: Allow}, {action: Deny, match: {methods: [PUT]}}]", "never reached: put it last"},
+		{"rules: [{action: Deny}, {action: Allow}]", "never reached: put it last"},
+		{"rules: [{action: Allow, match: {headers: [{name: a, anyOf: [b], contains: [c]}]}}]", "either anyOf or"},
 		{"rules: [{action: Deny, match: {}}]", "match"},
 		{"rules: [{action: Deny, match: {paths: [{prefix: /a/*}]}}]", "write prefix: /admin"},
 		{"rules: [{action: Deny, match: {paths: [{exact: a}]}}]", "begins with a slash"},

@@ -72,9 +72,27 @@ func (r reading) headers(in []v1alpha1.HeaderMatch) (all []condition, _ error) {
 			return nil, fmt.Errorf("headers[%d]: %q cannot be matched: name another header, or select hosts with "+
 				"the policy's targets", i, h.Name)
 		}
-		all = append(all, r.header(name, h.AnyOf))
+		switch {
+		case len(h.Contains) == 0:
+			all = append(all, r.header(name, h.AnyOf))
+		case len(h.AnyOf) > 0:
+			return nil, fmt.Errorf("headers[%d]: it has both anyOf and contains: remove one", i)
+		case slices.Contains(h.Contains, ""):
+			return nil, fmt.Errorf("headers[%d]: contains has an empty text: remove it", i)
+		default:
+			all = append(all, r.headerContains(name, h.Contains))
+		}
 	}
 	return all, nil
+}
+
+func (r reading) headerContains(name string, texts []string) condition {
+	var each []condition
+	for _, text := range texts {
+		each = append(each, headerIs(name, &matcherv3.StringMatcher{IgnoreCase: r == widely,
+			MatchPattern: &matcherv3.StringMatcher_Contains{Contains: text}}))
+	}
+	return oneOf(each...)
 }
 
 func (r reading) header(name string, values []string) condition {
@@ -124,7 +142,11 @@ func describeMatch(in *v1alpha1.RequestMatch) string {
 	add("", in.Methods)
 	add("", paths)
 	for _, h := range in.Headers {
-		add("with header "+h.Name, h.AnyOf)
+		if len(h.Contains) > 0 {
+			add("with header "+h.Name+" containing", h.Contains)
+		} else {
+			add("with header "+h.Name, h.AnyOf)
+		}
 	}
 	for _, c := range in.Claims {
 		add("with claim "+c.Name, c.AnyOf)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // ruleFlag has the number of the first rule that matches a request, or noRule.
@@ -24,6 +25,10 @@ func addRules(g *Guard) error {
 		if !allows && rule.Action != v1alpha1.ActionDeny {
 			return fmt.Errorf("entry %d: action is %q: write Allow or Deny", i, rule.Action)
 		}
+		if rule.Match == nil && i < len(g.Spec.Rules)-1 {
+			return fmt.Errorf("entry %d has no match and takes all requests, so the rules after it are never "+
+				"reached: put it last", i)
+		}
 		c, text, err := g.match(rule.Match, reading(!allows))
 		if err != nil {
 			return fmt.Errorf("entry %d: %w", i, err)
@@ -36,6 +41,10 @@ func addRules(g *Guard) error {
 		}
 		texts = append(texts, strings.ToLower(string(rule.Action))+" "+text)
 		g.Rules = append(g.Rules, g.selector(allows, c, rule.Match, ""))
+	}
+	if len(allowing) == 0 {
+		g.Skipped = append(g.Skipped, record.Limited(-1, "rules: none allows, so they admit nobody: to admit the "+
+			"requests that no rule denies, end them with {action: Allow}"))
 	}
 	g.describe("rules", strings.Join(texts, "; "))
 	g.run(g.choose(ruleFlag, numbers))

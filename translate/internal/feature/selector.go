@@ -19,7 +19,8 @@ func (g *Guard) selector(allows bool, c condition, in *v1alpha1.RequestMatch, te
 		out.Paths = append(out.Paths, describePath(p))
 	}
 	for _, h := range match.Headers {
-		out.Headers = append(out.Headers, record.NamedValues{Name: strings.ToLower(h.Name), AnyOf: h.AnyOf})
+		out.Headers = append(out.Headers, record.NamedValues{Name: strings.ToLower(h.Name), AnyOf: h.AnyOf,
+			Contains: h.Contains})
 	}
 	for _, claim := range match.Claims {
 		out.Claims = append(out.Claims, record.NamedValues{Name: claim.Name, AnyOf: claim.AnyOf})

@@ -97,8 +97,18 @@ func among(inner, outer []string) bool {
 func implies(inner, outer []record.NamedValues) bool {
 	return !slices.ContainsFunc(outer, func(o record.NamedValues) bool {
 		return !slices.ContainsFunc(inner, func(i record.NamedValues) bool {
-			return i.Name == o.Name && among(i.AnyOf, o.AnyOf)
+			return i.Name == o.Name && among(i.AnyOf, o.AnyOf) && containOne(valuesIn(i), o.Contains)
 		})
+	})
+}
+
+// valuesIn returns the values or texts that a condition names.
+func valuesIn(c record.NamedValues) []string { return slices.Concat(c.AnyOf, c.Contains) }
+
+// containOne reports whether each value contains one of some texts. An empty list stands for all values.
+func containOne(values, texts []string) bool {
+	return len(texts) == 0 || len(values) > 0 && !slices.ContainsFunc(values, func(v string) bool {
+		return !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(v, text) })
 	})
 }
 

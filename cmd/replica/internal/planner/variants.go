@@ -65,7 +65,7 @@ func ownVariants(base explain.Probe, selectors []explain.Selector) (out []explai
 			p.Method = s.Methods[0]
 		}
 		for _, h := range s.Headers {
-			p = withHeader(p, h.Name+": "+append(slices.Clip(h.AnyOf), "any")[0])
+			p = withHeader(p, h.Name+": "+append(valuesMeeting(s, h.Name), "any")[0])
 		}
 		out = append(out, p)
 		for _, path := range pathsOf([]explain.Selector{s}) {
@@ -105,13 +105,73 @@ func headersOf(selectors []explain.Selector) map[string][]string {
 	out := map[string][]string{}
 	for _, s := range selectors {
 		for _, h := range s.Headers {
-			for _, value := range append(slices.Clip(h.AnyOf), "any") {
+			if out[h.Name] != nil {
+				continue
+			}
+			for _, value := range valuesOfHeader(selectors, h.Name) {
 				out[h.Name] = append(out[h.Name], h.Name+": "+value)
 			}
-			out[h.Name] = distinct(out[h.Name])
 		}
 	}
 	return out
+}
+
+// valuesOfHeader returns the values of one header that selectors tell apart.
+func valuesOfHeader(selectors []explain.Selector, name string) []string {
+	var out, texts, allowed, refused []string
+	for _, s := range selectors {
+		for _, h := range s.Headers {
+			if h.Name == name {
+				out, texts = append(out, valuesIn(h)...), append(texts, h.Contains...)
+			}
+		}
+		if s.Allows {
+			allowed = append(allowed, valuesMeeting(s, name)...)
+		} else {
+			refused = append(refused, valuesMeeting(s, name)...)
+		}
+	}
+	if len(texts) == 0 {
+		return distinct(append(out, "any"))
+	}
+	for _, text := range texts {
+		out = append(out, "("+text+")") // This tells a part of a value from a whole one.
+	}
+	// One value may contain both a text that is allowed and one that is refused.
+	both := joinEach(distinct(allowed), distinct(refused))
+	return distinct(slices.Concat(out, allowed, refused, both, []string{valueWithout(texts)}))
+}
+
+// valuesMeeting returns values of a header that have something of each condition of a selector on it.
+func valuesMeeting(s explain.Selector, name string) (out []string) {
+	for _, h := range s.Headers {
+		switch values := valuesIn(h); {
+		case h.Name != name || len(values) == 0:
+		case out == nil:
+			out = values
+		default:
+			out = joinEach(out, values)
+		}
+	}
+	return out
+}
+
+// joinEach returns a list with commas for each pair of values. It stops once there are more than maxVariants.
+func joinEach(first, second []string) (out []string) {
+	for _, a := range first {
+		for i := 0; i < len(second) && len(out) <= maxVariants; i++ {
+			out = append(out, a+", "+second[i])
+		}
+	}
+	return out
+}
+
+// valueWithout returns a value that contains none of some texts, in any case.
+func valueWithout(texts []string) string {
+	if !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains("any", strings.ToLower(text)) }) {
+		return "any"
+	}
+	return "é" // The texts are ASCII.
 }
 
 func distinct(values []string) []string { return slices.Compact(slices.Sorted(slices.Values(values))) }
