@@ -14,25 +14,39 @@ import (
 // AccessPolicy, which also covers the routes that are added later.
 type blocklist struct {
 	key, header string
-	values      []string // whole values, in any case
+	values      []string // whole values
+	texts       []string // parts of values
+	hasCase     bool     // nginx compares one of them in its own case, whereas a rule that denies takes any
 }
 
 // These limits leave room for both lists in one AccessPolicy.
 const (
-	valuesPerRule    = 16
-	maxBlockedValues = 15 * valuesPerRule
+	valuesPerRule = 16
+	rulesPerList  = 15
 )
 
-var policyValue = regexp.MustCompile(`^[!-~]([ -~]{0,254}[!-~])?$`)
+// literal matches an expression without operators.
+const literal = `(?:[^\\.^$|?*+()\[\]{}]|\\[^A-Za-z0-9])+`
+
+var (
+	policyValue = regexp.MustCompile(`^[!-~]([ -~]{0,254}[!-~])?$`)
+	literals    = regexp.MustCompile(literal)
+	backslashed = regexp.MustCompile(`\\(.)`)
+	// search matches A|B, (A|B) and (?:A|B) of one or more literals, with or without .* at either end.
+	search = regexp.MustCompile(fmt.Sprintf(`^(?:\^?\.\*)?(?:(%[1]s)|\((?:\?:)?(%[1]s)\))(?:\.\*\$?)?$`,
+		literal+`(?:\|`+literal+`)*`))
+)
 
 // readBlocklists reads block-user-agents and block-referers.
 func (k *controller) readBlocklists() {
 	for _, b := range []blocklist{{key: "block-user-agents", header: "User-Agent"},
 		{key: "block-referers", header: "Referer"}} {
 		if err := b.read(split(k.text(b.key))); err != nil {
-			k.deny(b.key, err.Error())
-		} else if b.values != nil {
-			k.differs(b.key, "a value is also refused as one element of a list with commas")
+			k.deny(b.key, "ALL hosts of the Gateway get 403, because "+err.Error())
+		} else if len(b.rules()) > 0 {
+			if how := b.difference(); how != "" {
+				k.differs(b.key, how)
+			}
 			k.blocklists = append(k.blocklists, b)
 		}
 	}
@@ -40,47 +54,89 @@ func (k *controller) readBlocklists() {
 
 // read parses the items as the keys of nginx's map, into which ingress-nginx pastes them.
 func (b *blocklist) read(items []string) error {
-	if len(items) > maxBlockedValues {
-		return fmt.Errorf("it has %d values, and a policy has room for %d. Shorten it", len(items), maxBlockedValues)
-	}
 	for _, item := range items {
 		parsed, _ := parseDirectives(item + " 1;")
 		if len(parsed) != 1 || !slices.Equal(parsed[0].args, []string{"1"}) ||
 			slices.Contains([]string{"default", "include"}, parsed[0].name) {
 			return fmt.Errorf("nginx does not read %q as one value. Put it in quotes, or remove it", item)
 		}
-		value := wholeValue(parsed[0].name)
-		if !policyValue.MatchString(value) {
-			return fmt.Errorf("a policy matches whole values of ASCII, and %q is none. List the values, or add rules "+
-				"to the routes that match the header and answer 403", item)
+		if !b.add(parsed[0].name) {
+			return fmt.Errorf("no rule can express %q. Write it in ASCII as a whole value, as ~*TEXT or as ~*(A|B), "+
+				`with \. for a dot and no other operators, or remove it. Then convert again`, item)
 		}
-		b.values = append(b.values, value)
+	}
+	if n := len(b.rules()); n > rulesPerList {
+		return fmt.Errorf("the list needs %d rules of %d values, and the policy has room for %d. Shorten it", n,
+			valuesPerRule, rulesPerList)
 	}
 	return nil
 }
 
-// wholeValue returns the only value that a key of a map matches, apart from its case. It returns "" for an expression
-// unless that is ~*^LITERAL$.
-func wholeValue(key string) string {
-	if !strings.HasPrefix(key, "~") {
-		return strings.TrimPrefix(key, `\`)
+// add adds what a key of a map matches. It reports whether a rule can express that.
+func (b *blocklist) add(key string) bool {
+	list, found := &b.values, []string{strings.TrimPrefix(key, `\`)}
+	if pattern, isExpression := strings.CutPrefix(key, "~"); isExpression {
+		pattern, ignoresCase := strings.CutPrefix(pattern, "*")
+		b.hasCase = b.hasCase || !ignoresCase
+		if found = searchedTexts(pattern); found != nil {
+			list = &b.texts
+		} else {
+			found = []string{wholeValue(pattern)}
+		}
 	}
-	pattern, ignoresCase := strings.CutPrefix(key, "~*")
+	*list = append(*list, found...)
+	return !slices.ContainsFunc(found, func(v string) bool { return !policyValue.MatchString(v) })
+}
+
+// difference describes how the rules differ from nginx's map.
+func (b *blocklist) difference() string {
+	var each []string
+	if b.values != nil {
+		each = append(each, "a value is also refused as one element of a list with commas")
+	}
+	if b.hasCase {
+		each = append(each, "an expression with ~ is refused in any case, like one with ~*")
+	}
+	return strings.Join(each, ", and ")
+}
+
+// searchedTexts returns the texts of which a value must contain one to match an expression. It returns nil if the
+// expression asks for anything else.
+func searchedTexts(pattern string) (texts []string) {
+	if m := search.FindStringSubmatch(pattern); m != nil {
+		for _, text := range literals.FindAllString(m[1]+m[2], -1) {
+			texts = append(texts, backslashed.ReplaceAllString(text, "$1"))
+		}
+	}
+	return texts
+}
+
+// wholeValue returns the only value that an expression matches, or "" unless it is ^LITERAL$.
+func wholeValue(pattern string) string {
 	re, err := syntax.Parse(pattern, syntax.Perl)
-	if err != nil || !ignoresCase || strings.Contains(pattern, "(?") || re.Op != syntax.OpConcat || len(re.Sub) != 3 ||
+	if err != nil || strings.Contains(pattern, "(?") || re.Op != syntax.OpConcat || len(re.Sub) != 3 ||
 		re.Sub[0].Op != syntax.OpBeginText || re.Sub[1].Op != syntax.OpLiteral || re.Sub[2].Op != syntax.OpEndText {
 		return ""
 	}
 	return string(re.Sub[1].Rune)
 }
 
+func (b *blocklist) rules() (rules []Map) {
+	deny := func(field string, all []string) {
+		for values := range slices.Chunk(all, valuesPerRule) {
+			header := Map{"name": b.header, field: values}
+			rules = append(rules, Map{"action": "Deny", "match": Map{"headers": []Map{header}}})
+		}
+	}
+	deny("anyOf", b.values)
+	deny("contains", b.texts)
+	return rules
+}
+
 // blockingRules returns the rules of the Gateway's AccessPolicy, or nil if it needs none.
 func (k *controller) blockingRules() (rules []Map) {
 	for _, b := range k.blocklists {
-		for values := range slices.Chunk(b.values, valuesPerRule) {
-			header := Map{"name": b.header, "anyOf": values}
-			rules = append(rules, Map{"action": "Deny", "match": Map{"headers": []Map{header}}})
-		}
+		rules = append(rules, b.rules()...)
 	}
 	if rules == nil {
 		return nil

@@ -248,8 +248,10 @@ func TestABlocklistDeniesUnlessAllOfItIsConverted(t *testing.T) {
 		return list
 	}
 	for list, want := range map[string]bool{`a,~*^b\.c$,`: false, `"a b",\default`: false, many(240): false,
-		many(241): true, "a b": true, "default": true, `""`: true, "a,~*b": true, "~^b$": true, "~*^b.c$": true,
-		"~*^a|b$": true, "~*^(?-i)a$": true, "a 0; b": true, "#a": true, "ä": true, "~": true} {
+		many(241): true, "a b": true, "default": true, `""`: true, "a,~*b": false, "~^b$": false, "~*^b.c$": true,
+		"~*^a|b$": true, "~*^(?-i)a$": true, "a 0; b": true, "#a": true, "ä": true, "~": true,
+		many(224) + "~*(a|b)": false, many(225) + "~*a": true, "~*a.b": true, "~*^a": true, "~*a$": true,
+		`~*a\d`: true, "~*(a|)": true, "~*(a|b)c": true, "~*(a|b)?": true, "~*.*": true, `~*a\.*`: true} {
 		if got := deniesWith(t, fmt.Sprintf("block-user-agents: %q, block-referers: %[1]q", list)); got != want {
 			t.Errorf("%.40s: denies = %t", list, got)
 		}

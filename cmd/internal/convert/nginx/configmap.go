@@ -43,7 +43,8 @@ var configMapKeys = []entry{
 	{"*-snippet", denies, "", snippets},
 	{"enable-modsecurity enable-owasp-modsecurity-crs", denies, "false", firewall},
 	{"block-user-agents block-referers", different, "", "rules of the Gateway's AccessPolicy, which also refuse a " +
-		"value in a list with commas. An expression denies, unless it is a whole value in any case"},
+		"value in a list with commas. `~*TEXT`, `~*.*TEXT.*`, `~*(A|B)` and `~*^TEXT$` convert, and with `~` they " +
+		"also take any case. With any other expression, all hosts get 403"},
 	{"global-auth-method", denies, "GET", "the server is asked with GET. Make sure that it decides in the same way"},
 	{"bind-address bind-address-ipv4 bind-address-ipv6", denies, "", "Envoys listen on all addresses of their pod. " +
 		"Restrict who reaches them"},
