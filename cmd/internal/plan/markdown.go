@@ -36,7 +36,7 @@ func (s section) markdown() string {
 	if s.total == 0 {
 		return ""
 	}
-	lines := []string{fmt.Sprintf("**%s (%d)**\n", s.title, s.total)}
+	lines := []string{"**" + s.heading() + "**\n"}
 	for _, row := range s.rows[:min(len(s.rows), markdownRows)] {
 		first := slices.IndexFunc(row, func(cell string) bool { return cell != "" })
 		for i, cell := range row {

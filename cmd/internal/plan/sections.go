@@ -13,6 +13,28 @@ type section struct {
 	total int
 	head  []string
 	rows  [][]string
+	// ofRoutes means that the title counts the routes in the first cells, each of which may have several rows.
+	ofRoutes bool
+}
+
+func (s section) countingRoutes() section {
+	s.ofRoutes = true
+	return s
+}
+
+// heading returns the title with the number of what it names.
+func (s section) heading() string {
+	if !s.ofRoutes {
+		return fmt.Sprintf("%s (%d)", s.title, s.total)
+	}
+	routes := map[string]bool{}
+	for _, row := range s.rows {
+		routes[row[0]] = true
+	}
+	if len(s.rows) < s.total {
+		return fmt.Sprintf("%s (at least %d)", s.title, len(routes))
+	}
+	return fmt.Sprintf("%s (%d)", s.title, len(routes))
 }
 
 func sectionOf[T any](title string, l List[T], row func(T) []string, head ...string) section {
@@ -41,10 +63,10 @@ func (r Result) sections() []section {
 		refusals("Objects that would be refused", r.Refused),
 		sectionOf("Routes that would lose protection", r.Protection, func(l Loss) []string {
 			return []string{l.Route, l.Lost, l.Request.String()}
-		}, "route", "loses", "example"),
+		}, "route", "loses", "example").countingRoutes(),
 		sectionOf("Other teams' routes that would win or lose", r.Routes, func(c Contest) []string {
 			return []string{c.Route, c.Effect + " against " + cmp.Or(c.Against, "no route"), c.Request.String()}
-		}, "route", "effect", "example"),
+		}, "route", "effect", "example").countingRoutes(),
 		sectionOf("Requests that would be answered differently", r.Requests, Difference.row,
 			"request", "gateway", "log", "before", "after", "differs"),
 		sectionOf("Connections that would close", r.Connections, func(c Closing) []string {

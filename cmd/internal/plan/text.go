@@ -27,7 +27,7 @@ func (s section) text() string {
 	if s.total == 0 {
 		return ""
 	}
-	lines := []string{fmt.Sprintf("%s (%d):", s.title, s.total)}
+	lines := []string{s.heading() + ":"}
 	for _, row := range s.rows {
 		first := true
 		for i, cell := range row {

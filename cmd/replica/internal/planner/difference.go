@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // differences reports whether a client or a backend can tell two answers apart, and names the settings that differ.
@@ -107,6 +108,9 @@ func policyDifferences(a, b explain.Answer) []string {
 func valuesOf(a explain.Answer, kind string) map[string][]string {
 	out := map[string][]string{}
 	for _, p := range a.Policies {
+		if p.Kind == record.AccessPolicy && onlyReports(p) {
+			continue
+		}
 		for _, s := range p.Settings {
 			if p.ReplacedBy == "" && s.OverriddenBy == "" && (kind == "" || kind == p.Kind) {
 				out[s.Field] = append(out[s.Field], s.Value)
@@ -114,6 +118,28 @@ func valuesOf(a explain.Answer, kind string) map[string][]string {
 		}
 	}
 	return out
+}
+
+// answersOf is answerOf for two answers. If they read alike, it adds the values of the AccessPolicies' fields that
+// differ.
+func answersOf(before, after explain.Answer, r plan.Request, fields []string) (was, is plan.Answer) {
+	was, is = answerOf(before, r), answerOf(after, r)
+	if was.Text == is.Text {
+		was.Text += describeFields(before, fields)
+		is.Text += describeFields(after, fields)
+	}
+	return was, is
+}
+
+func describeFields(a explain.Answer, fields []string) (text string) {
+	values := valuesOf(a, record.AccessPolicy)
+	values[fieldLimits] = effectsOf(a, fieldLimits)
+	for _, field := range fields {
+		if len(values[field]) > 0 {
+			text += fmt.Sprintf("; %s (%s)", field, strings.Join(values[field], "; "))
+		}
+	}
+	return text
 }
 
 // answerOf returns what may be shown of an answer. A fixed body may be that of any ConfigMap, and the query of a

@@ -115,7 +115,7 @@ func lostSettings(before, after passage) (out []string) {
 		for _, s := range p.Settings {
 			now := values[s.Field]
 			switch {
-			case s.Field == "public" || admitsMore(s):
+			case s.Field == "public" || admitsMore(s) || closesWay(p, s, after):
 			case s.Field == fieldRules && keepsRules(p, before, after):
 			case slices.ContainsFunc(now, func(v string) bool { return asStrict(s, v) }):
 			case len(now) == 0:
@@ -135,8 +135,51 @@ func onlyReports(p explain.Policy) bool {
 
 // admitsMore reports whether a setting weakens a login, so that gaining it is the loss.
 func admitsMore(s explain.Setting) bool {
-	return slices.Contains([]string{"satisfy", fieldExceptions, "authentication.jwt.optional",
+	return slices.Contains([]string{fieldSatisfy, fieldExceptions, "authentication.jwt.optional",
 		"authentication.jwt.otherIssuers"}, s.Field)
+}
+
+const fieldSatisfy = "satisfy"
+
+// waysOf returns the logins and the ranges of addresses of which a client needs one to pass a policy.
+func waysOf(p explain.Policy) []string {
+	var logins, ranges []string
+	for _, s := range p.Settings {
+		switch login := loginOf(s); {
+		case s.Field == fieldSatisfy:
+			return strings.Split(strings.TrimPrefix(s.Value, "any of "), ", ")
+		case s.Field == "addresses.allow":
+			ranges = strings.Split(s.Value, ", ")
+		case login != "":
+			logins = append(logins, login)
+		}
+	}
+	if logins == nil {
+		return ranges
+	}
+	return logins
+}
+
+// loginOf returns the field of authentication that a setting belongs to, "" = none.
+func loginOf(s explain.Setting) string {
+	if parts := strings.Split(s.Field, "."); parts[0] == "authentication" && len(parts) > 1 {
+		return parts[1]
+	}
+	return ""
+}
+
+// closesWay reports whether a setting of a policy concerns only ways to enter that the change closes, while each client
+// still needs one of the policy's other ways.
+func closesWay(p explain.Policy, s explain.Setting, after passage) bool {
+	concerned := []string{loginOf(s)}
+	if strings.HasPrefix(s.Field, "claims.") {
+		concerned = []string{"jwt", "oidc"}
+	}
+	return concerned[0] != "" && slices.ContainsFunc(after.Policies, func(q explain.Policy) bool {
+		left := waysOf(q)
+		return q.ReplacedBy == "" && len(left) > 0 && within(left, waysOf(p)) &&
+			!slices.ContainsFunc(left, func(way string) bool { return slices.Contains(concerned, way) })
+	})
 }
 
 // newWaysIn describes how requests can avoid the login of a policy after the change, but not before it. There are none
@@ -152,6 +195,9 @@ func newWaysIn(p explain.Policy, before, after passage) (out []string) {
 		found := len(out)
 		for _, s := range q.Settings {
 			if s.Field == fieldExceptions && !opens(s.Value, before.rules(p, s.Field), after.rules(q, s.Field)) {
+				continue
+			}
+			if s.Field == fieldSatisfy && within(waysOf(q), waysOf(p)) {
 				continue
 			}
 			if admitsMore(s) && !slices.Contains(p.Settings, s) {

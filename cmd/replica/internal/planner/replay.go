@@ -124,7 +124,8 @@ func (r *replay) add(e accesslog.Entry) error {
 	for _, t := range same {
 		if settings, differs := differences(t.before, t.after); differs {
 			request := r.logged(e, t.attempt)
-			r.addDifference(request, "", e.Count, answerOf(t.before, request), answerOf(t.after, request), settings)
+			was, is := answersOf(t.before, t.after, request, settings)
+			r.addDifference(request, "", e.Count, was, is, settings)
 			break
 		}
 	}

@@ -77,7 +77,8 @@ func (c *comparison) listSample(request plan.Request, path string, before, after
 		path = ""
 	}
 	if settings, differs := differences(before, after); differs {
-		c.addDifference(request, path, 1, answerOf(before, request), answerOf(after, request), settings)
+		was, is := answersOf(before, after, request, settings)
+		c.addDifference(request, path, 1, was, is, settings)
 	}
 }
 
