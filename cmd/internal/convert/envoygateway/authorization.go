@@ -86,6 +86,10 @@ func ordered(rules []field, allowsRest bool, jwt Map) (out []Map) {
 	if allowsRest {
 		out = append(out, Map{"action": "Allow"})
 	}
+	// No rule may follow one without a match.
+	if last := slices.IndexFunc(out, func(rule Map) bool { return rule["match"] == nil }); last >= 0 {
+		return out[:last+1]
+	}
 	return out
 }
 

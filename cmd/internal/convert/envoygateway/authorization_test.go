@@ -40,6 +40,9 @@ func TestTokensAndRules(t *testing.T) {
 		"the claims of an optional token": {has: []string{"optional: true", "action: Allow"},
 			lacks: []string{"\n  claims:"},
 			in:    secured("jwt: {optional: true, providers: [" + issuer("b", "") + "]}" + admins)},
+		"rules after one that takes all": {has: []string{"methods: [PUT]"}, lacks: []string{"DELETE"},
+			in: secured("authorization: {defaultAction: Allow, rules: [{action: Allow, operation: {methods: [PUT]}}, " +
+				"{action: Deny, principal: {}}, {action: Allow, operation: {methods: [DELETE]}}]}")},
 		"methods and headers": {in: secured(writers), has: []string{"methods: [PUT, DELETE]", "anyOf: [a, b]"}},
 		"a limit for a range": {has: []string{"addresses: [10.0.0.0/8]"},
 			in: policy("BackendTrafficPolicy", "HTTPRoute",
