@@ -63,6 +63,9 @@ func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 		why := c.whySkipped(w, ing, annotated[ing.className])
 		if why != "" {
 			c.out.About(ing.object).NoEffect("", why)
+			if watched, _ := c.watches(w, ing.namespace); watched && c.serves(w, ing.className) {
+				c.noteStreamSnippet(ing)
+			}
 		}
 		return why != ""
 	})

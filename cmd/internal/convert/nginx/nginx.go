@@ -47,6 +47,8 @@ type conversion struct {
 	taken      map[string]int    // how often KIND/NAMESPACE/NAME was asked for
 	shared     map[string]string // names of the objects that Ingresses share, by what they are for
 
+	streamSnippet string // an object whose stream-snippet nginx may obey, or ""
+
 	backendTLS      map[convert.Port]Map // the validation of its BackendTLSPolicy
 	servicePolicies convert.PortPolicies
 }
@@ -83,7 +85,7 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 		cl.buildServers(c.controller.inServers)
 		c.assignGateways(cl)
 	}
-	c.assignStreams()
+	c.assignStreams(all)
 	c.writeGateways()
 	for i, ing := range all { // all reasons to deny must be known before the first route is written
 		c.Progress.Step("reading annotations", i, len(all))

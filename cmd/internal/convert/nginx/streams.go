@@ -142,27 +142,60 @@ func (k *controller) exposeStreamsOnNodes() {
 	}
 }
 
-// assignStreams gives the streams to the first Gateway without settings of its own. A port that no client reaches
-// today is not opened.
-func (c *conversion) assignStreams() {
-	k := c.controller
-	served := slices.DeleteFunc(slices.Clone(k.streams), func(s *stream) bool {
-		switch key := fmt.Sprint(s.target); {
-		case s.ports == nil:
-			s.notes.NotConverted(key, "it is not served, because the Service of ingress-nginx has no port for it. If "+
-				"clients reach it in another way, add a listener and a route")
-		case s.protocol == corev1.ProtocolUDP && k.balancer.allowed != nil:
-			s.notes.NotConverted(key, "it is not served, because no AccessPolicy can apply loadBalancerSourceRanges "+
-				"to UDP. If your load balancer does, add a listener and a route")
-		default:
-			s.notes.Different(key, streamDifferences[s.protocol])
-			return false
-		}
-		return true
-	})
-	if len(served) > 0 {
-		c.plainGateway().streams = served
+// noteStreamSnippet remembers the first Ingress with a stream-snippet. ingress-nginx pastes them all into the one block
+// that has the TCP and UDP services.
+func (c *conversion) noteStreamSnippet(ing *ingress) {
+	if c.streamSnippet == "" && ing.own("stream-snippet") {
+		c.streamSnippet = ing.object.String()
 	}
+}
+
+// assignStreams gives the streams to the first Gateway without settings of its own.
+func (c *conversion) assignStreams(all []*ingress) {
+	if c.controller.own("stream-snippet") {
+		c.streamSnippet = "the ConfigMap"
+	}
+	for _, ing := range all {
+		c.noteStreamSnippet(ing)
+	}
+	served := withoutRefused(c.controller.streams, c.whyClosed)
+	if len(served) == 0 {
+		return
+	}
+	g := c.plainGateway()
+	g.streams = served
+	for _, s := range g.streams {
+		s.notes.Different(fmt.Sprint(s.target), streamDifferences[s.protocol])
+	}
+}
+
+// withoutRefused reports and leaves out the streams for which why gives a reason.
+func withoutRefused(all []*stream, why func(*stream) string) (served []*stream) {
+	for _, s := range all {
+		if reason := why(s); reason != "" {
+			s.notes.NotConverted(fmt.Sprint(s.target), "it is not served, because "+reason)
+		} else {
+			served = append(served, s)
+		}
+	}
+	return served
+}
+
+// whyClosed says why a listener for a stream could admit clients that nginx does not, or returns "".
+func (c *conversion) whyClosed(s *stream) string {
+	k := c.controller
+	switch {
+	case s.ports == nil:
+		return "the Service of ingress-nginx has no port for it. If clients reach it in another way, add a listener " +
+			"and a route"
+	case c.streamSnippet != "":
+		return "the stream-snippet of " + c.streamSnippet + " may restrict all TCP and UDP services. Remove it from " +
+			"the input if it does not, or add a listener, a route and a policy"
+	case s.protocol == corev1.ProtocolUDP && k.balancer.allowed != nil:
+		return "no AccessPolicy can apply loadBalancerSourceRanges to UDP. If your load balancer does, add a " +
+			"listener and a route"
+	}
+	return ""
 }
 
 // plainGateway returns the first Gateway without a profile, which it adds if there is none.
