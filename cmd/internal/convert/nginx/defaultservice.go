@@ -24,7 +24,7 @@ func (c *conversion) readDefaultService(k *controller) {
 	namespace, name := qualified(k.args[defaultServiceFlag[2:]], "")
 	backend := networkingv1.IngressServiceBackend{Name: name}
 	switch spec, _ := c.service(namespace, &backend); {
-	case name == "":
+	case name == "", k.hides(namespace, k.notes, defaultServiceFlag):
 	case len(spec.Ports) == 0 || spec.Type == corev1.ServiceTypeExternalName:
 		k.lose(defaultServiceFlag, "the input has no such Service with pods and a port, so requests without a route "+
 			"get an empty 404. Add it, or a route without hostnames")

@@ -68,10 +68,7 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 		b.reportOthers(k, all[1:])
 	case k.hostNetwork || slices.ContainsFunc(k.ports, func(p corev1.ContainerPort) bool { return p.HostPort != 0 }):
 		b.notes = c.out.About(k.Object)
-		b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
-		k.exposeStreamsOnNodes()
-		b.notes.Different("host ports",
-			"Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
+		b.readHostPorts(k)
 	case k.found():
 		b.notes = c.out.About(k.Object)
 		b.withhold("Service", "the input has no Service for these pods, so who reaches them is unknown")
@@ -94,6 +91,16 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 		"controllerName": convert.ControllerName, "parametersRef": Map{"group": convert.FleetgateGroup,
 			"kind": "EnvoyFleet", "namespace": fleetNamespace, "name": b.class}}))
 	return b
+}
+
+func (b *balancer) readHostPorts(k *controller) {
+	k.exposeStreamsOnNodes()
+	if !k.opensHTTPOnNodes() {
+		b.withhold("host ports", "those for HTTP are not open on all addresses of the nodes, as a NodePort would be")
+		return
+	}
+	b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
+	b.notes.Different("host ports", "Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
 }
 
 // entrances returns the Services that lead clients to ingress-nginx, the one that it publishes first. It also returns

@@ -41,7 +41,7 @@ func (c *conversion) readStreams(k *controller) {
 		flag := strings.ToLower(string(protocol)) + "-services-configmap"
 		namespace, name := qualified(k.args[flag], "")
 		switch o, found := c.in.Get("", "ConfigMap", namespace, name); {
-		case name == "":
+		case name == "", k.hides(namespace, k.notes, "--"+flag):
 		case !found && k.Source == "":
 			k.ignore("--"+flag, "the cluster has no such ConfigMap")
 		case !found:
@@ -64,6 +64,9 @@ func (c *conversion) readStream(k *controller, s *stream, key, value string) {
 	if s.target = int32(port); err != nil || k.isReserved(s.target) || len(parts) < 2 ||
 		strings.Count(parts[0], "/") != 1 {
 		s.notes.NoEffect(key, "ingress-nginx ignores it, since its port is reserved or its value is invalid")
+		return
+	}
+	if namespace, _ := qualified(parts[0], ""); k.hides(namespace, s.notes, key) {
 		return
 	}
 	if s.protocol == corev1.ProtocolTCP {
@@ -127,14 +130,14 @@ func (k *controller) exposeStream(p corev1.ServicePort) bool {
 	return false
 }
 
-// exposeStreamsOnNodes gives the streams the ports that the pods open on their nodes.
+// exposeStreamsOnNodes gives the streams the ports that the pods open on all addresses of their nodes.
 func (k *controller) exposeStreamsOnNodes() {
 	for _, s := range k.streams {
 		if k.hostNetwork {
 			s.ports = []int32{s.target}
 		}
 		for _, p := range k.ports {
-			if !k.hostNetwork && p.HostPort != 0 && p.ContainerPort == s.target &&
+			if !k.hostNetwork && onAllAddresses(p) && p.ContainerPort == s.target &&
 				cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol {
 				s.ports = append(s.ports, p.HostPort)
 			}
@@ -185,6 +188,8 @@ func withoutRefused(all []*stream, why func(*stream) string) (served []*stream) 
 func (c *conversion) whyClosed(s *stream) string {
 	k := c.controller
 	switch {
+	case s.ports == nil && slices.ContainsFunc(k.ports, s.isBoundAt):
+		return "its hostPort is open only on its hostIP. If more clients may reach it, add a listener and a route"
 	case s.ports == nil:
 		return "the Service of ingress-nginx has no port for it. If clients reach it in another way, add a listener " +
 			"and a route"
@@ -196,6 +201,11 @@ func (c *conversion) whyClosed(s *stream) string {
 			"listener and a route"
 	}
 	return ""
+}
+
+// isBoundAt reports whether a port of the pods opens the stream on one address of the node.
+func (s *stream) isBoundAt(p corev1.ContainerPort) bool {
+	return p.ContainerPort == s.target && p.HostPort != 0 && !onAllAddresses(p)
 }
 
 // plainGateway returns the first Gateway without a profile, which it adds if there is none.

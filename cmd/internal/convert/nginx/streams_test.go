@@ -75,3 +75,32 @@ func TestAStreamSnippetClosesAllStreams(t *testing.T) {
 			strings.Replace(plainIngress(""), "name: web,", "name: other,", 1), closed, "kind: TCPRoute"},
 	})
 }
+
+func TestUnwatchedServicesStayClosed(t *testing.T) {
+	with := func(flags, tcp string) string {
+		return installation{flags: flags, tcp: `"5432": "` + tcp + `/db:80"`, ports: "{port: 5432}"}.String() +
+			strings.NewReplacer("shop", "edge", "a.example", "b.example").Replace(plainIngress("")) + plainIngress("")
+	}
+	const edge, fallback = "--watch-namespace=edge", ", --default-backend-service="
+	expect(t, map[string]expectation{
+		"a watched stream":       {with(edge, "edge"), "kind: TCPRoute", ""},
+		"another stream":         {with(edge, "shop"), "does not watch the namespace shop", "kind: TCPRoute"},
+		"an unwatched ConfigMap": {with("--watch-namespace=shop", "shop"), "namespace edge", "kind: TCPRoute"},
+		"an unknown namespace":   {with(`"--watch-namespace=$(A)"`, "edge"), "does not tell", "kind: TCPRoute"},
+		"a watched default":      {with(edge+fallback+"edge/db", "edge"), "name: edge-default\n", ""},
+		"another default":        {with(edge+fallback+"shop/db", "edge"), "namespace shop", "name: edge-default\n"},
+	})
+}
+
+func TestAHostPortOnOneAddressStaysClosed(t *testing.T) {
+	with := func(web, db string) string {
+		return installation{tcp: `"5432": "shop/db:80"`, hostPorts: "{containerPort: 80, " + web +
+			"}, {containerPort: 5432, hostPort: 5432, " + db + "}"}.String() + plainIngress("")
+	}
+	expect(t, map[string]expectation{
+		"all addresses":   {with("hostPort: 80", "hostIP: 0.0.0.0"), "kind: TCPRoute", "type: ClusterIP"},
+		"of a stream":     {with("hostPort: 80", "hostIP: 127.0.0.1"), "type: NodePort", "kind: TCPRoute"},
+		"of HTTP":         {with("hostPort: 80, hostIP: 10.0.0.1", ""), "type: ClusterIP", "type: NodePort\n"},
+		"no port of HTTP": {with("", ""), "type: ClusterIP", "type: NodePort\n"},
+	})
+}

@@ -173,3 +173,36 @@ func (c *conversion) watches(w workload, namespace string) (watched, known bool)
 	name := labels.Set{corev1.LabelMetadataName: namespace}
 	return known && selector.Matches(labels.Merge(o.GetLabels(), name)), known
 }
+
+// hides reports whether --watch-namespace may keep ingress-nginx from seeing the Services and ConfigMaps of a
+// namespace, and then records that as the verdict on a field. The selector of namespaces concerns only Ingresses.
+func (w workload) hides(namespace string, notes *convert.Notes, field string) bool {
+	switch only := w.args["watch-namespace"]; {
+	case only == "" || only == namespace:
+		return false
+	case strings.Contains(only, "$"):
+		notes.NotConverted(field, "it is left out, because the input does not tell whether ingress-nginx watches the "+
+			"namespace "+namespace+". Substitute the variable in --watch-namespace")
+	default:
+		notes.NoEffect(field, "ingress-nginx ignores it, since it does not watch the namespace "+namespace)
+	}
+	return true
+}
+
+// onAllAddresses reports whether a port is open on all addresses of the node.
+func onAllAddresses(p corev1.ContainerPort) bool {
+	return p.HostPort != 0 && slices.Contains([]string{"", "0.0.0.0", "::"}, p.HostIP)
+}
+
+// opensHTTPOnNodes reports whether the pods serve HTTP or HTTPS on their nodes, and neither on one address only.
+func (w workload) opensHTTPOnNodes() bool {
+	open := false
+	for _, p := range w.ports {
+		if p.HostPort != 0 && w.schemeOf(corev1.ServicePort{Port: p.ContainerPort}) != "" {
+			if open = onAllAddresses(p); !open {
+				break
+			}
+		}
+	}
+	return open || w.hostNetwork
+}
