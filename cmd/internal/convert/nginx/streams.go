@@ -162,6 +162,9 @@ func (c *conversion) assignStreams(all []*ingress) {
 		c.noteStreamSnippet(ing)
 	}
 	served := withoutRefused(c.controller.streams, c.whyClosed)
+	if slices.ContainsFunc(served, func(s *stream) bool { return s.sendsProxy }) {
+		served = withoutRefused(served, c.findPortUsers(all, served).conflict)
+	}
 	if len(served) == 0 {
 		return
 	}

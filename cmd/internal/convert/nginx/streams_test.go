@@ -104,3 +104,25 @@ func TestAHostPortOnOneAddressStaysClosed(t *testing.T) {
 		"no port of HTTP": {with("", ""), "type: ClusterIP", "type: NodePort\n"},
 	})
 }
+
+func TestThePROXYHeaderReachesNoOtherUserOfAPort(t *testing.T) {
+	with := func(i installation, service, annotation string) string {
+		i.tcp, i.ports = `"25": "shop/`+service+`:80::PROXY", `+i.tcp, "{port: 25}, {port: 26}"
+		if annotation != "" {
+			annotation = annotationPrefix + annotation
+		}
+		return i.String() + plainIngress(annotation)
+	}
+	const header, shared = "proxyProtocol: V1", "uses its port without the PROXY header"
+	var none installation
+	expect(t, map[string]expectation{
+		"alone":           {with(none, "db", ""), header, shared},
+		"both with it":    {with(installation{tcp: `"26": "shop/db:main::PROXY"`}, "db", ""), header, shared},
+		"a stream":        {with(installation{tcp: `"26": "shop/db:main"`}, "db", ""), shared, header},
+		"an Ingress":      {with(none, "web", ""), shared, header},
+		"a login":         {with(none, "db", "auth-url: 'http://db.shop.svc/a'"), shared, header},
+		"a mirror":        {with(none, "db", "mirror-target: 'http://db.shop.svc$request_uri'"), shared, header},
+		"a global login":  {with(installation{data: "global-auth-url: 'http://db.shop/'"}, "db", ""), shared, header},
+		"default backend": {with(installation{flags: "--default-backend-service=shop/db"}, "db", ""), shared, header},
+	})
+}
