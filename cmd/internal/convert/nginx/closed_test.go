@@ -284,3 +284,22 @@ func TestASnippetOfTheConfigMapDeniesUnlessAllOfItIsKnown(t *testing.T) {
 		}
 	}
 }
+
+// TestASnippetThatDropsHeadersDenies: backends may rely on nginx to drop a header that a client forges.
+func TestASnippetThatDropsHeadersDenies(t *testing.T) {
+	const allowed = "enable-underscores-in-headers: true"
+	for _, c := range []struct {
+		data, snippet string
+		denies        bool
+	}{{allowed, "underscores_in_headers off;", true}, {allowed, "underscores_in_headers OFF;", true},
+		{allowed, "underscores_in_headers on;", false}, {"hsts: true", "underscores_in_headers off;", false},
+		{"ignore-invalid-headers: false", "ignore_invalid_headers on;", true}, {allowed, "merge_slashes off;", true}} {
+		snippet := fmt.Sprintf("server-snippet: %q", c.snippet)
+		own := converted(t, plainIngress(annotationPrefix+snippet)+
+			configMapText("edge", "nginx-configuration", c.data), nil)
+		if bytes.Contains(own.Manifests, []byte(convert.ReviewAnnotation)) != c.denies ||
+			deniesWith(t, c.data+", "+snippet) != c.denies {
+			t.Errorf("with %s, %s: want denies = %t", c.data, c.snippet, c.denies)
+		}
+	}
+}

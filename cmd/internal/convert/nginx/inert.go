@@ -40,6 +40,12 @@ var inertDirectives = index([]entry{
 	{"grpc_read_timeout grpc_send_timeout", lost, "", "set streamIdleTimeout in a TrafficPolicy"},
 })
 
+// dropsUnderscores reports whether a directive drops headers that the Gateway passes on.
+func (s *snippet) dropsUnderscores(d directive) bool {
+	return strings.EqualFold(d.String(), "underscores_in_headers off") &&
+		s.from.configMap().flag("enable-underscores-in-headers", false)
+}
+
 // readInert reports whether a directive cannot restrict access, and then records what becomes of it.
 func (s *snippet) readInert(d directive, at level) bool {
 	e, inert := inertDirectives[d.name]

@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -32,6 +33,9 @@ func newSettings(notes *convert.Notes) *settings {
 var inheritedKeys = []string{"ssl-redirect", "force-ssl-redirect", "whitelist-source-range", "denylist-source-range",
 	"proxy-next-upstream", "proxy-next-upstream-tries", "proxy-read-timeout", "proxy-send-timeout",
 	"preserve-trailing-slash", "service-upstream"}
+
+// configMap returns the settings of the ConfigMap, which may be these.
+func (s *settings) configMap() *settings { return cmp.Or(s.inherited, s) }
 
 // own reports whether a key is set here, and not inherited.
 func (s *settings) own(key string) bool { return s.values[key] != "" }

@@ -2,6 +2,7 @@ package nginx
 
 import (
 	"cmp"
+	"errors"
 	"regexp"
 	"slices"
 	"strconv"
@@ -91,6 +92,9 @@ func (s *snippet) read(all []directive, at level) error {
 				return err
 			}
 		case d.name == "server" && at == inHTTP && s.readServer(d):
+		case s.dropsUnderscores(d):
+			return errors.New("it drops headers with underscores, which enable-underscores-in-headers admits on the " +
+				"whole Gateway")
 		case d.block == nil && idle.MatchString(d.String()), s.readInert(d, at):
 		case d.block != nil, at == inMain, at == inHTTP && (d.name == "return" || d.name == "rewrite"):
 			return unsupported(d.name)
