@@ -303,3 +303,14 @@ func TestASnippetThatDropsHeadersDenies(t *testing.T) {
 		}
 	}
 }
+
+func TestNoPathOfAHostFallsToTheDefaultRoute(t *testing.T) {
+	cases := map[string]expectation{}
+	for _, annotation := range []string{"backend-protocol: HTTPS", "backend-protocol: GRPC", "backend-protocol: GRPCS",
+		"ssl-passthrough: true"} {
+		ing := plainIngress(annotationPrefix + "whitelist-source-range: 10.0.0.0/8, " + annotationPrefix + annotation)
+		cases[annotation] = expectation{has: "status: 404", in: strings.Replace(ing, `"/"`, `"/app"`, 1) +
+			installation{flags: "--default-backend-service=edge/db"}.String()}
+	}
+	expect(t, cases)
+}

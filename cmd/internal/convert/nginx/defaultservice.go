@@ -40,8 +40,11 @@ func (c *conversion) readDefaultService(k *controller) {
 func (s *server) addDefaultService() {
 	ing, root := s.ingresses[0], locationKey{path: "/"}
 	to := ing.controller.defaultService
-	if to == nil || s.host == "" || s.byKey[root] != nil || s.first("ssl-passthrough") != nil ||
-		!slices.Contains([]string{"", "HTTP"}, ing.protocol()) {
+	if to == nil || s.host == "" || s.byKey[root] != nil {
+		return
+	}
+	if s.first("ssl-passthrough") != nil || !slices.Contains([]string{"", "HTTP"}, ing.protocol()) {
+		ing.notes.Different("host "+s.host, "its other paths get 404, and do not reach "+defaultServiceFlag)
 		return
 	}
 	s.addLocation(&location{locationKey: root, ingress: ing, written: "/", fallback: true, backend: &to.backend,

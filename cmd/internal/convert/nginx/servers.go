@@ -234,15 +234,15 @@ func (cl *class) addAliases(s *server) {
 }
 
 // closeBelowWildcards answers 404 for the paths that a host lacks. nginx chooses the host first, but the Gateway API
-// would go on to the routes of a wildcard, or to those without a hostname.
+// would go on to the routes of a wildcard, or to those without a hostname, such as that of the default Service.
 func (cl *class) closeBelowWildcards(s *server) {
 	root := locationKey{path: "/"}
-	if s.host == "" || s.byKey[root] != nil || !slices.ContainsFunc(covering(s.host)[1:], func(host string) bool {
-		return cl.servers[host] != nil
-	}) {
+	ing := s.ingresses[0]
+	covered := ing.controller.defaultService != nil ||
+		slices.ContainsFunc(covering(s.host)[1:], func(host string) bool { return cl.servers[host] != nil })
+	if s.host == "" || s.byKey[root] != nil || !covered {
 		return
 	}
-	ing := s.ingresses[0]
 	l := &location{locationKey: root, ingress: ing, written: "/", match: pathMatch("PathPrefix", "/"),
 		answer: []filter{respond("not-found", 404)}, fallback: true}
 	s.byKey[root], s.locationsOf[ing] = l, append(s.locationsOf[ing], l)
