@@ -26,6 +26,16 @@ const (
 type cause struct {
 	first   Finding
 	objects []string
+	ports   int // how many of the findings have a port as their field
+}
+
+func (c *cause) add(f Finding) {
+	if len(c.objects) == 0 || c.objects[len(c.objects)-1] != f.Object {
+		c.objects = append(c.objects, f.Object)
+	}
+	if portNumber.MatchString(f.Field) {
+		c.ports++
+	}
 }
 
 // section is the causes with the same consequence, the commonest first.
@@ -39,6 +49,7 @@ var (
 	// particular matches the words that name a host, a path, an object, a value or a number.
 	particular = regexp.MustCompile(`"[^"]*"|\S*(?:[/\d]|\w\.\w)\S*`)
 	listIndex  = regexp.MustCompile(`\[[^\]]*\]`)
+	portNumber = regexp.MustCompile(`^\d+$`)
 )
 
 // causeOf returns a text that is equal for the findings of one cause.
@@ -48,6 +59,7 @@ func causeOf(f Finding) string {
 	if named && kind != "default:" {
 		message = strings.ReplaceAll(message, name, "")
 	}
+	kind = portNumber.ReplaceAllString(kind, "0")
 	return listIndex.ReplaceAllString(kind, "") + ": " + particular.ReplaceAllString(message, "")
 }
 
@@ -78,9 +90,7 @@ func (r *Result) sections(withUsual bool) []*section {
 			known[s][key] = &cause{first: f}
 			s.causes = append(s.causes, known[s][key])
 		}
-		if c := known[s][key]; len(c.objects) == 0 || c.objects[len(c.objects)-1] != f.Object {
-			c.objects = append(c.objects, f.Object)
-		}
+		known[s][key].add(f)
 	}
 	all := slices.DeleteFunc([]*section{denied, lost, urgent, different},
 		func(s *section) bool { return s.causes == nil })
@@ -96,7 +106,11 @@ func (c *cause) rows() []string {
 	if more := len(c.objects) - namedObjects; more > 0 {
 		objects += fmt.Sprintf(" and %d more", more)
 	}
-	text := shortened(c.first.text(), longestCause) + " (" + shortened(escape.Line(objects), screenWidth) + ")"
+	first := c.first
+	if c.ports > 1 {
+		first.Field += fmt.Sprintf(" and %d more", c.ports-1)
+	}
+	text := shortened(first.text(), longestCause) + " (" + shortened(escape.Line(objects), screenWidth) + ")"
 	return wrapped(fmt.Sprintf("%5d ", len(c.objects)), text)
 }
 

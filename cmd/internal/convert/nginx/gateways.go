@@ -243,6 +243,18 @@ func (l *listener) parent(from *ingress) Map {
 	return ref
 }
 
+// ownListeners counts the listeners for HTTP and HTTPS that writeGateway puts into the Gateway itself.
+func (g *gateway) ownListeners() int {
+	count := 1
+	if g.offloaded {
+		count++
+	}
+	if g.listeners[""] != nil {
+		count++
+	}
+	return count
+}
+
 func (c *conversion) writeGateways() {
 	for _, g := range c.gateways {
 		c.writeGateway(g)

@@ -10,7 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
-// maxListeners is the limit of a ListenerSet.
+// maxListeners is the limit of a Gateway, and of a ListenerSet.
 const maxListeners = 64
 
 // listenerSets divides the listeners of an Ingress among ListenerSets. Those on port 80 get sets of their own.

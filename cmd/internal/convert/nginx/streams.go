@@ -169,7 +169,14 @@ func (c *conversion) assignStreams(all []*ingress) {
 		return
 	}
 	g := c.plainGateway()
-	g.streams = served
+	room := maxListeners - g.ownListeners()
+	g.streams = withoutRefused(served, func(s *stream) string {
+		if len(s.ports) > room {
+			return fmt.Sprintf("a Gateway has at most %d listeners. Add a ListenerSet and a route", maxListeners)
+		}
+		room -= len(s.ports)
+		return ""
+	})
 	for _, s := range g.streams {
 		s.notes.Different(fmt.Sprint(s.target), streamDifferences[s.protocol])
 	}

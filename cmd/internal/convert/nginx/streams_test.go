@@ -126,3 +126,21 @@ func TestThePROXYHeaderReachesNoOtherUserOfAPort(t *testing.T) {
 		"default backend": {with(installation{flags: "--default-backend-service=shop/db"}, "db", ""), shared, header},
 	})
 }
+
+func TestStreamsBeyondTheLimitOfListenersAreOneCause(t *testing.T) {
+	i := installation{flags: "--default-ssl-certificate=infra/tls"}
+	for port := 5000; port < 5070; port++ {
+		i.tcp += fmt.Sprintf(`"%d": "shop/db:80", `, port)
+		i.ports += fmt.Sprintf("{port: %d}, ", port)
+	}
+	text := i.String() + plainIngress("")
+	manifests := converted(t, text, nil).Manifests
+	translates(t, manifests)
+	if got := strings.Count(string(manifests), "kind: TCPRoute"); got != 62 {
+		t.Errorf("%d streams are served, want 62", got)
+	}
+	all := strings.Join(overviewOf(t, text), "\n")
+	if strings.Count(all, "not served") != 1 || !strings.Contains(all, "5062 and 7 more: it is not served") {
+		t.Errorf("the overview is\n%s", all)
+	}
+}
