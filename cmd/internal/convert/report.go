@@ -108,6 +108,13 @@ func (n *Notes) record(f Finding) {
 // Exact records that a field has the same effect after the conversion.
 func (n *Notes) Exact(field string) { n.Record(field, Exact, "") }
 
+// RetractExact removes what Exact has recorded, for a field whose difference shows only later.
+func (n *Notes) RetractExact(field string) {
+	n.findings = slices.DeleteFunc(n.findings, func(f Finding) bool {
+		return f.Field == field && f.Verdict == Exact && f.Message == ""
+	})
+}
+
 // Different records that a field is converted, and how its effect differs.
 func (n *Notes) Different(field, how string) { n.Record(field, Different, how) }
 

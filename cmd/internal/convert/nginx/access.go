@@ -113,8 +113,8 @@ func (c *conversion) readAddresses(ing *ingress) {
 			addresses[field], ing.access.addresses = parsed, addresses
 		}
 		if len(parsed) > 0 && c.controller.own("block-cidrs") {
-			c.controller.differs("block-cidrs",
-				"it also applies to paths with ranges of their own, which nginx exempts")
+			c.controller.differs("block-cidrs", "it also applies to paths with ranges of their own, which nginx "+
+				"exempts. As in nginx, CORS preflights are answered before it")
 		}
 		if len(parsed) > 0 && c.controller.mayMissClients() {
 			from := ing.settings

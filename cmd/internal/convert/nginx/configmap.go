@@ -26,7 +26,7 @@ var configMapKeys = []entry{
 		"header modifiers in each rule"},
 	{"http-redirect-code no-tls-redirect-locations no-auth-locations retry-non-idempotent", exact, "", "in each rule"},
 	{"proxy-ssl-location-only", exact, "", "an Ingress does not take over the authority of another for its backends"},
-	{"block-cidrs", exact, "", "the Gateway's AccessPolicy"},
+	{"block-cidrs", exact, "", "the Gateway's AccessPolicy. As in nginx, CORS preflights are answered before it"},
 	{"upstream-keepalive-timeout", exact, "", "the Gateway's TrafficPolicy"},
 	{"use-gzip enable-brotli", different, "", "Envoy has its own types, levels and least length, and leaves " +
 		"out no browser"},

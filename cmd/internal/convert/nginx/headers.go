@@ -122,6 +122,15 @@ func (all edits) filters(kind string) []filter {
 	return []filter{standard(kind+"HeaderModifier", strings.ToLower(kind)+"HeaderModifier", settings)}
 }
 
+// reportPreflights records that Envoy's CORS filter answers without the headers that the edits send.
+func (all edits) reportPreflights() {
+	for _, e := range all {
+		if e.from != nil && e.value != "" {
+			e.from.differs(e.key, "answers to CORS preflights lack its headers")
+		}
+	}
+}
+
 // readHeaders reads the edits that the ConfigMap asks of all Ingresses.
 func (c *conversion) readHeaders(k *controller) {
 	for _, name := range split(k.text("hide-headers")) {

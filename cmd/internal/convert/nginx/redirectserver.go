@@ -21,7 +21,7 @@ func (s *snippet) readServer(d directive) bool {
 	if len(d.block) != 2 || s.server != nil {
 		return false
 	}
-	listen, inner := d.block[0], snippet{findings: s.findings}
+	listen, inner := d.block[0], snippet{from: s.from, findings: s.findings}
 	if listen.name != "listen" || len(listen.args) == 0 || d.block[1].name != "return" ||
 		slices.ContainsFunc(listen.args[1:], func(arg string) bool { return arg != "proxy_protocol" }) ||
 		!inner.readDirective(d.block[1], inOwnLocation) || len(inner.answer) != 1 || inner.answer[0].standard == nil {
@@ -44,8 +44,12 @@ func (k *controller) checkRedirectServer() {
 // writeRedirectServer adds the only route of the Gateway's listener on port 80.
 func (c *conversion) writeRedirectServer(g *gateway) {
 	if k := c.controller; g.redirectsHTTP {
+		filters := slices.Clone(k.inHTTP.server.filters)
+		for _, f := range answerWith(nil, k.response) {
+			filters = append(filters, f.standard)
+		}
 		c.once(k.notes, convert.GatewayAPI, "HTTPRoute", g.namespace, g.name+"-redirect", Map{
 			"parentRefs": []Map{{"name": g.name, "sectionName": "http"}},
-			"rules":      []Map{{"filters": k.inHTTP.server.filters}}})
+			"rules":      []Map{{"filters": filters}}})
 	}
 }

@@ -104,6 +104,7 @@ func (c *conversion) plainRules(s *server, l *location) (out []rule) {
 	if c.controller.learnsScheme() && s.passthrough == nil && s.clients.secret == "" {
 		out = c.rulesOf(s, l, headerIs("X-Forwarded-Proto", "https"), false)
 	}
+	filters = answerWith(filters, s.responseEdits(l, false))
 	return append(out, rule{at: l, action: Map{"filters": c.filters(l.ingress, filters)}})
 }
 

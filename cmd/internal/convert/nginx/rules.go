@@ -119,6 +119,9 @@ func (s *server) forwardingFilters(l *location, response edits) []filter {
 		filters = append(filters, standard("URLRewrite", "urlRewrite", settings))
 	}
 	filters = slices.Concat(filters, s.requestEdits(l).filters("Request"), response.filters("Response"))
+	if t.cors != nil {
+		response.reportPreflights()
+	}
 	switch {
 	case t.cors != nil && ing.grpc:
 		filters = append(filters, filter{suffix: "cors", spec: Map{"cors": t.cors}})

@@ -22,24 +22,25 @@ type snippetLocation struct {
 var unreserved = regexp.MustCompile(`^[-A-Za-z0-9._~/]*$`)
 
 func (s *snippet) readLocation(d directive) error {
-	inner := snippet{from: s.from, key: s.key, findings: s.findings}
-	if err := inner.read(d.block, inOwnLocation); err != nil {
-		return err
-	}
 	if len(d.args) == 0 || len(d.args) > 2 {
 		return errSyntax
+	}
+	l := snippetLocation{path: d.args[len(d.args)-1]}
+	if len(d.args) == 2 {
+		l.modifier = d.args[0]
+	} else if i := slices.IndexFunc(modifiers, func(m string) bool { return strings.HasPrefix(l.path, m) }); i >= 0 {
+		l.modifier, l.path = modifiers[i], l.path[len(modifiers[i]):]
+	}
+	inner := snippet{from: s.from, key: s.key, findings: s.findings, declared: l}
+	if err := inner.read(d.block, inOwnLocation); err != nil {
+		return err
 	}
 	if inner.answer == nil {
 		inner.answer = []filter{respond("not-found", 404)}
 		s.note(convert.Different, "a location without proxy_pass reaches no backend, and nginx looks for a file. It "+
 			"answers 404: remove it if that was not meant")
 	}
-	l := snippetLocation{path: d.args[len(d.args)-1], answer: inner.answer, response: inner.response}
-	if len(d.args) == 2 {
-		l.modifier = d.args[0]
-	} else if i := slices.IndexFunc(modifiers, func(m string) bool { return strings.HasPrefix(l.path, m) }); i >= 0 {
-		l.modifier, l.path = modifiers[i], l.path[len(modifiers[i]):]
-	}
+	l.answer, l.response = inner.answer, inner.response
 	if !l.isConverted() || slices.ContainsFunc(s.locations, l.conflicts) {
 		return errors.New("it has a location whose path a route cannot match in the same way")
 	}

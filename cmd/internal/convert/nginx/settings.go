@@ -103,6 +103,9 @@ func (s *settings) invalid(key, want string) {
 
 func (s *settings) judge(key string, verdict convert.Verdict, message string) {
 	s.judged[key] = true
+	if verdict == convert.Different || verdict == convert.NotConverted {
+		s.notes.RetractExact(key)
+	}
 	s.notes.Record(key, verdict, message)
 }
 

@@ -3,6 +3,7 @@ package nginx
 import (
 	"cmp"
 	"errors"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -26,7 +27,9 @@ type snippet struct {
 
 	status            int // of an answer that is no redirect
 	body, contentType string
-	refuses           bool // it has `deny all`
+	defaultType       string
+	declared          snippetLocation // zero unless these are the directives of such a location
+	refuses           bool            // it has `deny all`
 	findings          *[]finding
 }
 
@@ -110,11 +113,31 @@ func (s *snippet) read(all []directive, at level) error {
 	if s.status != 0 {
 		response := Map{"status": s.status}
 		if s.body != "" {
-			response["body"], response["contentType"] = s.body, cmp.Or(s.contentType, "text/html")
+			response["body"], response["contentType"] = s.body, s.typeOfText()
 		}
 		s.answer = []filter{{suffix: "answer", spec: Map{"directResponse": response}}}
 	}
 	return nil
+}
+
+// mimeTypes has the extensions of nginx's mime.types that a fixed text is likely to have.
+var mimeTypes = map[string]string{".txt": "text/plain", ".html": "text/html", ".htm": "text/html", ".css": "text/css",
+	".xml": "text/xml", ".js": "application/javascript", ".json": "application/json", ".svg": "image/svg+xml",
+	".ico": "image/x-icon", ".rss": "application/rss+xml", ".atom": "application/atom+xml"}
+
+// typeOfText returns the Content-Type of a fixed text. nginx prefers the type of the requested extension to a default.
+func (s *snippet) typeOfText() string {
+	if s.contentType != "" {
+		return s.contentType
+	}
+	extension := strings.ToLower(path.Ext(strings.TrimSuffix(s.declared.path, "$")))
+	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.from.configMap().checked("default-type", fixedValue),
+		"text/html")
+	if s.declared.modifier != "=" || extension != "" && mimeTypes[extension] == "" {
+		s.note(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension of "+
+			"the requested path")
+	}
+	return chosen
 }
 
 // readDirective reports whether a directive is converted.
@@ -137,7 +160,7 @@ func (s *snippet) readDirective(d directive, at level) bool {
 	case d.name == "deny" && d.args[0] == "all":
 		s.refuses = true
 	case d.name == "default_type" && fixedValue.MatchString(d.args[0]):
-		s.contentType = d.args[0]
+		s.defaultType = d.args[0]
 	default:
 		return false
 	}
