@@ -67,19 +67,26 @@ func (cl *class) spreadCanaries() {
 		namespace string
 		backend   networkingv1.IngressServiceBackend
 	}
-	byUpstream := map[upstream]*canary{}
+	byUpstream := map[upstream]*location{}
 	var others []*location
 	for _, s := range cl.hosts {
 		for _, l := range s.locations {
 			if key := (upstream{l.ingress.namespace, *l.backend}); l.canary == nil {
 				others = append(others, l)
 			} else if byUpstream[key] == nil {
-				byUpstream[key] = l.canary
+				byUpstream[key] = l
 			}
 		}
 	}
 	for _, l := range others {
-		l.canary = byUpstream[upstream{l.ingress.namespace, *l.backend}]
+		main := byUpstream[upstream{l.ingress.namespace, *l.backend}]
+		if main == nil {
+			continue
+		}
+		if l.canary = main.canary; l.ingress != main.ingress {
+			l.canary.ingress.notes.Record(l.ingress.object.String(), verdicts[exact], "the canary also takes requests "+
+				"of this Ingress, as in ingress-nginx, since it has the same backend as "+main.ingress.object.String())
+		}
 	}
 }
 

@@ -49,3 +49,17 @@ func TestATextHasTheTypeOfItsExtension(t *testing.T) {
 		"for some others": {with("", "~ /a", ""), differs, ""},
 	})
 }
+
+func TestACanaryNamesTheOtherIngressesOfItsBackend(t *testing.T) {
+	at := func(name, host, service, annotations string) string {
+		return ingressText("shop", name, annotations, "",
+			"{host: "+host+", http: {paths: ["+pathText("/", service)+"]}}")
+	}
+	text := plainIngress("") + at("next", "a.example", "next", annotationPrefix+"canary: true, "+
+		annotationPrefix+"canary-weight: 5")
+	const named = "Ingress shop/admin: the canary also takes"
+	expect(t, map[string]expectation{
+		"the same backend": {text + at("admin", "b.example", "web", ""), named, "Ingress shop/web: the canary"},
+		"another backend":  {text + at("admin", "b.example", "admin", ""), "name: next", named},
+	})
+}
