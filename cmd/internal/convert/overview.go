@@ -24,11 +24,30 @@ const (
 
 // cause is the findings that say the same, apart from names and numbers.
 type cause struct {
-	first   Finding
-	objects []string
+	first    Finding
+	objects  []string
+	allHosts bool // it denies a whole Gateway
+	ports    int  // how many of the findings have a port as their field
 }
 
-// section is the causes with the same consequence, the commonest first.
+// reach orders the causes of a section.
+func (c *cause) reach() int {
+	if c.allHosts {
+		return math.MaxInt
+	}
+	return len(c.objects)
+}
+
+func (c *cause) add(f Finding) {
+	if len(c.objects) == 0 || c.objects[len(c.objects)-1] != f.Object {
+		c.objects = append(c.objects, f.Object)
+	}
+	if portNumber.MatchString(f.Field) {
+		c.ports++
+	}
+}
+
+// section is the causes with the same consequence: those that concern all hosts, and then the commonest first.
 type section struct {
 	title  string
 	causes []*cause
@@ -39,6 +58,7 @@ var (
 	// particular matches the words that name a host, a path, an object, a value or a number.
 	particular = regexp.MustCompile(`"[^"]*"|\S*(?:[/\d]|\w\.\w)\S*`)
 	listIndex  = regexp.MustCompile(`\[[^\]]*\]`)
+	portNumber = regexp.MustCompile(`^\d+$`)
 )
 
 // causeOf returns a text that is equal for the findings of one cause.
@@ -48,6 +68,7 @@ func causeOf(f Finding) string {
 	if named && kind != "default:" {
 		message = strings.ReplaceAll(message, name, "")
 	}
+	kind = portNumber.ReplaceAllString(kind, "0")
 	return listIndex.ReplaceAllString(kind, "") + ": " + particular.ReplaceAllString(message, "")
 }
 
@@ -58,9 +79,10 @@ func (r *Result) sections(withUsual bool) []*section {
 		ReviewAnnotation}
 	lost, different := &section{title: "Not converted"}, &section{title: "Converted with a difference"}
 	urgent := &section{title: "Check before you apply", least: urgentRows}
-	explained := map[string]bool{}
+	explained, allHosts := map[string]bool{}, map[string]bool{}
 	for _, f := range r.Findings {
 		explained[f.Object] = explained[f.Object] || f.Denies
+		allHosts[f.Object] = allHosts[f.Object] || f.allHosts
 	}
 	known := map[*section]map[string]*cause{denied: {}, lost: {}, urgent: {}, different: {}}
 	for _, f := range r.Findings {
@@ -73,19 +95,18 @@ func (r *Result) sections(withUsual bool) []*section {
 		if s == nil || f.usual && !withUsual {
 			continue
 		}
-		key := causeOf(f)
+		wide := s == denied && allHosts[f.Object]
+		key := fmt.Sprint(wide, causeOf(f))
 		if known[s][key] == nil {
-			known[s][key] = &cause{first: f}
+			known[s][key] = &cause{first: f, allHosts: wide}
 			s.causes = append(s.causes, known[s][key])
 		}
-		if c := known[s][key]; len(c.objects) == 0 || c.objects[len(c.objects)-1] != f.Object {
-			c.objects = append(c.objects, f.Object)
-		}
+		known[s][key].add(f)
 	}
 	all := slices.DeleteFunc([]*section{denied, lost, urgent, different},
 		func(s *section) bool { return s.causes == nil })
 	for _, s := range all {
-		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(len(b.objects), len(a.objects)) })
+		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(b.reach(), a.reach()) })
 	}
 	return all
 }
@@ -96,7 +117,14 @@ func (c *cause) rows() []string {
 	if more := len(c.objects) - namedObjects; more > 0 {
 		objects += fmt.Sprintf(" and %d more", more)
 	}
-	text := shortened(c.first.text(), longestCause) + " (" + shortened(escape.Line(objects), screenWidth) + ")"
+	first := c.first
+	if c.ports > 1 {
+		first.Field += fmt.Sprintf(" and %d more", c.ports-1)
+	}
+	text := shortened(first.text(), longestCause) + " (" + shortened(escape.Line(objects), screenWidth) + ")"
+	if c.allHosts {
+		return wrapped("  all hosts:", text)
+	}
 	return wrapped(fmt.Sprintf("%5d ", len(c.objects)), text)
 }
 

@@ -24,7 +24,7 @@ func (c *conversion) readDefaultService(k *controller) {
 	namespace, name := qualified(k.args[defaultServiceFlag[2:]], "")
 	backend := networkingv1.IngressServiceBackend{Name: name}
 	switch spec, _ := c.service(namespace, &backend); {
-	case name == "":
+	case name == "", k.hides(namespace, k.notes, defaultServiceFlag):
 	case len(spec.Ports) == 0 || spec.Type == corev1.ServiceTypeExternalName:
 		k.lose(defaultServiceFlag, "the input has no such Service with pods and a port, so requests without a route "+
 			"get an empty 404. Add it, or a route without hostnames")
@@ -40,8 +40,11 @@ func (c *conversion) readDefaultService(k *controller) {
 func (s *server) addDefaultService() {
 	ing, root := s.ingresses[0], locationKey{path: "/"}
 	to := ing.controller.defaultService
-	if to == nil || s.host == "" || s.byKey[root] != nil || s.first("ssl-passthrough") != nil ||
-		!slices.Contains([]string{"", "HTTP"}, ing.protocol()) {
+	if to == nil || s.host == "" || s.byKey[root] != nil {
+		return
+	}
+	if s.first("ssl-passthrough") != nil || !slices.Contains([]string{"", "HTTP"}, ing.protocol()) {
+		ing.notes.Different("host "+s.host, "its other paths get 404, and do not reach "+defaultServiceFlag)
 		return
 	}
 	s.addLocation(&location{locationKey: root, ingress: ing, written: "/", fallback: true, backend: &to.backend,

@@ -2,6 +2,8 @@ package nginx
 
 import (
 	"cmp"
+	"errors"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -25,7 +27,9 @@ type snippet struct {
 
 	status            int // of an answer that is no redirect
 	body, contentType string
-	refuses           bool // it has `deny all`
+	defaultType       string
+	declared          snippetLocation // zero unless these are the directives of such a location
+	refuses           bool            // it has `deny all`
 	findings          *[]finding
 }
 
@@ -91,6 +95,9 @@ func (s *snippet) read(all []directive, at level) error {
 				return err
 			}
 		case d.name == "server" && at == inHTTP && s.readServer(d):
+		case s.dropsUnderscores(d):
+			return errors.New("it drops headers with underscores, which enable-underscores-in-headers admits on the " +
+				"whole Gateway")
 		case d.block == nil && idle.MatchString(d.String()), s.readInert(d, at):
 		case d.block != nil, at == inMain, at == inHTTP && (d.name == "return" || d.name == "rewrite"):
 			return unsupported(d.name)
@@ -106,11 +113,31 @@ func (s *snippet) read(all []directive, at level) error {
 	if s.status != 0 {
 		response := Map{"status": s.status}
 		if s.body != "" {
-			response["body"], response["contentType"] = s.body, cmp.Or(s.contentType, "text/html")
+			response["body"], response["contentType"] = s.body, s.typeOfText()
 		}
 		s.answer = []filter{{suffix: "answer", spec: Map{"directResponse": response}}}
 	}
 	return nil
+}
+
+// mimeTypes has the extensions of nginx's mime.types that a fixed text is likely to have.
+var mimeTypes = map[string]string{".txt": "text/plain", ".html": "text/html", ".htm": "text/html", ".css": "text/css",
+	".xml": "text/xml", ".js": "application/javascript", ".json": "application/json", ".svg": "image/svg+xml",
+	".ico": "image/x-icon", ".rss": "application/rss+xml", ".atom": "application/atom+xml"}
+
+// typeOfText returns the Content-Type of a fixed text. nginx prefers the type of the requested extension to a default.
+func (s *snippet) typeOfText() string {
+	if s.contentType != "" {
+		return s.contentType
+	}
+	extension := strings.ToLower(path.Ext(strings.TrimSuffix(s.declared.path, "$")))
+	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.from.configMap().checked("default-type", fixedValue),
+		"text/html")
+	if s.declared.modifier != "=" || extension != "" && mimeTypes[extension] == "" {
+		s.note(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension of "+
+			"the requested path")
+	}
+	return chosen
 }
 
 // readDirective reports whether a directive is converted.
@@ -133,7 +160,7 @@ func (s *snippet) readDirective(d directive, at level) bool {
 	case d.name == "deny" && d.args[0] == "all":
 		s.refuses = true
 	case d.name == "default_type" && fixedValue.MatchString(d.args[0]):
-		s.contentType = d.args[0]
+		s.defaultType = d.args[0]
 	default:
 		return false
 	}

@@ -41,7 +41,7 @@ func (c *conversion) readStreams(k *controller) {
 		flag := strings.ToLower(string(protocol)) + "-services-configmap"
 		namespace, name := qualified(k.args[flag], "")
 		switch o, found := c.in.Get("", "ConfigMap", namespace, name); {
-		case name == "":
+		case name == "", k.hides(namespace, k.notes, "--"+flag):
 		case !found && k.Source == "":
 			k.ignore("--"+flag, "the cluster has no such ConfigMap")
 		case !found:
@@ -64,6 +64,9 @@ func (c *conversion) readStream(k *controller, s *stream, key, value string) {
 	if s.target = int32(port); err != nil || k.isReserved(s.target) || len(parts) < 2 ||
 		strings.Count(parts[0], "/") != 1 {
 		s.notes.NoEffect(key, "ingress-nginx ignores it, since its port is reserved or its value is invalid")
+		return
+	}
+	if namespace, _ := qualified(parts[0], ""); k.hides(namespace, s.notes, key) {
 		return
 	}
 	if s.protocol == corev1.ProtocolTCP {
@@ -127,14 +130,14 @@ func (k *controller) exposeStream(p corev1.ServicePort) bool {
 	return false
 }
 
-// exposeStreamsOnNodes gives the streams the ports that the pods open on their nodes.
+// exposeStreamsOnNodes gives the streams the ports that the pods open on all addresses of their nodes.
 func (k *controller) exposeStreamsOnNodes() {
 	for _, s := range k.streams {
 		if k.hostNetwork {
 			s.ports = []int32{s.target}
 		}
 		for _, p := range k.ports {
-			if !k.hostNetwork && p.HostPort != 0 && p.ContainerPort == s.target &&
+			if !k.hostNetwork && onAllAddresses(p) && p.ContainerPort == s.target &&
 				cmp.Or(p.Protocol, corev1.ProtocolTCP) == s.protocol {
 				s.ports = append(s.ports, p.HostPort)
 			}
@@ -142,27 +145,77 @@ func (k *controller) exposeStreamsOnNodes() {
 	}
 }
 
-// assignStreams gives the streams to the first Gateway without settings of its own. A port that no client reaches
-// today is not opened.
-func (c *conversion) assignStreams() {
-	k := c.controller
-	served := slices.DeleteFunc(slices.Clone(k.streams), func(s *stream) bool {
-		switch key := fmt.Sprint(s.target); {
-		case s.ports == nil:
-			s.notes.NotConverted(key, "it is not served, because the Service of ingress-nginx has no port for it. If "+
-				"clients reach it in another way, add a listener and a route")
-		case s.protocol == corev1.ProtocolUDP && k.balancer.allowed != nil:
-			s.notes.NotConverted(key, "it is not served, because no AccessPolicy can apply loadBalancerSourceRanges "+
-				"to UDP. If your load balancer does, add a listener and a route")
-		default:
-			s.notes.Different(key, streamDifferences[s.protocol])
-			return false
-		}
-		return true
-	})
-	if len(served) > 0 {
-		c.plainGateway().streams = served
+// noteStreamSnippet remembers the first Ingress with a stream-snippet. ingress-nginx pastes them all into the one block
+// that has the TCP and UDP services.
+func (c *conversion) noteStreamSnippet(ing *ingress) {
+	if c.streamSnippet == "" && ing.own("stream-snippet") {
+		c.streamSnippet = ing.object.String()
 	}
+}
+
+// assignStreams gives the streams to the first Gateway without settings of its own.
+func (c *conversion) assignStreams(all []*ingress) {
+	if c.controller.own("stream-snippet") {
+		c.streamSnippet = "the ConfigMap"
+	}
+	for _, ing := range all {
+		c.noteStreamSnippet(ing)
+	}
+	served := withoutRefused(c.controller.streams, c.whyClosed)
+	if slices.ContainsFunc(served, func(s *stream) bool { return s.sendsProxy }) {
+		served = withoutRefused(served, c.findPortUsers(all, served).conflict)
+	}
+	if len(served) == 0 {
+		return
+	}
+	g := c.plainGateway()
+	room := maxListeners - g.ownListeners()
+	g.streams = withoutRefused(served, func(s *stream) string {
+		if len(s.ports) > room {
+			return fmt.Sprintf("a Gateway has at most %d listeners. Add a ListenerSet and a route", maxListeners)
+		}
+		room -= len(s.ports)
+		return ""
+	})
+	for _, s := range g.streams {
+		s.notes.Different(fmt.Sprint(s.target), streamDifferences[s.protocol])
+	}
+}
+
+// withoutRefused reports and leaves out the streams for which why gives a reason.
+func withoutRefused(all []*stream, why func(*stream) string) (served []*stream) {
+	for _, s := range all {
+		if reason := why(s); reason != "" {
+			s.notes.NotConverted(fmt.Sprint(s.target), "it is not served, because "+reason)
+		} else {
+			served = append(served, s)
+		}
+	}
+	return served
+}
+
+// whyClosed says why a listener for a stream could admit clients that nginx does not, or returns "".
+func (c *conversion) whyClosed(s *stream) string {
+	k := c.controller
+	switch {
+	case s.ports == nil && slices.ContainsFunc(k.ports, s.isBoundAt):
+		return "its hostPort is open only on its hostIP. If more clients may reach it, add a listener and a route"
+	case s.ports == nil:
+		return "the Service of ingress-nginx has no port for it. If clients reach it in another way, add a listener " +
+			"and a route"
+	case c.streamSnippet != "":
+		return "the stream-snippet of " + c.streamSnippet + " may restrict all TCP and UDP services. Remove it from " +
+			"the input if it does not, or add a listener, a route and a policy"
+	case s.protocol == corev1.ProtocolUDP && k.balancer.allowed != nil:
+		return "no AccessPolicy can apply loadBalancerSourceRanges to UDP. If your load balancer does, add a " +
+			"listener and a route"
+	}
+	return ""
+}
+
+// isBoundAt reports whether a port of the pods opens the stream on one address of the node.
+func (s *stream) isBoundAt(p corev1.ContainerPort) bool {
+	return p.ContainerPort == s.target && p.HostPort != 0 && !onAllAddresses(p)
 }
 
 // plainGateway returns the first Gateway without a profile, which it adds if there is none.
