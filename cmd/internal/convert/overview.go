@@ -24,9 +24,18 @@ const (
 
 // cause is the findings that say the same, apart from names and numbers.
 type cause struct {
-	first   Finding
-	objects []string
-	ports   int // how many of the findings have a port as their field
+	first    Finding
+	objects  []string
+	allHosts bool // it denies a whole Gateway
+	ports    int  // how many of the findings have a port as their field
+}
+
+// reach orders the causes of a section.
+func (c *cause) reach() int {
+	if c.allHosts {
+		return math.MaxInt
+	}
+	return len(c.objects)
 }
 
 func (c *cause) add(f Finding) {
@@ -38,7 +47,7 @@ func (c *cause) add(f Finding) {
 	}
 }
 
-// section is the causes with the same consequence, the commonest first.
+// section is the causes with the same consequence: those that concern all hosts, and then the commonest first.
 type section struct {
 	title  string
 	causes []*cause
@@ -70,9 +79,10 @@ func (r *Result) sections(withUsual bool) []*section {
 		ReviewAnnotation}
 	lost, different := &section{title: "Not converted"}, &section{title: "Converted with a difference"}
 	urgent := &section{title: "Check before you apply", least: urgentRows}
-	explained := map[string]bool{}
+	explained, allHosts := map[string]bool{}, map[string]bool{}
 	for _, f := range r.Findings {
 		explained[f.Object] = explained[f.Object] || f.Denies
+		allHosts[f.Object] = allHosts[f.Object] || f.allHosts
 	}
 	known := map[*section]map[string]*cause{denied: {}, lost: {}, urgent: {}, different: {}}
 	for _, f := range r.Findings {
@@ -85,9 +95,10 @@ func (r *Result) sections(withUsual bool) []*section {
 		if s == nil || f.usual && !withUsual {
 			continue
 		}
-		key := causeOf(f)
+		wide := s == denied && allHosts[f.Object]
+		key := fmt.Sprint(wide, causeOf(f))
 		if known[s][key] == nil {
-			known[s][key] = &cause{first: f}
+			known[s][key] = &cause{first: f, allHosts: wide}
 			s.causes = append(s.causes, known[s][key])
 		}
 		known[s][key].add(f)
@@ -95,7 +106,7 @@ func (r *Result) sections(withUsual bool) []*section {
 	all := slices.DeleteFunc([]*section{denied, lost, urgent, different},
 		func(s *section) bool { return s.causes == nil })
 	for _, s := range all {
-		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(len(b.objects), len(a.objects)) })
+		slices.SortStableFunc(s.causes, func(a, b *cause) int { return cmp.Compare(b.reach(), a.reach()) })
 	}
 	return all
 }
@@ -111,6 +122,9 @@ func (c *cause) rows() []string {
 		first.Field += fmt.Sprintf(" and %d more", c.ports-1)
 	}
 	text := shortened(first.text(), longestCause) + " (" + shortened(escape.Line(objects), screenWidth) + ")"
+	if c.allHosts {
+		return wrapped("  all hosts:", text)
+	}
 	return wrapped(fmt.Sprintf("%5d ", len(c.objects)), text)
 }
 

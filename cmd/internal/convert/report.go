@@ -36,8 +36,9 @@ type Finding struct {
 	Message string  `json:"message,omitempty"` // how it differs, or what to do
 	Denies  bool    `json:"denies,omitempty"`  // it is a reason for the verdict Denied on its object
 
-	urgent bool // the overview shows it before all other differences
-	usual  bool // every conversion has it, so a short overview only names it
+	urgent   bool // the overview shows it before all other differences
+	allHosts bool // it denies a whole Gateway
+	usual    bool // every conversion has it, so a short overview only names it
 }
 
 func (f Finding) isLoss() bool { return f.Verdict == NotConverted || f.Verdict == Denied }
@@ -141,6 +142,23 @@ func (n *Notes) Restricts(field, remedy string) {
 
 // Deny adds an AccessPolicy that refuses all requests. Without targets, it applies to the rules that name it.
 func (n *Notes) Deny(namespace, name, why string, targets ...Map) {
+	n.Record("", Denied, n.addDenial(namespace, name, why, targets)+orPublic)
+}
+
+// DenyGateway is Deny for all hosts. hasChecks means that the policy takes the place of checks that must come back.
+func (n *Notes) DenyGateway(namespace, name, why string, hasChecks bool, gateway Map) {
+	advice := orPublic
+	if hasChecks {
+		advice = ". Do not write public: true, which would drop the addresses and values that the Gateway refuses"
+	}
+	message := n.addDenial(namespace, name, why, []Map{gateway}) + advice
+	n.record(Finding{Verdict: Denied, Message: message, allHosts: true})
+}
+
+const orPublic = ", or with public: true"
+
+// addDenial adds the policy, and returns what the report says about it.
+func (n *Notes) addDenial(namespace, name, why string, targets []Map) string {
 	spec := Map{"addresses": Map{"deny": []string{"0.0.0.0/0", "::/0"}}}
 	if len(targets) > 0 {
 		spec["targetRefs"] = targets
@@ -148,8 +166,8 @@ func (n *Notes) Deny(namespace, name, why string, targets ...Map) {
 	policy := New(Fleetgate, "AccessPolicy", namespace, name, spec)
 	policy.SetAnnotations(map[string]string{ReviewAnnotation: why})
 	n.Add(policy)
-	n.Record("", Denied, fmt.Sprintf("%s. %s admits nobody until you replace its spec with the checks that you need, "+
-		"or with public: true", why, nameOf(policy)))
+	return fmt.Sprintf("%s. %s admits nobody until you replace its spec with the checks that you need", why,
+		nameOf(policy))
 }
 
 // Complete reports whether everything was converted.

@@ -61,10 +61,14 @@ func sameRestrictions(a, b *ingress) bool { return maps.Equal(a.restrictions(), 
 func (c *conversion) readAccess(ing *ingress) {
 	a := &ing.access
 	c.readAddresses(ing)
-	for _, login := range []Map{readBasic(ing), c.readForward(ing)} {
+	basic, forward := readBasic(ing), c.readForward(ing)
+	for _, login := range []Map{basic, forward} {
 		if login != nil {
 			a.logins = append(a.logins, login)
 		}
+	}
+	if ing.text("satisfy") == "any" && (basic == nil || forward == nil) {
+		ing.differs("satisfy", "`any` becomes satisfy: Any. A denied address cannot log in")
 	}
 	a.anyWay = ing.text("satisfy") == "any" && (len(a.logins) > 1 || a.logins != nil && a.addresses != nil)
 	if a.anyWay {

@@ -64,5 +64,5 @@ func unsupported(name string) error {
 	if !headerName.MatchString(name) {
 		return errSyntax
 	}
-	return errors.New("it has the directive " + name + ", which is converted never or with other arguments")
+	return errors.New("its directive `" + name + "` cannot be converted as it is written")
 }

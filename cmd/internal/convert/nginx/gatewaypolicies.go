@@ -47,7 +47,7 @@ func (c *conversion) denyGateway(g *gateway, target Map) {
 	const replaced = "the Gateway's AccessPolicy denies all addresses. "
 	k := c.controller
 	if k.own("block-cidrs") {
-		k.lose("block-cidrs", replaced+"Leave these in it")
+		k.lose("block-cidrs", replaced+"When you replace its spec, put these ranges into addresses.deny")
 	}
 	for _, b := range k.blocklists {
 		k.lose(b.key, replaced+"Give it rules that deny these values")
@@ -55,5 +55,7 @@ func (c *conversion) denyGateway(g *gateway, target Map) {
 	if len(k.balancer.allowed) > 0 {
 		k.balancer.notes.NotConverted("spec.loadBalancerSourceRanges", replaced+"Allow only these in it")
 	}
-	k.notes.Deny(g.namespace, c.name("AccessPolicy", g.namespace, g.name, "review"), k.whyDenied(), target)
+	hasChecks := k.own("block-cidrs") || len(k.access()) > 0
+	k.notes.DenyGateway(g.namespace, c.name("AccessPolicy", g.namespace, g.name, "review"), k.whyDenied(), hasChecks,
+		target)
 }

@@ -98,3 +98,30 @@ func TestOverviewOnlyNamesTheDefaults(t *testing.T) {
 		t.Errorf("the overview of a plain Ingress is\n%s", all)
 	}
 }
+
+func TestOverviewBeginsWithWhatDeniesAllHosts(t *testing.T) {
+	text := plainIngress(annotationPrefix+`configuration-snippet: "if ($a) { return 403; }"`) +
+		installation{data: `http-snippet: "deny all;", block-cidrs: 192.0.2.0/24`}.String()
+	rows := overviewOf(t, text)
+	if !strings.HasPrefix(rows[1], "  all hosts: http-snippet: ") {
+		t.Errorf("the overview is\n%s", strings.Join(rows, "\n"))
+	}
+	_, global, _ := strings.Cut(reportOf(t, converted(t, text, nil)), "\nConfigMap edge/nginx")
+	if !strings.Contains(global, "put these ranges into addresses.deny") || strings.Contains(global, "or with public") {
+		t.Errorf("the advice would drop block-cidrs:\n%s", global)
+	}
+}
+
+func TestNotesConcernOnlyWhatAnIngressHas(t *testing.T) {
+	const (
+		cors    = annotationPrefix + "enable-cors: true, " + annotationPrefix + "cors-allow-origin: "
+		satisfy = annotationPrefix + "satisfy: any, " + annotationPrefix + "whitelist-source-range: 10.0.0.0/8, " +
+			annotationPrefix + "auth-type: basic, " + annotationPrefix + "auth-secret: users, "
+	)
+	expect(t, map[string]expectation{
+		"one origin":  {plainIngress(cors + "'https://b.example'"), "exact          cors-allow-origin", "wildcard"},
+		"a wildcard":  {plainIngress(cors + "'https://*.b.example'"), "a wildcard also covers", ""},
+		"no auth-url": {plainIngress(satisfy), "denied address cannot log in", "asking the server"},
+		"auth-url":    {plainIngress(satisfy + annotationPrefix + "auth-url: 'http://a/'"), "asking the server", ""},
+	})
+}

@@ -214,6 +214,9 @@ func readCORS(ing *ingress) Map {
 		})
 	}
 	origins := list("cors-allow-origin", "*", corsOrigin.MatchString)
+	if key := "cors-allow-origin"; ing.own(key) && !ing.judged[key] && !strings.Contains(ing.text(key), "*.") {
+		ing.judge(key, verdicts[exact], "")
+	}
 	cors := Map{"allowOrigins": origins, "maxAge": max(1, ing.number("cors-max-age", 1728000)),
 		"allowMethods": list("cors-allow-methods", "GET, PUT, POST, DELETE, PATCH, OPTIONS", func(method string) bool {
 			return slices.Contains(corsMethods, method)
