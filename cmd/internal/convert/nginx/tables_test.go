@@ -59,10 +59,10 @@ func TestDocs(t *testing.T) {
 	all := slices.Clone(annotations)
 	for i, e := range all {
 		if slices.Contains(differsAsNothing, e.names) {
-			all[i].fate = different
+			all[i].note += ". The report lists it as a difference"
 		}
 	}
-	for _, e := range index(all) {
+	for _, e := range annotationsByName {
 		n[e.fate]++
 	}
 	counts := fmt.Sprintf("Of the %d annotations that ingress-nginx v1.15 documents, %d are converted: %d exactly, "+
