@@ -44,9 +44,7 @@ func (k *controller) readBlocklists() {
 		if err := b.read(split(k.text(b.key))); err != nil {
 			k.deny(b.key, "ALL hosts of the Gateway get 403, because "+err.Error())
 		} else if len(b.rules()) > 0 {
-			if how := b.difference(); how != "" {
-				k.differs(b.key, how)
-			}
+			k.differs(b.key, b.difference())
 			k.blocklists = append(k.blocklists, b)
 		}
 	}
@@ -90,7 +88,7 @@ func (b *blocklist) add(key string) bool {
 
 // difference describes how the rules differ from nginx's map.
 func (b *blocklist) difference() string {
-	var each []string
+	each := []string{"the preflights of enable-cors are answered before this check"}
 	if b.values != nil {
 		each = append(each, "a value is also refused as one element of a list with commas")
 	}
