@@ -696,8 +696,8 @@ spec:
                           Without a key, that is auth, .htpasswd or the only one.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -943,8 +943,9 @@ spec:
                               key is ca.crt.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -960,8 +961,9 @@ spec:
                               public keys in PEM. The default key is jwks.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -1021,8 +1023,9 @@ spec:
                                     The default key is ca.crt.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -1038,8 +1041,9 @@ spec:
                                     or public keys in PEM. The default key is jwks.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -1100,8 +1104,8 @@ spec:
                           ca.crt.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -1157,8 +1161,8 @@ spec:
                           default key is client-id.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -1202,8 +1206,8 @@ spec:
                           The default key is client-secret. A new value ends all sessions.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -1379,7 +1383,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1397,6 +1414,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -1408,6 +1428,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -1426,12 +1450,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -1483,7 +1519,7 @@ spec:
                       type: string
                     match:
                       description: match selects the requests. Without it, the rule
-                        takes all.
+                        takes all, and must be the last.
                       minProperties: 1
                       properties:
                         addresses:
@@ -1540,7 +1576,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1558,6 +1607,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -1569,6 +1621,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -1587,12 +1643,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -1606,6 +1674,11 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: 'a rule without a match takes all requests, so the rules
+                    after it are never reached: put it last'
+                  rule: 'size(self) == 0 || self.filter(r, !has(r.match)).size() ==
+                    (has(self[size(self) - 1].match) ? 0 : 1)'
               satisfy:
                 description: |-
                   satisfy is All by default. With Any, a client needs only an address of addresses.allow, or one of the ways of
@@ -1677,7 +1750,19 @@ spec:
                         properties:
                           anyOf:
                             description: anyOf lists values, one of which the header
-                              must have. Without it, any value will do.
+                              must have. Without it and contains, any value will do.
+                            items:
+                              maxLength: 256
+                              pattern: ^[!-~]([ -~]*[!-~])?$
+                              type: string
+                            maxItems: 16
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          contains:
+                            description: contains lists texts, one of which the value
+                              must contain. Case matters only where the match admits
+                              requests.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1695,6 +1780,9 @@ spec:
                         required:
                         - name
                         type: object
+                        x-kubernetes-validations:
+                        - message: set either anyOf or contains
+                          rule: '!has(self.anyOf) || !has(self.contains)'
                       maxItems: 8
                       minItems: 1
                       type: array
@@ -1706,6 +1794,10 @@ spec:
                         maxLength: 32
                         pattern: ^[A-Z][A-Z_-]*$
                         type: string
+                        x-kubernetes-validations:
+                        - message: a method is written in upper case, like DELETE;
+                            to match all, leave methods out
+                          rule: self == self.upperAscii() && !self.contains('*')
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -1724,12 +1816,24 @@ spec:
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                           prefix:
                             description: 'prefix matches whole segments: /admin matches
                               /admin and /admin/users, but not /administrator.'
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                         type: object
                       maxItems: 16
                       minItems: 1
@@ -2511,8 +2615,8 @@ spec:
                 properties:
                   bypassProxies:
                     description: |-
-                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops, for clients that may connect directly. Over
-                      QUIC, a client's address is then that of its connection, and X-Forwarded-For is not trusted.
+                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops. Over QUIC, a client's address is that of its
+                      connection, and X-Forwarded-For is not trusted. TCP must still come only from the proxies.
                     type: boolean
                   disabled:
                     description: disabled lets the EnvoyFleet of a Gateway switch
@@ -3272,8 +3376,8 @@ spec:
                       of a ConfigMap that holds the body.
                     properties:
                       key:
-                        description: key is the key in its data. It can be left out
-                          if there is only one.
+                        description: key is the key in its data. Except in clientIDRef,
+                          it can be left out if there is only one.
                         maxLength: 253
                         type: string
                       name:
@@ -3481,8 +3585,8 @@ spec:
                         of a ConfigMap that holds the body.
                       properties:
                         key:
-                          description: key is the key in its data. It can be left
-                            out if there is only one.
+                          description: key is the key in its data. Except in clientIDRef,
+                            it can be left out if there is only one.
                           maxLength: 253
                           type: string
                         name:

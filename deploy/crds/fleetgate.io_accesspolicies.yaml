@@ -167,8 +167,8 @@ spec:
                           Without a key, that is auth, .htpasswd or the only one.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -414,8 +414,9 @@ spec:
                               key is ca.crt.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -431,8 +432,9 @@ spec:
                               public keys in PEM. The default key is jwks.
                             properties:
                               key:
-                                description: key is the key in its data. It can be
-                                  left out if there is only one.
+                                description: key is the key in its data. Except in
+                                  clientIDRef, it can be left out if there is only
+                                  one.
                                 maxLength: 253
                                 type: string
                               name:
@@ -492,8 +494,9 @@ spec:
                                     The default key is ca.crt.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -509,8 +512,9 @@ spec:
                                     or public keys in PEM. The default key is jwks.
                                   properties:
                                     key:
-                                      description: key is the key in its data. It
-                                        can be left out if there is only one.
+                                      description: key is the key in its data. Except
+                                        in clientIDRef, it can be left out if there
+                                        is only one.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -571,8 +575,8 @@ spec:
                           ca.crt.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -628,8 +632,8 @@ spec:
                           default key is client-id.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -673,8 +677,8 @@ spec:
                           The default key is client-secret. A new value ends all sessions.
                         properties:
                           key:
-                            description: key is the key in its data. It can be left
-                              out if there is only one.
+                            description: key is the key in its data. Except in clientIDRef,
+                              it can be left out if there is only one.
                             maxLength: 253
                             type: string
                           name:
@@ -850,7 +854,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -868,6 +885,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -879,6 +899,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -897,12 +921,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -954,7 +990,7 @@ spec:
                       type: string
                     match:
                       description: match selects the requests. Without it, the rule
-                        takes all.
+                        takes all, and must be the last.
                       minProperties: 1
                       properties:
                         addresses:
@@ -1011,7 +1047,20 @@ spec:
                             properties:
                               anyOf:
                                 description: anyOf lists values, one of which the
-                                  header must have. Without it, any value will do.
+                                  header must have. Without it and contains, any value
+                                  will do.
+                                items:
+                                  maxLength: 256
+                                  pattern: ^[!-~]([ -~]*[!-~])?$
+                                  type: string
+                                maxItems: 16
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              contains:
+                                description: contains lists texts, one of which the
+                                  value must contain. Case matters only where the
+                                  match admits requests.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1029,6 +1078,9 @@ spec:
                             required:
                             - name
                             type: object
+                            x-kubernetes-validations:
+                            - message: set either anyOf or contains
+                              rule: '!has(self.anyOf) || !has(self.contains)'
                           maxItems: 8
                           minItems: 1
                           type: array
@@ -1040,6 +1092,10 @@ spec:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: a method is written in upper case, like DELETE;
+                                to match all, leave methods out
+                              rule: self == self.upperAscii() && !self.contains('*')
                           maxItems: 16
                           minItems: 1
                           type: array
@@ -1058,12 +1114,24 @@ spec:
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                               prefix:
                                 description: 'prefix matches whole segments: /admin
                                   matches /admin and /admin/users, but not /administrator.'
                                 maxLength: 256
                                 pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                                 type: string
+                                x-kubernetes-validations:
+                                - message: 'a path begins with a slash, and has no
+                                    wildcard or query: for /admin and all below it,
+                                    write prefix: /admin'
+                                  rule: self.startsWith('/') && !self.contains('*')
+                                    && !self.contains('?')
                             type: object
                           maxItems: 16
                           minItems: 1
@@ -1077,6 +1145,11 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: 'a rule without a match takes all requests, so the rules
+                    after it are never reached: put it last'
+                  rule: 'size(self) == 0 || self.filter(r, !has(r.match)).size() ==
+                    (has(self[size(self) - 1].match) ? 0 : 1)'
               satisfy:
                 description: |-
                   satisfy is All by default. With Any, a client needs only an address of addresses.allow, or one of the ways of
@@ -1148,7 +1221,19 @@ spec:
                         properties:
                           anyOf:
                             description: anyOf lists values, one of which the header
-                              must have. Without it, any value will do.
+                              must have. Without it and contains, any value will do.
+                            items:
+                              maxLength: 256
+                              pattern: ^[!-~]([ -~]*[!-~])?$
+                              type: string
+                            maxItems: 16
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
+                          contains:
+                            description: contains lists texts, one of which the value
+                              must contain. Case matters only where the match admits
+                              requests.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1166,6 +1251,9 @@ spec:
                         required:
                         - name
                         type: object
+                        x-kubernetes-validations:
+                        - message: set either anyOf or contains
+                          rule: '!has(self.anyOf) || !has(self.contains)'
                       maxItems: 8
                       minItems: 1
                       type: array
@@ -1177,6 +1265,10 @@ spec:
                         maxLength: 32
                         pattern: ^[A-Z][A-Z_-]*$
                         type: string
+                        x-kubernetes-validations:
+                        - message: a method is written in upper case, like DELETE;
+                            to match all, leave methods out
+                          rule: self == self.upperAscii() && !self.contains('*')
                       maxItems: 16
                       minItems: 1
                       type: array
@@ -1195,12 +1287,24 @@ spec:
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                           prefix:
                             description: 'prefix matches whole segments: /admin matches
                               /admin and /admin/users, but not /administrator.'
                             maxLength: 256
                             pattern: ^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$
                             type: string
+                            x-kubernetes-validations:
+                            - message: 'a path begins with a slash, and has no wildcard
+                                or query: for /admin and all below it, write prefix:
+                                /admin'
+                              rule: self.startsWith('/') && !self.contains('*') &&
+                                !self.contains('?')
                         type: object
                       maxItems: 16
                       minItems: 1

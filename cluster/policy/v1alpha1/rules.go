@@ -4,7 +4,7 @@ package v1alpha1
 type AccessRule struct {
 	// action is Allow, or Deny for the answer 403.
 	Action RuleAction `json:"action"`
-	// match selects the requests. Without it, the rule takes all.
+	// match selects the requests. Without it, the rule takes all, and must be the last.
 	Match *RequestMatch `json:"match,omitempty"`
 }
 
@@ -32,6 +32,7 @@ type RequestMatch struct {
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=32
 	// +kubebuilder:validation:items:Pattern=`^[A-Z][A-Z_-]*$`
+	// +kubebuilder:validation:items:XValidation:rule="self == self.upperAscii() && !self.contains('*')",message="a method is written in upper case, like DELETE; to match all, leave methods out"
 	// +listType=atomic
 	Methods []string `json:"methods,omitempty"`
 	// headers must all be in the request.
@@ -60,24 +61,34 @@ type PathMatch struct {
 	// prefix matches whole segments: /admin matches /admin and /admin/users, but not /administrator.
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$`
+	// +kubebuilder:validation:XValidation:rule="self.startsWith('/') && !self.contains('*') && !self.contains('?')",message="a path begins with a slash, and has no wildcard or query: for /admin and all below it, write prefix: /admin"
 	Prefix string `json:"prefix,omitempty"`
 	// exact matches one path, with any query.
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^/([-A-Za-z0-9/._~!$&'()+,=:@]|%20|%[89A-F][0-9A-F])*$`
+	// +kubebuilder:validation:XValidation:rule="self.startsWith('/') && !self.contains('*') && !self.contains('?')",message="a path begins with a slash, and has no wildcard or query: for /admin and all below it, write prefix: /admin"
 	Exact string `json:"exact,omitempty"`
 }
 
 // HeaderMatch is a condition on a header of the request.
+// +kubebuilder:validation:XValidation:rule="!has(self.anyOf) || !has(self.contains)",message="set either anyOf or contains"
 type HeaderMatch struct {
 	// name is the name of the header. It cannot be Host.
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.-]+$`
 	Name string `json:"name"`
-	// anyOf lists values, one of which the header must have. Without it, any value will do.
+	// anyOf lists values, one of which the header must have. Without it and contains, any value will do.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=256
 	// +kubebuilder:validation:items:Pattern=`^[!-~]([ -~]*[!-~])?$`
 	// +listType=atomic
 	AnyOf []string `json:"anyOf,omitempty"`
+	// contains lists texts, one of which the value must contain. Case matters only where the match admits requests.
+	// +kubebuilder:validation:MinItems=1
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=256
+	// +kubebuilder:validation:items:Pattern=`^[!-~]([ -~]*[!-~])?$`
+	// +listType=atomic
+	Contains []string `json:"contains,omitempty"`
 }

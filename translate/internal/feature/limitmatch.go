@@ -20,7 +20,7 @@ const free = "-"
 func (l *limit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
 	when, text, err := g.match(in, widely)
 	setByLogin := func(h v1alpha1.HeaderMatch) bool { return setsHeader(g.Spec.Authentication, h.Name) }
-	l.when, l.text = when, l.text+" for "+text
+	l.match, l.when, l.text = in, when, l.text+" for "+text
 	l.ofUsers = l.ofUsers || len(in.Claims) > 0 || slices.ContainsFunc(in.Headers, setByLogin)
 	return err
 }
@@ -50,7 +50,7 @@ func selections(limits []limit) (each []*matcherv3.MetadataMatcher) {
 func selectRequests(g *Guard, limits []limit, ask *authzv3.ExtAuthz) {
 	for _, l := range limits {
 		if l.when != nil {
-			g.run(l.flag().set(map[string]condition{free: not(l.when), strconv.Itoa(l.cost()): always()}))
+			g.run(g.choose(l.flag(), map[string]condition{free: not(l.when), strconv.Itoa(l.cost()): always()}))
 		}
 	}
 	var counted []condition

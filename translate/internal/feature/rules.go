@@ -25,6 +25,10 @@ func addRules(g *Guard) error {
 		if !allows && rule.Action != v1alpha1.ActionDeny {
 			return fmt.Errorf("entry %d: action is %q: write Allow or Deny", i, rule.Action)
 		}
+		if rule.Match == nil && i < len(g.Spec.Rules)-1 {
+			return fmt.Errorf("entry %d has no match and takes all requests, so the rules after it are never "+
+				"reached: put it last", i)
+		}
 		c, text, err := g.match(rule.Match, reading(!allows))
 		if err != nil {
 			return fmt.Errorf("entry %d: %w", i, err)
@@ -36,10 +40,14 @@ func addRules(g *Guard) error {
 			g.expect(fmt.Sprintf("rules[%d]", i), not(ruleFlag.is(number)))
 		}
 		texts = append(texts, strings.ToLower(string(rule.Action))+" "+text)
-		g.Rules = append(g.Rules, record.AccessRule{Allows: allows, When: g.encode(c)})
+		g.Rules = append(g.Rules, g.selector(allows, c, rule.Match, ""))
+	}
+	if len(allowing) == 0 {
+		g.Skipped = append(g.Skipped, record.Limited(-1, "rules: none allows, so they admit nobody: to admit the "+
+			"requests that no rule denies, end them with {action: Allow}"))
 	}
 	g.describe("rules", strings.Join(texts, "; "))
-	g.run(ruleFlag.set(numbers))
+	g.run(g.choose(ruleFlag, numbers))
 	g.demand("rules", ruleFlag.is(allowing...))
 	return nil
 }

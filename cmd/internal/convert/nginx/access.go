@@ -61,12 +61,17 @@ func sameRestrictions(a, b *ingress) bool { return maps.Equal(a.restrictions(), 
 func (c *conversion) readAccess(ing *ingress) {
 	a := &ing.access
 	c.readAddresses(ing)
-	for _, login := range []Map{readBasic(ing), c.readForward(ing)} {
+	basic, forward := readBasic(ing), c.readForward(ing)
+	for _, login := range []Map{basic, forward} {
 		if login != nil {
 			a.logins = append(a.logins, login)
 		}
 	}
-	if a.anyWay = ing.text("satisfy") == "any" && (len(a.logins) > 1 || a.logins != nil && a.addresses != nil); a.anyWay {
+	if ing.text("satisfy") == "any" && (basic == nil || forward == nil) {
+		ing.differs("satisfy", "`any` becomes satisfy: Any. A denied address cannot log in")
+	}
+	a.anyWay = ing.text("satisfy") == "any" && (len(a.logins) > 1 || a.logins != nil && a.addresses != nil)
+	if a.anyWay {
 		for _, other := range a.logins[1:] {
 			maps.Copy(a.logins[0], other)
 		}
@@ -106,10 +111,14 @@ func (c *conversion) readAddresses(ing *ingress) {
 		case err != nil:
 			ing.deny(key, err.Error())
 		case len(parsed) > 0 && c.controller.otherAddressHeader():
-			ing.deny(key, "Fleetgate takes the client's address only from X-Forwarded-For. Make sure that it is there")
+			ing.deny(key, onlyForwardedFor)
 			fallthrough
 		case len(parsed) > 0:
 			addresses[field], ing.access.addresses = parsed, addresses
+		}
+		if len(parsed) > 0 && c.controller.own("block-cidrs") {
+			c.controller.differs("block-cidrs", "it also applies to paths with ranges of their own, which nginx "+
+				"exempts. As in nginx, CORS preflights are answered before it")
 		}
 		if len(parsed) > 0 && c.controller.mayMissClients() {
 			from := ing.settings

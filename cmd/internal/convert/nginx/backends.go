@@ -13,6 +13,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/convert"
 )
 
 const experimentalGroup = "gateway.networking.x-k8s.io"
@@ -46,6 +48,10 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 	spec, port := c.service(namespace, b)
 	number := int(cmp.Or(port.Port, b.Port.Number))
 	switch {
+	case number == 0 && len(spec.Ports) > 0 && spec.Type != corev1.ServiceTypeExternalName:
+		ing.notes.Different("Service "+b.Name, fmt.Sprintf("it has no port %q, so its rules answer 500 where nginx "+
+			"answers 503", b.Port.Name))
+		return nil
 	case number == 0:
 		ing.lose("Service "+b.Name, fmt.Sprintf("routes name ports by number, and the input does not have the port "+
 			"%q, so its rules answer 500. Add the Service to the input", b.Port.Name))
@@ -63,8 +69,8 @@ func (c *conversion) backendRef(ing *ingress, namespace string, b *networkingv1.
 			ing.lose("Service "+b.Name, "its rules answer 500, because "+err.Error())
 		}
 		return ref
-	case from != "AccessPolicy":
-		c.tuneBackend(ing, servicePort{namespace, b.Name, port.Name}, spec)
+	case from != "AccessPolicy" && !c.controller.isDefaultService(b):
+		c.tuneBackend(ing, convert.Port{Namespace: namespace, Service: b.Name, Name: port.Name}, spec)
 	}
 	return c.serviceRef(ing, namespace, b.Name, number, from)
 }

@@ -60,26 +60,33 @@ func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngress
 	}
 }
 
-// spreadCanaries gives a canary all locations with the backend of its main path. ingress-nginx keeps it with the port of
-// the Service, and not with the path.
+// spreadCanaries gives a canary all locations with the backend of its main path. ingress-nginx keeps it with the port
+// of the Service, and not with the path.
 func (cl *class) spreadCanaries() {
 	type upstream struct {
 		namespace string
 		backend   networkingv1.IngressServiceBackend
 	}
-	byUpstream := map[upstream]*canary{}
+	byUpstream := map[upstream]*location{}
 	var others []*location
 	for _, s := range cl.hosts {
 		for _, l := range s.locations {
 			if key := (upstream{l.ingress.namespace, *l.backend}); l.canary == nil {
 				others = append(others, l)
 			} else if byUpstream[key] == nil {
-				byUpstream[key] = l.canary
+				byUpstream[key] = l
 			}
 		}
 	}
 	for _, l := range others {
-		l.canary = byUpstream[upstream{l.ingress.namespace, *l.backend}]
+		main := byUpstream[upstream{l.ingress.namespace, *l.backend}]
+		if main == nil {
+			continue
+		}
+		if l.canary = main.canary; l.ingress != main.ingress {
+			l.canary.ingress.notes.Record(l.ingress.object.String(), verdicts[exact], "the canary also takes requests "+
+				"of this Ingress, as in ingress-nginx, since it has the same backend as "+main.ingress.object.String())
+		}
 	}
 }
 

@@ -20,7 +20,8 @@ func oneOf[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(
 
 func plainIngress(annotations string) string {
 	return strings.Replace(ingressText("shop", "web", annotations, "",
-		"{host: a.example, http: {paths: ["+pathText("/", "web")+"]}}"), "spec: {", "spec: {ingressClassName: nginx, ", 1)
+		"{host: a.example, http: {paths: ["+pathText("/", "web")+"]}}"),
+		"spec: {", "spec: {ingressClassName: nginx, ", 1)
 }
 
 // fence is a way in which a Service keeps the internet out, and a text by which a load balancer still does.
@@ -50,7 +51,8 @@ func randomInstallation(random *rand.Rand, f fence, kind, policy string) string 
 	if selector != "{}" {
 		publish = oneOf(random, publish, "")
 	}
-	annotations := oneOf(random, "", "external-dns.alpha.kubernetes.io/hostname: a.corp, ", "a.example/team: internal, ",
+	annotations := oneOf(random, "", "external-dns.alpha.kubernetes.io/hostname: a.corp, ",
+		"a.example/team: internal, ",
 		"service.beta.kubernetes.io/aws-load-balancer-additional-resource-tags: env=internal, ") + f.annotation
 	return fmt.Sprintf(`---
 {apiVersion: apps/v1, kind: %s, metadata: {namespace: edge, name: pods}, spec: {template: {
@@ -138,7 +140,8 @@ func TestAControllerMayServeAClassByItsName(t *testing.T) {
 	const class = "---\n{apiVersion: networking.k8s.io/v1, kind: IngressClass, metadata: {name: nginx}, " +
 		"spec: {controller: k8s.io/ingress-nginx}}\n"
 	for flag, served := range map[string]bool{"": false, ", --ingress-class-by-name": true} {
-		text := strings.Replace(pods, "/nginx-ingress-controller", "/nginx-ingress-controller, --controller-class=a"+flag, 1)
+		text := strings.Replace(pods, "/nginx-ingress-controller",
+			"/nginx-ingress-controller, --controller-class=a"+flag, 1)
 		if got := converted(t, text+class+plainIngress(""), nil); got.Complete() != served {
 			t.Errorf("with %q: %v", flag, got.Findings)
 		}
@@ -162,8 +165,8 @@ func TestNeighboursOpenNothing(t *testing.T) {
 			in: at("a", "/", "backend-protocol: HTTPS", "proxy-ssl-secret: shop/ca", `proxy-ssl-verify: "on"`) +
 				at("b", "/b", "backend-protocol: HTTPS")},
 		"no exempt path": {has: "kind: AccessPolicy", lacks: convert.ReviewAnnotation,
-			in: at("a", "/.well-known/acme-challenge", "auth-type: basic", "auth-secret: users") + "---\n" +
-				`{apiVersion: v1, kind: ConfigMap, metadata: {name: nginx-configuration}, data: {no-auth-locations: ""}}`},
+			in: at("a", "/.well-known/acme-challenge", "auth-type: basic", "auth-secret: users") +
+				configMapText("default", "nginx-configuration", `no-auth-locations: ""`)},
 		"a header of the login": {has: "responseHeaders: [X-User]", lacks: "remove:",
 			in: at("a", "/", "auth-url: 'http://auth/'", "auth-response-headers: X-User",
 				"configuration-snippet: more_clear_input_headers X-User;")},
@@ -178,12 +181,29 @@ func TestNeighboursOpenNothing(t *testing.T) {
 var (
 	knownDirectives = []string{`more_set_headers "X-A: b; deny all";`, `add_header X-B 'a "b" }' always;`,
 		"proxy_set_header X-C a#b;", "more_clear_headers Server;", "# allow 10.0.0.1;\n", `proxy_hide_header "X-D";`,
-		`more_set_input_headers "X-E: \"; auth_basic on;";`, "proxy_http_version 1.1;", "return 403;"}
+		`more_set_input_headers "X-E: \"; auth_basic on;";`, "proxy_http_version 1.1;", "return 403;",
+		"proxy_read_timeout 5m;", "proxy_send_timeout 90;", "proxy_connect_timeout 9s;", "client_max_body_size 8m;",
+		"proxy_buffering on;", "set $limited 1;", `sub_filter "a;" 'deny all;';`, "proxy_cache pages;", "gzip on;",
+		"access_log off;", "expires 1d;", "grpc_read_timeout 1h;", "proxy_ssl_name a.example;",
+		"underscores_in_headers on;", "auth_request_set $user $upstream_http_x_user;"}
 	restrictingDirectives = []string{"deny all;", "allow 10.0.0.0/8;", `"deny" 192.0.2.1;`, "auth_request /check;",
 		"if ($http_x) { return 403; }", "limit_except GET { deny all; }", "internal;", "rewrite ^/a /b last;",
-		"} location /a {", "return 200 $host;", "set $limited 1;", "access_by_lua_block { ngx.exit(403) }",
+		"} location /a {", "return 200 $host;", "set $proxy_upstream_name a;", "access_by_lua_block { ngx.exit(403) }",
 		"location /a { allow 10.0.0.1; deny all; }", "location ~ \\s { deny all; }", "proxy_pass http://other;",
-		`more_clear_input_headers Authorization;`, `more_set_headers -s 404 "X-A: b";`}
+		`more_clear_input_headers Authorization;`, `more_set_headers -s 404 "X-A: b";`,
+		"set $HTTP_authorization a;", "set $args a;", "limit_req zone=a;", "gzip { deny all; }", "include a.conf;"}
+	knownInHTTP = []string{`map $http_origin $known { default 0; "~a;}" 1; }`, "geo $inside { 10.0.0.0/8 1; }",
+		"log_format short '$status; deny all';", "access_log /dev/null short;",
+		"proxy_cache_path /tmp/a keys_zone=a:1m;",
+		"limit_req_zone $binary_remote_addr zone=a:1m rate=1r/s;", `more_set_headers "X-A: b";`,
+		"large_client_header_buffers 4 16k;", "proxy_read_timeout 1h;", "client_max_body_size 0;"}
+	restrictingInHTTP = []string{"deny all;", "limit_req zone=a;", "map $uri $block_ua { default 1; }",
+		"map $uri $http_authorization { default a; }", "server { listen 80; return 308 https://a.example; }",
+		"server { listen 2443; return 308 https://$host$request_uri; }", "upstream auth { server 192.0.2.1; }",
+		"real_ip_header X-Client;", "ssl_verify_client on;", "return 403;", "include a.conf;", "auth_request /a;"}
+	knownInMain = []string{"env TOKEN;", "worker_priority -5;",
+		"load_module /etc/nginx/modules/otel_ngx_module.so;"}
+	restrictingInMain = []string{"load_module /opt/firewall.so;", "include a.conf;", `more_set_headers "X-A: b";`}
 )
 
 // TestASnippetDeniesUnlessAllOfItIsKnown, however its directives are separated, and whatever stands in quotes.
@@ -206,4 +226,93 @@ func TestASnippetDeniesUnlessAllOfItIsKnown(t *testing.T) {
 			t.Errorf("seed %d: %s %q: closed = %t", seed, key, text, closed)
 		}
 	}
+}
+
+func configMapText(namespace, name, data string) string {
+	return fmt.Sprintf("---\n{apiVersion: v1, kind: ConfigMap, metadata: {namespace: %s, name: %s}, data: {%s}}\n",
+		namespace, name, data)
+}
+
+// deniesWith reports whether the data of the controller's ConfigMap deny the Gateway.
+func deniesWith(t *testing.T, data string) bool {
+	result := converted(t, plainIngress("")+configMapText("edge", "nginx-configuration", data), nil)
+	translates(t, result.Manifests)
+	return bytes.Contains(result.Manifests, []byte(convert.ReviewAnnotation))
+}
+
+func TestABlocklistDeniesUnlessAllOfItIsConverted(t *testing.T) {
+	many := func(n int) (list string) {
+		for i := range n {
+			list += fmt.Sprint("bot", i, ",")
+		}
+		return list
+	}
+	for list, want := range map[string]bool{`a,~*^b\.c$,`: false, `"a b",\default`: false, many(240): false,
+		many(241): true, "a b": true, "default": true, `""`: true, "a,~*b": false, "~^b$": false, "~*^b.c$": true,
+		"~*^a|b$": true, "~*^(?-i)a$": true, "a 0; b": true, "#a": true, "ä": true, "~": true,
+		many(224) + "~*(a|b)": false, many(225) + "~*a": true, "~*a.b": true, "~*^a": true, "~*a$": true,
+		`~*a\d`: true, "~*(a|)": true, "~*(a|b)c": true, "~*(a|b)?": true, "~*.*": true, `~*a\.*`: true} {
+		if got := deniesWith(t, fmt.Sprintf("block-user-agents: %q, block-referers: %[1]q", list)); got != want {
+			t.Errorf("%.40s: denies = %t", list, got)
+		}
+	}
+}
+
+func TestBlockedRangesDenyIfTheAddressIsInAnotherHeader(t *testing.T) {
+	for with, want := range map[string]bool{"use-forwarded-headers: true": true, "enable-real-ip: true": true,
+		"use-forwarded-headers: true, use-proxy-protocol: true": true,
+		"enable-real-ip: true, use-proxy-protocol: true":        false, "": false} {
+		data := "block-cidrs: 192.0.2.0/24, forwarded-for-header: CF-Connecting-IP, " + with
+		if got := deniesWith(t, data); got != want {
+			t.Errorf("with %q: denies = %t", with, got)
+		}
+	}
+}
+
+func TestASnippetOfTheConfigMapDeniesUnlessAllOfItIsKnown(t *testing.T) {
+	for seed := range uint64(2 * *seeds) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		key, known, restricting := "http-snippet", knownInHTTP, restrictingInHTTP
+		if seed%5 == 0 {
+			key, known, restricting = "main-snippet", knownInMain, restrictingInMain
+		}
+		parts, restricts := []string{oneOf(random, known...), oneOf(random, known...)}, seed%3 > 0
+		if restricts {
+			parts = slices.Insert(parts, random.IntN(3), oneOf(random, restricting...))
+		}
+		text := strings.Join(parts, oneOf(random, "", " ", "\n"))
+		if got := deniesWith(t, fmt.Sprintf("%s: %q", key, text)); got != restricts {
+			t.Errorf("seed %d: %s %q: denies = %t", seed, key, text, got)
+		}
+	}
+}
+
+// TestASnippetThatDropsHeadersDenies: backends may rely on nginx to drop a header that a client forges.
+func TestASnippetThatDropsHeadersDenies(t *testing.T) {
+	const allowed = "enable-underscores-in-headers: true"
+	for _, c := range []struct {
+		data, snippet string
+		denies        bool
+	}{{allowed, "underscores_in_headers off;", true}, {allowed, "underscores_in_headers OFF;", true},
+		{allowed, "underscores_in_headers on;", false}, {"hsts: true", "underscores_in_headers off;", false},
+		{"ignore-invalid-headers: false", "ignore_invalid_headers on;", true}, {allowed, "merge_slashes off;", true}} {
+		snippet := fmt.Sprintf("server-snippet: %q", c.snippet)
+		own := converted(t, plainIngress(annotationPrefix+snippet)+
+			configMapText("edge", "nginx-configuration", c.data), nil)
+		if bytes.Contains(own.Manifests, []byte(convert.ReviewAnnotation)) != c.denies ||
+			deniesWith(t, c.data+", "+snippet) != c.denies {
+			t.Errorf("with %s, %s: want denies = %t", c.data, c.snippet, c.denies)
+		}
+	}
+}
+
+func TestNoPathOfAHostFallsToTheDefaultRoute(t *testing.T) {
+	cases := map[string]expectation{}
+	for _, annotation := range []string{"backend-protocol: HTTPS", "backend-protocol: GRPC", "backend-protocol: GRPCS",
+		"ssl-passthrough: true"} {
+		ing := plainIngress(annotationPrefix + "whitelist-source-range: 10.0.0.0/8, " + annotationPrefix + annotation)
+		cases[annotation] = expectation{has: "status: 404", in: strings.Replace(ing, `"/"`, `"/app"`, 1) +
+			installation{flags: "--default-backend-service=edge/db"}.String()}
+	}
+	expect(t, cases)
 }

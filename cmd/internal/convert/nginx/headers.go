@@ -99,8 +99,8 @@ func (all edits) modifier() (settings Map, overflows bool) {
 			overflows = true
 		}
 		if e.from != nil {
-			e.from.lose(e.key, "a filter sets, adds and removes 16 headers each, and "+e.name+" does not fit. Change it "+
-				"elsewhere")
+			e.from.lose(e.key, "a filter sets, adds and removes 16 headers each, and "+e.name+" does not fit. Change "+
+				"it elsewhere")
 		}
 	}
 	settings = Map{}
@@ -120,6 +120,15 @@ func (all edits) filters(kind string) []filter {
 		return nil
 	}
 	return []filter{standard(kind+"HeaderModifier", strings.ToLower(kind)+"HeaderModifier", settings)}
+}
+
+// reportPreflights records that Envoy's CORS filter answers without the headers that the edits send.
+func (all edits) reportPreflights() {
+	for _, e := range all {
+		if e.from != nil && e.value != "" {
+			e.from.differs(e.key, "answers to CORS preflights lack its headers")
+		}
+	}
 }
 
 // readHeaders reads the edits that the ConfigMap asks of all Ingresses.

@@ -32,16 +32,17 @@ type ingress struct {
 	named           bool // the Ingress names its class
 	proven          bool // an IngressClass or the flags of ingress-nginx say that it serves it
 
-	controller    *controller
-	snippets      []snippet // its own for locations, and that of the ConfigMap
-	serverSnippet snippet
-	class         *class
-	servers       []*server   // servers of its hosts and their aliases
-	listeners     []*listener // listeners for its certificates
-	access        access
-	grpc          bool
-	traffic       traffic
-	denyName      string // name of the AccessPolicy that denies its paths
+	controller     *controller
+	snippets       []snippet // its own for locations, and that of the ConfigMap
+	serverSnippet  snippet
+	class          *class
+	servers        []*server   // servers of its hosts and their aliases
+	listeners      []*listener // listeners for its certificates
+	plainListeners []*listener // listeners on port 80, for its target of external-dns
+	access         access
+	grpc           bool
+	traffic        traffic
+	denyName       string // name of the AccessPolicy that denies its paths
 }
 
 // readIngresses returns the Ingresses to convert, sorted by namespace and name.
@@ -62,6 +63,9 @@ func (c *conversion) readIngresses(w workload) ([]*ingress, error) {
 		why := c.whySkipped(w, ing, annotated[ing.className])
 		if why != "" {
 			c.out.About(ing.object).NoEffect("", why)
+			if watched, _ := c.watches(w, ing.namespace); watched && c.serves(w, ing.className) {
+				c.noteStreamSnippet(ing)
+			}
 		}
 		return why != ""
 	})
@@ -99,7 +103,32 @@ func (c *conversion) whySkipped(w workload, ing *ingress, annotated bool) string
 		controller == "" && (annotated || strings.Contains(ing.className, "nginx")):
 		return ""
 	}
+	c.skipped[ing.className]++
 	return "nothing shows that ingress-nginx serves its class. If it does, pass --ingress-class " + ing.className
+}
+
+// isServed reports whether any ingress-nginx of the input serves a class.
+func (c *conversion) isServed(class string) bool {
+	return slices.ContainsFunc(c.workloads(), func(o convert.Object) bool { return c.serves(readWorkload(o), class) })
+}
+
+// skipsServed reports whether Ingresses were left out although an ingress-nginx of the input serves them.
+func (c *conversion) skipsServed() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(c.skipped)), c.isServed)
+}
+
+// reportSkipped puts the classes that were left out into the overview, if the user may have meant them.
+func (c *conversion) reportSkipped(othersConverted bool) {
+	for _, class := range slices.Sorted(maps.Keys(c.skipped)) {
+		field, count := "class "+class, fmt.Sprintf("its Ingresses (%d) are left out", c.skipped[class])
+		switch notes := c.out.AboutText("ingress-nginx"); {
+		case c.ConfigMap.Name == "" && c.isServed(class):
+			notes.NotConverted(field, count+", since another ingress-nginx serves them. Convert them with "+
+				"--ingress-class "+class)
+		case !othersConverted:
+			notes.Warn(field, count+". If ingress-nginx serves them, pass --ingress-class "+class)
+		}
+	}
 }
 
 func parseIngress(o convert.Object, prefix string) (*ingress, error) {
@@ -230,9 +259,9 @@ func (ing *ingress) report() {
 			}
 		}
 	}
-	for _, key := range []string{"auth-tls-verify-depth", "connection-proxy-header", "relative-redirects"} {
+	for _, key := range differsAsNothing {
 		if e := annotationsByName[key]; !ing.judged[key] && !e.isHarmless(ing.values[key]) {
-			ing.differs(key, e.note) // They become nothing, but that shows.
+			ing.differs(key, e.note)
 		}
 	}
 	ing.reportBy(lookupAnnotation, annotationNames, unread)

@@ -22,15 +22,20 @@ import (
 // A Gateway never becomes reachable for more clients than ingress-nginx is. Whatever may limit who reaches it is either
 // carried over, or the Gateways get no load balancer until a person has looked: see withhold.
 type balancer struct {
-	notes     *convert.Notes // nil if the input says nothing
-	service   Map            // spec.service of the EnvoyFleet of the GatewayClass
-	allowed   []netip.Prefix // for the AccessPolicies of the Gateways
-	offloaded bool           // the load balancer ends TLS, and sends port 443 to nginx's port for HTTP
-	withheld  bool
-	class     string // the GatewayClass
+	notes      *convert.Notes // nil if the input says nothing
+	service    Map            // spec.service of the EnvoyFleet of the GatewayClass
+	allowed    []netip.Prefix // for the AccessPolicies of the Gateways
+	offloaded  bool           // the load balancer ends TLS, and sends port 443 to nginx's port for HTTP
+	toRedirect bool           // it sends port 80 to the server of the http-snippet
+	withheld   bool
+	class      string // the GatewayClass
 }
 
-// withhold gives the Gateways a Service that only the cluster reaches.
+// redirectsHTTP reports whether all requests on port 80 are redirected, and the Ingresses are served on port 443.
+func (b *balancer) redirectsHTTP() bool { return b.offloaded && b.toRedirect }
+
+// withhold makes the Gateways' Services ClusterIP, because the input does not show who may reach ingress-nginx. It
+// reports the field as not converted, with the reason.
 func (b *balancer) withhold(field, why string) {
 	b.withheld = true
 	b.notes.NotConverted(field, why+". So that nothing becomes public, the Gateway gets no load balancer. Check "+
@@ -63,16 +68,15 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 		b.reportOthers(k, all[1:])
 	case k.hostNetwork || slices.ContainsFunc(k.ports, func(p corev1.ContainerPort) bool { return p.HostPort != 0 }):
 		b.notes = c.out.About(k.Object)
-		b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
-		b.notes.Different("host ports", "Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
+		b.readHostPorts(k)
 	case k.found():
 		b.notes = c.out.About(k.Object)
 		b.withhold("Service", "the input has no Service for these pods, so who reaches them is unknown")
 	}
 	for _, ing := range served {
 		if k.found() && ing.named && !c.serves(k.workload, ing.className) {
-			b.withhold("class "+ing.className, k.String()+" may not serve it. Convert it with --ingress-class, and its "+
-				"own controller")
+			b.withhold("class "+ing.className, k.String()+" may not serve it. Convert it with --ingress-class, and "+
+				"its own controller")
 		}
 	}
 	if b.withheld {
@@ -87,6 +91,16 @@ func (c *conversion) readBalancer(k *controller, served []*ingress) *balancer {
 		"controllerName": convert.ControllerName, "parametersRef": Map{"group": convert.FleetgateGroup,
 			"kind": "EnvoyFleet", "namespace": fleetNamespace, "name": b.class}}))
 	return b
+}
+
+func (b *balancer) readHostPorts(k *controller) {
+	k.exposeStreamsOnNodes()
+	if !k.opensHTTPOnNodes() {
+		b.withhold("host ports", "those for HTTP are not open on all addresses of the nodes, as a NodePort would be")
+		return
+	}
+	b.service["type"], b.service["externalTrafficPolicy"] = "NodePort", "Local"
+	b.notes.Different("host ports", "Envoys open no ports of their nodes. The Gateway gets a Service of type NodePort")
 }
 
 // entrances returns the Services that lead clients to ingress-nginx, the one that it publishes first. It also returns
@@ -137,15 +151,24 @@ func (w workload) hasService(o convert.Object) bool {
 		o.GetNamespace() == w.GetNamespace() && labels.SelectorFromValidatedSet(selector).Matches(w.podLabels)
 }
 
+// targetOf returns the port of the pods to which a port of a Service leads, or 0 if the pods lack its name.
+func (w workload) targetOf(p corev1.ServicePort) int32 {
+	if p.TargetPort.Type != intstr.String {
+		return cmp.Or(p.TargetPort.IntVal, p.Port)
+	}
+	for _, own := range w.ports {
+		if own.Name == p.TargetPort.StrVal {
+			return own.ContainerPort
+		}
+	}
+	return 0
+}
+
 // schemeOf returns what nginx speaks at the target of a port: http, https, or "" for anything else.
 func (w workload) schemeOf(p corev1.ServicePort) string {
-	number := cmp.Or(p.TargetPort.IntVal, p.Port)
-	if p.TargetPort.Type == intstr.String {
-		i := slices.IndexFunc(w.ports, func(own corev1.ContainerPort) bool { return own.Name == p.TargetPort.StrVal })
-		if i < 0 {
-			return map[string]string{"http": "http", "https": "https"}[p.TargetPort.StrVal]
-		}
-		number = w.ports[i].ContainerPort
+	number := w.targetOf(p)
+	if number == 0 {
+		return map[string]string{"http": "http", "https": "https"}[p.TargetPort.StrVal]
 	}
 	return map[string]string{cmp.Or(w.args["http-port"], "80"): "http",
 		cmp.Or(w.args["https-port"], "443"): "https"}[strconv.Itoa(int(number))]
@@ -155,13 +178,14 @@ func (b *balancer) reportOthers(k *controller, others []entrance) {
 	for _, other := range others {
 		switch {
 		case cmp.Or(other.service.Spec.Type, corev1.ServiceTypeClusterIP) == corev1.ServiceTypeClusterIP:
-			b.notes.Different(other.String(), "it goes on leading to ingress-nginx. Its clients need the Gateway's Service")
+			b.notes.Different(other.String(),
+				"it goes on leading to ingress-nginx. Its clients need the Gateway's Service")
 		case k.found():
 			b.notes.NotConverted(other.String(), "it leads to ingress-nginx too, and a Gateway has one Service. Add a "+
 				"Gateway of another class for it")
 		default:
-			b.withhold(other.String(), "it may be the Service of this ingress-nginx instead, which only its Deployment "+
-				"tells")
+			b.withhold(other.String(), "it may be the Service of this ingress-nginx instead, which only its "+
+				"Deployment tells")
 		}
 	}
 }
@@ -210,9 +234,13 @@ func (b *balancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 	for _, p := range spec.Ports {
 		field := fmt.Sprint("port ", p.Port)
 		switch scheme := k.schemeOf(p); {
+		case k.exposeStream(p): // The verdict is on the entry of the stream.
 		case p.Port == 443 && scheme == "http":
 			b.offloaded = true
 			b.notes.Different(field, "the load balancer ends TLS, so the listener has HTTP, and spec.tls is not used")
+		case p.Port == 80 && scheme == "" && k.inHTTP.server != nil && k.inHTTP.server.port == k.targetOf(p):
+			b.toRedirect = true
+			b.notes.Exact(field)
 		case p.Port == 80 && scheme == "http", p.Port == 443 && scheme == "https":
 			b.notes.Exact(field)
 		default:
@@ -239,9 +267,10 @@ var (
 	// existing matches those among them that name something which was made elsewhere, and may be private.
 	existing = regexp.MustCompile(`(?i)[-./]id$|ip-addresses$`)
 	// internal matches the annotations with which clouds make a load balancer internal, or choose a pool of addresses.
-	internal = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|disable-public-network|` +
-		`cloud/internal)=(true|0\.0\.0\.0/0)$|balancer-(scheme|type|address-type|ip-type|network)=` +
-		`(internal|intranet|private)$|^metallb\.[.\w]+/address-pool=`)
+	internal = regexp.MustCompile(`(?i)(load-balancer-(internal|private)|internal-load-balancer|` +
+		`disable-public-network|cloud/internal)=(true|0\.0\.0\.0/0)$|` +
+		`balancer-(scheme|type|address-type|ip-type|network)=(internal|intranet|private)$|` +
+		`^metallb\.[.\w]+/address-pool=`)
 	// carrierNAT is shared address space (RFC 6598), which the internet does not reach either.
 	carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
 )

@@ -1,6 +1,7 @@
 package nginx
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -118,6 +119,9 @@ func (s *server) forwardingFilters(l *location, response edits) []filter {
 		filters = append(filters, standard("URLRewrite", "urlRewrite", settings))
 	}
 	filters = slices.Concat(filters, s.requestEdits(l).filters("Request"), response.filters("Response"))
+	if t.cors != nil {
+		response.reportPreflights()
+	}
 	switch {
 	case t.cors != nil && ing.grpc:
 		filters = append(filters, filter{suffix: "cors", spec: Map{"cors": t.cors}})
@@ -158,7 +162,7 @@ func (c *conversion) backendRefs(l *location, ch choice, sticky string) (refs []
 		}
 	}
 	if ch.main > 0 {
-		add(c.backendRef(ing, ing.namespace, l.backend, ing.routeKind()), ch.main, "never")
+		add(c.backendRef(ing, cmp.Or(l.namespace, ing.namespace), l.backend, ing.routeKind()), ch.main, "never")
 	}
 	if ch.canary > 0 {
 		add(c.backendRef(ing, l.canary.ingress.namespace, l.canary.backend, ing.routeKind()), ch.canary, "always")

@@ -26,6 +26,7 @@ type server struct {
 	gateway *gateway
 	clients clientTLS
 	https   *listener // nil = it is served only over HTTP
+	http    *listener // nil = the Gateway's own listener on port 80 serves it
 	secured bool      // spec.tls covers it, so ssl-redirect applies
 }
 
@@ -39,15 +40,16 @@ type locationKey struct {
 // location models nginx's location block. A Prefix path yields two: one for the path, and one for all paths below it.
 type location struct {
 	locationKey
-	ingress  *ingress
-	written  string                              // the path as the Ingress has it
-	backend  *networkingv1.IngressServiceBackend // nil if it only answers
-	fallback bool                                // backend is the default backend, for which no path is rewritten
-	match    Map                                 // nil if that of another location covers it
-	answer   []filter                            // filters that answer in place of a backend
-	rewrite  []filter
-	canary   *canary
-	regex    bool // it makes all paths of its server regular expressions
+	ingress   *ingress
+	written   string                              // the path as the Ingress has it
+	backend   *networkingv1.IngressServiceBackend // nil if it only answers
+	namespace string                              // that of the backend, "" = that of the Ingress
+	fallback  bool                                // backend is the default backend, for which no path is rewritten
+	match     Map                                 // nil if that of another location covers it
+	answer    []filter                            // filters that answer in place of a backend
+	rewrite   []filter
+	canary    *canary
+	regex     bool // it makes all paths of its server regular expressions
 
 	inSnippet bool  // a server-snippet declares it, so no annotation applies
 	first     bool  // it is an expression of such a snippet, which nginx tries before the paths of Ingresses
@@ -85,6 +87,7 @@ func (cl *class) buildServers(global snippet) {
 		s.regex = slices.ContainsFunc(s.locations, func(l *location) bool { return l.regex })
 		s.addAppRoot()
 		s.addSnippets(global)
+		s.addDefaultService()
 		s.orderLocations()
 		cl.addAliases(s)
 	}
@@ -231,15 +234,15 @@ func (cl *class) addAliases(s *server) {
 }
 
 // closeBelowWildcards answers 404 for the paths that a host lacks. nginx chooses the host first, but the Gateway API
-// would go on to the routes of a wildcard, or to those without a hostname.
+// would go on to the routes of a wildcard, or to those without a hostname, such as that of the default Service.
 func (cl *class) closeBelowWildcards(s *server) {
 	root := locationKey{path: "/"}
-	if s.host == "" || s.byKey[root] != nil || !slices.ContainsFunc(covering(s.host)[1:], func(host string) bool {
-		return cl.servers[host] != nil
-	}) {
+	ing := s.ingresses[0]
+	covered := ing.controller.defaultService != nil ||
+		slices.ContainsFunc(covering(s.host)[1:], func(host string) bool { return cl.servers[host] != nil })
+	if s.host == "" || s.byKey[root] != nil || !covered {
 		return
 	}
-	ing := s.ingresses[0]
 	l := &location{locationKey: root, ingress: ing, written: "/", match: pathMatch("PathPrefix", "/"),
 		answer: []filter{respond("not-found", 404)}, fallback: true}
 	s.byKey[root], s.locationsOf[ing] = l, append(s.locationsOf[ing], l)

@@ -2,6 +2,8 @@ package nginx
 
 import (
 	"cmp"
+	"errors"
+	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -20,10 +22,14 @@ type snippet struct {
 	input             edits    // changes of the request itself, which gRPC gets too, and which request overrides
 	answer            []filter // nil if requests go on
 	locations         []snippetLocation
+	server            *redirectServer
+	annotations       [][2]string // names and values of the annotations that some directives stand for
 
 	status            int // of an answer that is no redirect
 	body, contentType string
-	refuses           bool // it has `deny all`
+	defaultType       string
+	declared          snippetLocation // zero unless these are the directives of such a location
+	refuses           bool            // it has `deny all`
 	findings          *[]finding
 }
 
@@ -37,7 +43,9 @@ type finding struct {
 type level int
 
 const (
-	inServer level = iota
+	inMain level = iota
+	inHTTP
+	inServer
 	inLocation
 	inOwnLocation // a location that the snippet itself declares
 )
@@ -56,7 +64,15 @@ func readSnippet(from *settings, key string, at level) snippet {
 	for _, f := range *s.findings {
 		from.judge(key, f.verdict, f.message)
 	}
+	differs := slices.ContainsFunc(*s.findings, func(f finding) bool { return f.verdict != convert.NoEffect })
+	if s.hasEffect() && !differs {
+		from.judge(key, convert.Exact, "")
+	}
 	return s
+}
+
+func (s *snippet) hasEffect() bool {
+	return len(s.request)+len(s.response)+len(s.input)+len(s.answer)+len(s.locations) > 0 || s.server != nil
 }
 
 func (s *snippet) note(verdict convert.Verdict, message string) {
@@ -78,9 +94,13 @@ func (s *snippet) read(all []directive, at level) error {
 			if err := s.readLocation(d); err != nil {
 				return err
 			}
-		case d.block != nil:
+		case d.name == "server" && at == inHTTP && s.readServer(d):
+		case s.dropsUnderscores(d):
+			return errors.New("it drops headers with underscores, which enable-underscores-in-headers admits on the " +
+				"whole Gateway")
+		case d.block == nil && idle.MatchString(d.String()), s.readInert(d, at):
+		case d.block != nil, at == inMain, at == inHTTP && (d.name == "return" || d.name == "rewrite"):
 			return unsupported(d.name)
-		case idle.MatchString(d.String()):
 		case strings.EqualFold(d.String(), "proxy_set_header X-Forwarded-Proto https"):
 			s.note(convert.Different, "X-Forwarded-Proto has the scheme of the request")
 		case !s.readDirective(d, at):
@@ -93,11 +113,31 @@ func (s *snippet) read(all []directive, at level) error {
 	if s.status != 0 {
 		response := Map{"status": s.status}
 		if s.body != "" {
-			response["body"], response["contentType"] = s.body, cmp.Or(s.contentType, "text/html")
+			response["body"], response["contentType"] = s.body, s.typeOfText()
 		}
 		s.answer = []filter{{suffix: "answer", spec: Map{"directResponse": response}}}
 	}
 	return nil
+}
+
+// mimeTypes has the extensions of nginx's mime.types that a fixed text is likely to have.
+var mimeTypes = map[string]string{".txt": "text/plain", ".html": "text/html", ".htm": "text/html", ".css": "text/css",
+	".xml": "text/xml", ".js": "application/javascript", ".json": "application/json", ".svg": "image/svg+xml",
+	".ico": "image/x-icon", ".rss": "application/rss+xml", ".atom": "application/atom+xml"}
+
+// typeOfText returns the Content-Type of a fixed text. nginx prefers the type of the requested extension to a default.
+func (s *snippet) typeOfText() string {
+	if s.contentType != "" {
+		return s.contentType
+	}
+	extension := strings.ToLower(path.Ext(strings.TrimSuffix(s.declared.path, "$")))
+	chosen := cmp.Or(mimeTypes[extension], s.defaultType, s.from.configMap().checked("default-type", fixedValue),
+		"text/html")
+	if s.declared.modifier != "=" || extension != "" && mimeTypes[extension] == "" {
+		s.note(convert.Different, "its text is always "+chosen+", where nginx takes the type from the extension of "+
+			"the requested path")
+	}
+	return chosen
 }
 
 // readDirective reports whether a directive is converted.
@@ -120,9 +160,7 @@ func (s *snippet) readDirective(d directive, at level) bool {
 	case d.name == "deny" && d.args[0] == "all":
 		s.refuses = true
 	case d.name == "default_type" && fixedValue.MatchString(d.args[0]):
-		s.contentType = d.args[0]
-	case d.name == "access_log" && d.args[0] == "off":
-		s.note(convert.Different, "the requests of its locations are logged")
+		s.defaultType = d.args[0]
 	default:
 		return false
 	}
@@ -131,7 +169,8 @@ func (s *snippet) readDirective(d directive, at level) bool {
 
 var (
 	moreHeaders = regexp.MustCompile(`^more_(set|clear)(_input)?_headers$`)
-	// readByNginx matches the headers of a request that nginx itself reads or replaces after a snippet has changed them.
+	// readByNginx matches the headers of a request that nginx itself reads or replaces after a snippet has changed
+	// them.
 	readByNginx = regexp.MustCompile(`(?i)^(authorization|cookie|origin|x-(real-ip|scheme|request-id|forwarded-.*))$`)
 )
 

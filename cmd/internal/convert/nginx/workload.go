@@ -67,8 +67,9 @@ func (c *conversion) findWorkload() (found workload, _ error) {
 			continue
 		}
 		if found.found() && w.args["configmap"] != found.args["configmap"] {
-			return workload{}, fmt.Errorf("both %s and %s run ingress-nginx. Convert one at a time, with "+
-				"--ingress-class and --configmap", found, o)
+			return workload{}, fmt.Errorf("both %s and %s run ingress-nginx. Convert one at a time: pass "+
+				"--ingress-class %s or %s, each with a --gateway of its own. If they share a class, pass --configmap",
+				found, o, c.classOf(found), c.classOf(w))
 		}
 		if !found.found() || chosen {
 			found = w
@@ -149,6 +150,16 @@ func (c *conversion) serves(w workload, class string) bool {
 	return w.found() && w.class() == class
 }
 
+// classOf returns the name of a class that the workload serves.
+func (c *conversion) classOf(w workload) string {
+	for _, o := range c.in.All(ingressGroup, "IngressClass") {
+		if c.serves(w, o.GetName()) {
+			return o.GetName()
+		}
+	}
+	return w.class()
+}
+
 // watches reports whether the workload reads the Ingresses of a namespace. known is false if the input cannot tell.
 func (c *conversion) watches(w workload, namespace string) (watched, known bool) {
 	if only := w.args["watch-namespace"]; only != "" {
@@ -159,5 +170,39 @@ func (c *conversion) watches(w workload, namespace string) (watched, known bool)
 		return true, err == nil
 	}
 	o, known := c.in.Get("", "Namespace", "", namespace)
-	return known && selector.Matches(labels.Merge(o.GetLabels(), labels.Set{corev1.LabelMetadataName: namespace})), known
+	name := labels.Set{corev1.LabelMetadataName: namespace}
+	return known && selector.Matches(labels.Merge(o.GetLabels(), name)), known
+}
+
+// hides reports whether --watch-namespace may keep ingress-nginx from seeing the Services and ConfigMaps of a
+// namespace, and then records that as the verdict on a field. The selector of namespaces concerns only Ingresses.
+func (w workload) hides(namespace string, notes *convert.Notes, field string) bool {
+	switch only := w.args["watch-namespace"]; {
+	case only == "" || only == namespace:
+		return false
+	case strings.Contains(only, "$"):
+		notes.NotConverted(field, "it is left out, because the input does not tell whether ingress-nginx watches the "+
+			"namespace "+namespace+". Substitute the variable in --watch-namespace")
+	default:
+		notes.NoEffect(field, "ingress-nginx ignores it, since it does not watch the namespace "+namespace)
+	}
+	return true
+}
+
+// onAllAddresses reports whether a port is open on all addresses of the node.
+func onAllAddresses(p corev1.ContainerPort) bool {
+	return p.HostPort != 0 && slices.Contains([]string{"", "0.0.0.0", "::"}, p.HostIP)
+}
+
+// opensHTTPOnNodes reports whether the pods serve HTTP or HTTPS on their nodes, and neither on one address only.
+func (w workload) opensHTTPOnNodes() bool {
+	open := false
+	for _, p := range w.ports {
+		if p.HostPort != 0 && w.schemeOf(corev1.ServicePort{Port: p.ContainerPort}) != "" {
+			if open = onAllAddresses(p); !open {
+				break
+			}
+		}
+	}
+	return open || w.hostNetwork
 }

@@ -57,6 +57,9 @@ var table = []change{
 		"slash. List the value that the tokens have first." + oneMoreStep, checksTokens("audiences")},
 	{format.AccessRules, "A header of jwt.claimHeaders is left out if its claim is a number of 2^53 or more, which " +
 		"was rounded. Let the issuer send such claims as strings first." + oneMoreStep, checksTokens("claimHeaders")},
+	{format.AccessRules, "In the header Authorization, jwt also takes the prefix of a token in lower case, in upper " +
+		"case and capitalized, as in bearer. A valid token that is sent like this got 401, and then passes. Nothing " +
+		"needs to be prepared.", readsScheme},
 	{format.CarefulCompression, "Responses with a digest or without a content type are no longer compressed, and " +
 		"Zstd takes only those that declare a length. If a policy lists only Zstd, add Gzip or Brotli for the others " +
 		"first.", hasSetting("compression")},
@@ -74,8 +77,8 @@ var table = []change{
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
 		"the allowed origins can read the answer. Remove the filter first if they must not.", limited("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
-		"Tailscale, in place of 403. Its connections drain once. Choose a time at which WebSockets may end, or give " +
-		"the Gateway a TrafficPolicy with upgrades first.", mayIgnoreUpgrades},
+		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end, or " +
+		"first give the Gateway a TrafficPolicy that allows one of them on all routes.", mayIgnoreUpgrades},
 	{format.Overflowing, "If fewer than half of the pods of an imported Service are ready in the Gateway's cluster, " +
 		"other clusters take a part of its requests, and not only once none is ready. Check that the Envoys can " +
 		"reach the pods of these clusters first.", importsService},
