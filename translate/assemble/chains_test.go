@@ -95,7 +95,8 @@ func steadyTenants(w *world, behindProxies bool) []Change {
 		g.Infrastructure.Edge.TrustedRanges = halfOfAll
 	}
 	k, backend := routeKey("a", "steady"), serviceKey("a", "s1")
-	route := routeRecord(k, []string{"passing0.org"}, []record.Parent{parentOf(gw)}, rule(w.t, k, 0, backend, "prefix /"))
+	route := routeRecord(k, []string{"passing0.org"}, []record.Parent{parentOf(gw)},
+		rule(w.t, k, 0, backend, "prefix /"))
 	route.Policies = []record.Attached{upgrading(k)} // a tenant may take its hostname
 	return append(w.service(backend), w.put(classKey("one"), class("one", ours)), w.put(k, route, refsOf(backend)...),
 		w.put(secret, secretOK(secret)), w.put(gw, g, secret),

@@ -16,7 +16,7 @@ import (
 type upgradingRoutes struct {
 	listeners map[record.Key][]*listener // by route: those that accept it
 	counts    map[string]int             // by manager
-	dirty     map[string]*listener       // by manager that gained its first or lost its last: a listener that had or has it
+	dirty     map[string]*listener       // by manager that gained its first or lost its last: one of its listeners
 }
 
 func newUpgradingRoutes() upgradingRoutes {
@@ -26,11 +26,12 @@ func newUpgradingRoutes() upgradingRoutes {
 // namesUpgrades reports whether a policy allows any protocol. It does not look at the compiled rules, which lose their
 // upgrades while a backend is missing.
 func namesUpgrades(a record.Attached) bool {
-	return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == "upgrades" && s.Value != "off" })
+	return slices.ContainsFunc(a.Settings,
+		func(s record.Setting) bool { return s.Field == "upgrades" && s.Value != "off" })
 }
 
-// placeUpgrades replaces the attachment of a route. It counts for all listeners that accept it, also if another listener
-// has taken its hostnames, or else the owner of that one could drain them.
+// placeUpgrades replaces the attachment of a route. It counts for all listeners that accept it, also if another
+// listener has taken its hostnames, or else the owner of that one could drain them.
 func (g *gateway) placeUpgrades(k record.Key, s *served, a *attachment) {
 	u := g.upgrading
 	before := u.listeners[k]
@@ -59,7 +60,8 @@ func (g *gateway) ignoresUpgrades(l *listener) bool {
 		return false
 	}
 	allows := func(policies []record.Attached, section string) bool {
-		return slices.ContainsFunc(policies, func(a record.Attached) bool { return a.Section == section && namesUpgrades(a) })
+		return slices.ContainsFunc(policies,
+			func(a record.Attached) bool { return a.Section == section && namesUpgrades(a) })
 	}
 	switch own := g.record.Policies; {
 	case allows(own, ""):

@@ -11,7 +11,7 @@ import (
 
 // offerOf returns the protocols that a request offers to upgrade to, without those that a connection manager ignores.
 func offerOf(m *hcmv3.HttpConnectionManager, header map[string]string) string {
-	if !slices.ContainsFunc(tokens(header["connection"]), func(t string) bool { return strings.EqualFold(t, "upgrade") }) {
+	if !slices.Contains(tokens(strings.ToLower(header["connection"])), "upgrade") {
 		return ""
 	}
 	return strings.Join(slices.DeleteFunc(tokens(header["upgrade"]), func(protocol string) bool {
@@ -33,6 +33,6 @@ func (t *trace) refuseOffer(r *routev3.Route) *Outcome {
 		slices.ContainsFunc(r.GetRoute().GetUpgradeConfigs(), allows) {
 		return nil
 	}
-	return &Outcome{Action: Respond, Status: 403,
-		Reason: "no TrafficPolicy allows the route to upgrade to " + t.offer + ", and its listener cannot ignore the offer"}
+	return &Outcome{Action: Respond, Status: 403, Reason: "no TrafficPolicy allows the route to upgrade to " +
+		t.offer + ", and its listener cannot ignore the offer"}
 }

@@ -27,8 +27,8 @@ func TestOffersAreIgnoredWithoutAPolicy(t *testing.T) {
 	alone := strings.Replace(edgeWith("{name: http, port: $PORT, protocol: HTTP}", ""), "from: Same", "from: None", 1)
 	r := start(t, fleetWith("")+alone+route("a")+route("b"))
 	ignoresAll := func() {
-		for _, protocol := range []string{"SPDY/3.1", "DERP", "tailscale-control-protocol", "TLS/1.2, SPDY/3.1", "spdy/3",
-			"dev", "tally", "h2c", "web", "websockets"} {
+		for _, protocol := range []string{"SPDY/3.1", "DERP", "tailscale-control-protocol", "TLS/1.2, SPDY/3.1",
+			"spdy/3", "dev", "tally", "h2c", "web", "websockets"} {
 			r.ignoresOffer(protocol)
 		}
 	}

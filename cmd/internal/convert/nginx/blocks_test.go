@@ -20,7 +20,7 @@ func TestSearchesBecomeTextsThatAHeaderContains(t *testing.T) {
 		if err := b.read(split(list)); err != nil || !slices.Equal(b.texts, want) || b.values != nil {
 			t.Errorf("%s: want the texts %q, got %+v (%v)", list, want, b, err)
 		}
-		if differs := b.difference() != ""; differs == strings.Contains(list, "~*") {
+		if differs := strings.Contains(b.difference(), "in any case"); differs == strings.Contains(list, "~*") {
 			t.Errorf("%s: the difference is %q", list, b.difference())
 		}
 	}
