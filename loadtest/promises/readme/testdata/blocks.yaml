@@ -37,6 +37,9 @@ deploy/docs/development.md:
   "## Tests": "not run: these are the commands that run the tests"
   "## The manual": "not run: it rewrites the checkout; the tests that it runs check the same text without writing"
 
+deploy/docs/drain.md:
+  "# Drain a cluster": "not run: they name a cluster that does not exist; TestDrain runs the same forms"
+
 deploy/docs/from-ingress-nginx.md:
   "*": "not run: they need a cluster with ingress-nginx; TestScripts and TestConvertReadsACluster run convert"
 
