@@ -2,24 +2,28 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
 
 // TestMeasureUpgradeWithPolicies upgrades 796809f4, in two clusters, while each kind of protection admits some requests
-// and refuses others. Each request keeps its answer throughout. make measure also goes back, and forward again.
+// and refuses others. Each request keeps its answer throughout, except as errCheckEnded says. make measure also goes
+// back, and forward again.
 func TestMeasureUpgradeWithPolicies(t *testing.T) {
 	t.Parallel()
 	u := installsEarlierForTwo(t, "796809f4", "experimental")
 	u.hasDoors()
 	u.records("796809f4")
-	stopKnocking := u.knocks()
+	var finishing atomic.Bool
+	stopKnocking := u.knocks(&finishing)
 	defer stopKnocking()
 	before := u.memory()
 	u.loads()
@@ -34,6 +38,7 @@ func TestMeasureUpgradeWithPolicies(t *testing.T) {
 		u.remembers(before)
 	}
 	u.says("HTTPRoute default/external-yes", "upgrade", "status")
+	finishing.Store(true)
 	u.whileRoutesChange("## Finish")
 	u.says(upgradeFinished, "upgrade", "status")
 	u.everythingRuns("fleetgate")
@@ -122,24 +127,33 @@ func (u *upgrade) hasNewDoor() {
 	}
 }
 
+// errCheckEnded is the refusal of a request whose authorization server has not answered. Finishing the upgrade replaces
+// the Envoy cluster of each kind of server once, and Envoy then ends the checks in progress.
+var errCheckEnded = errors.New("its check was ended")
+
 // knocks sends the requests of the doors to each cluster, each on a new connection, until end is called.
-func (u *upgrade) knocks() (end func()) {
+func (u *upgrade) knocks(finishing *atomic.Bool) (end func()) {
 	ctx, stop := context.WithCancel(u.Context())
 	var running sync.WaitGroup
 	for _, y := range u.yards {
 		running.Go(func() {
-			sent, wrong := 0, 0
+			sent, wrong, ended := 0, 0, map[string]bool{}
 			for i, pace := 0, time.Tick(40*time.Millisecond); ctx.Err() == nil && wrong < 10; i++ {
 				if d := doors[i%len(doors)]; d.status != 0 {
 					<-pace
 					sent++
-					if err := y.knock(d); err != nil {
+					kind, _, _ := strings.Cut(d.name, "-")
+					if err := y.knock(d); errors.Is(err, errCheckEnded) && finishing.Load() && !ended[kind] {
+						ended[kind] = true
+						u.Logf("%s of %s: %v", d.name, y.c.Name, err)
+					} else if err != nil {
 						wrong++
 						u.Errorf("%s: %s of %s: %v", time.Now().Format(time.TimeOnly), d.name, y.c.Name, err)
 					}
 				}
 			}
-			u.Logf("| %s | %d requests to protected routes, %d with another answer |", y.c.Name, sent, wrong)
+			u.Logf("| %s | %d requests to protected routes, %d with another answer |", y.c.Name, sent,
+				wrong+len(ended))
 		})
 	}
 	return func() { stop(); running.Wait() }
@@ -164,9 +178,13 @@ func (y yard) knock(d door) error {
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	if admitted := strings.Contains(string(body), welcome); err == nil &&
-		(response.StatusCode != d.status || admitted != (d.status == http.StatusOK)) {
-		return fmt.Errorf("got %d %.80q, want %d", response.StatusCode, body, d.status)
+	failed := map[string]int{"external": http.StatusForbidden, "forward": http.StatusServiceUnavailable}
+	kind, _, _ := strings.Cut(d.name, "-")
+	switch admitted := strings.Contains(string(body), welcome); {
+	case err != nil || response.StatusCode == d.status && admitted == (d.status == http.StatusOK):
+		return err
+	case response.StatusCode == failed[kind] && !admitted:
+		return fmt.Errorf("got %d, want %d: %w", response.StatusCode, d.status, errCheckEnded)
 	}
-	return err
+	return fmt.Errorf("got %d %.80q, want %d", response.StatusCode, body, d.status)
 }
