@@ -23,7 +23,7 @@ type twoSites struct {
 }
 
 func startTwoSites(t *testing.T) twoSites {
-	// The port of the east is leased, so that nobody takes it while that pod is stopped.
+	// The east pod's port is reserved, so that no other test takes it while the pod is stopped.
 	s := twoSites{westDir: filepath.Join(t.TempDir(), "west"), east: &fragile{t: t, name: "east", port: freeport.Take(t)},
 		west: &fragile{t: t, name: "west"}}
 	s.east.begin()

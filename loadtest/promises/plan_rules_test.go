@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// editRules gives the route of the team red a policy with random rules.
+// editRules attaches an AccessPolicy with random rules to the red team's route.
 func (r *repository) editRules() {
 	var rules []string
 	for range 2 {

@@ -42,7 +42,7 @@ func (k *controller) access() Map {
 	return spec
 }
 
-// denyGateway writes a policy that admits nobody in place of the Gateway's checks, and names what it must keep.
+// denyGateway replaces the Gateway's AccessPolicy with one that denies all requests, and reports the checks to restore.
 func (c *conversion) denyGateway(g *gateway, target Map) {
 	const replaced = "the Gateway's AccessPolicy denies all addresses. "
 	k := c.controller

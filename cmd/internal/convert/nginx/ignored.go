@@ -15,8 +15,8 @@ var inspected = regexp.MustCompile(
 var snippetKeys = []string{"auth-snippet", "configuration-snippet", "modsecurity-snippet", "server-snippet",
 	"stream-snippet"}
 
-// withoutIgnored removes the Ingresses and the snippets that ingress-nginx ignores. Converting them would serve what
-// nobody reaches today. If the input does not show whether one is ignored, it stays, because it may protect something.
+// withoutIgnored removes the Ingresses and snippets that ingress-nginx ignores, so that they stay unreachable. If the
+// input does not show whether one is ignored, it is kept, because it may restrict access.
 func (c *conversion) withoutIgnored(all []*ingress) []*ingress {
 	k := c.controller
 	level := k.text("annotations-risk-level")

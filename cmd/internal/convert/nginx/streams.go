@@ -130,7 +130,7 @@ func (k *controller) exposeStream(p corev1.ServicePort) bool {
 	return false
 }
 
-// exposeStreamsOnNodes gives the streams the ports that the pods open on all addresses of their nodes.
+// exposeStreamsOnNodes exposes each stream whose port the controller's pods open on all addresses of their nodes.
 func (k *controller) exposeStreamsOnNodes() {
 	for _, s := range k.streams {
 		if k.hostNetwork {
@@ -153,7 +153,7 @@ func (c *conversion) noteStreamSnippet(ing *ingress) {
 	}
 }
 
-// assignStreams gives the streams to the first Gateway without settings of its own.
+// assignStreams attaches the TCP and UDP services to the first Gateway that has no settings of its own.
 func (c *conversion) assignStreams(all []*ingress) {
 	if c.controller.own("stream-snippet") {
 		c.streamSnippet = "the ConfigMap"
