@@ -79,6 +79,7 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 		out.Problems = append(out.Problems, accepted(string(gatewayv1.PolicyReasonInvalid),
 			"a reference cannot be resolved, so "+result+"; see ResolvedRefs"))
 	}
+	describeGlobal(v, p, out)
 }
 
 func isRefusal(p record.Problem) bool {

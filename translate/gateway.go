@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -39,6 +40,9 @@ func compileGateway(v *view, k record.Key) compiled {
 	out.Policies = listenerPolicies(v, f.object, f)
 	out.Access, out.Listeners = v.access, compileListeners(v, f.object, f)
 	compileGatewayTLS(v, f, &out)
+	if v.c.cfg.Allows(format.GlobalPolicies) {
+		out.Labels = f.labels
+	}
 	scope, err := scopeOf("defaultScope", f.spec.DefaultScope)
 	if err != nil {
 		out.Problems = append(out.Problems, accepted("Invalid", err.Error()))

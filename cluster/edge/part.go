@@ -9,11 +9,12 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// part is what the fleets of one member cluster need: the records of that cluster, and for each Service that it
-// imports, the exports of other clusters with everything that these refer to.
+// part is what the fleets of one member cluster need: the records of that cluster, its global policies, and for each
+// Service that it imports, the exports of other clusters with everything that these refer to.
 type part struct {
 	cluster string
 	store   *store.Store
+	globals *globals
 	imports map[service]*imported
 	needed  map[store.Key]int  // records of other clusters: how many imports refer to them, whether or not they exist
 	sent    map[store.Key]bool // needed records that the edge replica has
@@ -46,11 +47,19 @@ func importOf(k store.Key) (service, bool) {
 // newPart returns the part as of an index, and calls each for every record in it.
 func newPart(db *store.Store, cluster string, each func(store.Change) error) (p *part, index uint64, err error) {
 	p = &part{cluster: cluster, store: db, imports: map[service]*imported{}, needed: map[store.Key]int{},
-		sent: map[store.Key]bool{}, exporters: map[string]int{}}
+		sent: map[store.Key]bool{}, exporters: map[string]int{}, globals: newGlobals(cluster)}
 	index, err = db.SnapshotCluster(cluster, func(c store.Change) error {
+		if c.Key.Cluster == "" {
+			return p.globals.note(c)
+		}
 		p.trackImport(c)
 		return each(p.withOwnPins(c))
 	})
+	policies, unreadable := p.globals.take()
+	err = errors.Join(err, unreadable)
+	for _, c := range policies {
+		err = errors.Join(err, each(c))
+	}
 	p.allDrains = db.Drains()
 	for s := range p.imports {
 		var more []store.Change
@@ -102,6 +111,12 @@ func (p *part) changes(e store.Event) (out []store.Change, err error) {
 	}
 	affected := map[service]bool{}
 	for _, c := range e.Changes {
+		if c.Key.Cluster == "" {
+			if err := p.globals.note(c); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if c.Key.Cluster == p.cluster {
 			out = append(out, p.withOwnPins(c))
 			if s, changed := p.trackImport(c); changed {
@@ -122,7 +137,8 @@ func (p *part) changes(e store.Event) (out []store.Change, err error) {
 		}
 		out = append(out, more...)
 	}
-	return out, nil
+	policies, err := p.globals.take()
+	return append(out, policies...), err
 }
 
 // markAffected adds to affected the imports that may need different records after a record of another cluster has

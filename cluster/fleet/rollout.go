@@ -72,10 +72,15 @@ func rank(order []string, cluster string) int {
 	return len(order)
 }
 
+// CompareTurns orders two clusters by their turns in a rollout.
+func CompareTurns(order []string, a, b string) int {
+	return cmp.Or(cmp.Compare(rank(order, a), rank(order, b)), cmp.Compare(a, b))
+}
+
 // PlanRollout returns the next step for each cluster, by name. While the replicas differ, fleets only go back.
 func PlanRollout(clusters []Survey, order []string, replicasDiffer bool) map[string]Step {
 	clusters = slices.SortedFunc(slices.Values(clusters), func(a, b Survey) int {
-		return cmp.Or(cmp.Compare(rank(order, a.Cluster), rank(order, b.Cluster)), cmp.Compare(a.Cluster, b.Cluster))
+		return CompareTurns(order, a.Cluster, b.Cluster)
 	})
 	addCrashed(clusters)
 	head, fleet, unknown := headOf(clusters)

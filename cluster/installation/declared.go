@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
@@ -54,6 +55,7 @@ type Options struct {
 	XDS          string // host:port where the cluster's Envoys reach the replicas, "" = the replicas' default
 	Certificates string
 	Scope        scope.Scope
+	Labels       map[string]string // nil = none
 }
 
 // Annotations of an object that declares a member cluster. A kubeconfig in a directory contains them as an extension.
@@ -64,12 +66,13 @@ const (
 	optionNamespaces = "namespaces" // separated by commas
 	optionFleetsIn   = "fleets-in"
 	optionReadOnly   = "read-only"
+	optionLabels     = "labels" // KEY=VALUE, separated by commas
 )
 
 // nameAnnotation replaces the name that an object gives its cluster.
 const nameAnnotation = annotationPrefix + "name"
 
-var optionNames = []string{optionXDS, optionCerts, optionNamespaces, optionFleetsIn, optionReadOnly}
+var optionNames = []string{optionXDS, optionCerts, optionNamespaces, optionFleetsIn, optionReadOnly, optionLabels}
 
 // optionsFrom reads options by their names. namespaces is the default of the option that lists namespaces.
 func optionsFrom(get func(name string) string, namespaces ...string) (Options, error) {
@@ -86,8 +89,15 @@ func optionsFrom(get func(name string) string, namespaces ...string) (Options, e
 	if named := list(optionNamespaces); len(named) > 0 {
 		namespaces = named
 	}
+	var own map[string]string
+	if text := get(optionLabels); text != "" {
+		var err error
+		if own, err = labels.ConvertSelectorToLabelsMap(text); err != nil {
+			return Options{}, errors.New("its labels are not valid: write them like env=prod,region=eu")
+		}
+	}
 	s, err := scope.New(namespaces, list(optionFleetsIn), readOnly)
-	return Options{XDS: get(optionXDS), Certificates: get(optionCerts), Scope: s}, err
+	return Options{XDS: get(optionXDS), Certificates: get(optionCerts), Scope: s, Labels: own}, err
 }
 
 // Convention is a kind of object that declares member clusters.

@@ -140,6 +140,7 @@ type Command struct {
 	Level   *LevelCommand   `cbor:",omitempty" level:"2"`
 	Rewrite *RewriteCommand `cbor:",omitempty" level:"2"`
 	Action  *ActionCommand  `cbor:",omitempty" level:"5"`
+	Global  *GlobalCommand  `cbor:",omitempty" level:"9"`
 
 	// Accepted has, for each operation of Put or for Pin, the index up to which proxies have accepted its record; 0 or
 	// missing = unknown. Only the leader sets it.

@@ -156,6 +156,8 @@ func (st *step) command(c Command) (Result, error) {
 		return Result{}, st.rewrite(c.Rewrite)
 	case c.Action != nil:
 		return Result{}, st.act(c.Action)
+	case c.Global != nil:
+		return st.global(c.Global)
 	case c.Level != nil:
 		return Result{}, st.raise(c.Level.Level)
 	}

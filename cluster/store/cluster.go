@@ -41,6 +41,9 @@ type Cluster struct {
 	EdgeWorkload  []byte `cbor:",omitempty" level:"3"`
 	VoterWorkload []byte `cbor:",omitempty" level:"3"`
 
+	// Labels are those that global policies select it by. The map is shared, and must not be modified.
+	Labels map[string]string `cbor:",omitempty" level:"9"`
+
 	// Drained is the percentage of the requests to its exported Services that other clusters take.
 	Drained      int    `cbor:",omitempty" level:"9"`
 	DrainedSince int64  `cbor:",omitempty" level:"9"` // Unix seconds, by the clock of the leader; 0 = it is not drained
@@ -74,6 +77,9 @@ func (st *step) cluster(c *ClusterCommand) (Result, error) {
 	if next.Drained != old.Drained {
 		next.DrainIndex = st.index
 		defer st.announceDrains()
+	}
+	if err := st.relabel(old, next); err != nil {
+		return Result{}, err
 	}
 	st.m.clusters[next.Name] = next
 	st.event.ClustersMoved = true
@@ -114,6 +120,9 @@ func (st *step) forgetCluster(cluster string) error {
 		}
 	}
 	if err := st.append(Past{Index: st.index, Key: Key{Cluster: cluster}, Note: "the cluster was removed"}); err != nil {
+		return err
+	}
+	if err := st.setUnsharded(Key{Kind: record.KindCluster, Name: cluster}, nil); err != nil {
 		return err
 	}
 	old, known := st.m.clusters[cluster]

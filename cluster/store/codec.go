@@ -119,6 +119,8 @@ func (c Command) storable() bool {
 		return fits(c.Fleet.Name)
 	case c.Cluster != nil:
 		return fits(c.Cluster.Cluster.Name)
+	case c.Global != nil:
+		return fits(c.Global.Name)
 	case c.Drain != nil:
 		return fits(c.Drain.Replica)
 	}
@@ -129,7 +131,8 @@ func (c Command) fields() int {
 	n := 0
 	for _, set := range []bool{c.Put != nil, c.Table != nil, c.Replica != nil, c.Identity != nil, c.Fleet != nil,
 		c.Pin != nil, c.Unpin != nil, c.Bootstrap != nil, c.Check != nil, c.RemoveCluster != nil,
-		c.Cluster != nil, c.Drain != nil, c.Rollback != nil, c.Level != nil, c.Rewrite != nil, c.Action != nil} {
+		c.Cluster != nil, c.Drain != nil, c.Rollback != nil, c.Level != nil, c.Rewrite != nil, c.Action != nil,
+		c.Global != nil} {
 		if set {
 			n++
 		}

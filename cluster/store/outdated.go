@@ -51,7 +51,7 @@ func releaseShards(tx *bolt.Tx) error {
 
 // detachClusters makes the registered clusters independent of their declarations. It forgets the identities of the
 // clusters in the replicas' configuration, because the new installation may run in another home cluster. Their
-// drains stay.
+// drains and labels stay.
 func detachClusters(tx *bolt.Tx) error {
 	return changeAll(tx, bucketMembers, func(c *Cluster) bool {
 		if c.Origin != "" {
@@ -59,9 +59,9 @@ func detachClusters(tx *bolt.Tx) error {
 		}
 		if !c.Registered() {
 			*c = Cluster{Name: c.Name, Modified: c.Modified, Drained: c.Drained, DrainedSince: c.DrainedSince,
-				DrainIndex: c.DrainIndex}
+				DrainIndex: c.DrainIndex, Labels: c.Labels}
 		}
-		return c.Registered() || c.Drained > 0
+		return c.Registered() || c.Drained > 0 || len(c.Labels) > 0
 	})
 }
 

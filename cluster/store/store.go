@@ -381,10 +381,14 @@ func scanNamespaces(tx *bolt.Tx, cluster string, want func(namespace string) boo
 // before the first call if any part of the store is damaged.
 func (s *Store) Snapshot(f func(Change) error) (index uint64, err error) { return s.snapshot(scan, f) }
 
-// SnapshotCluster is like Snapshot, but only for the records of one member cluster.
+// SnapshotCluster is like Snapshot, but only for the records of one member cluster, and those that belong to none.
 func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uint64, err error) {
 	return s.snapshot(func(tx *bolt.Tx, f func(*Record) error) error {
-		return scanNamespaces(tx, cluster, func(string) bool { return true }, f)
+		all := func(string) bool { return true }
+		if err := scanNamespaces(tx, "", all, f); err != nil {
+			return err
+		}
+		return scanNamespaces(tx, cluster, all, f)
 	}, f)
 }
 

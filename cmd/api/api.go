@@ -295,6 +295,8 @@ type MemberCluster struct {
 	Edges      int      `json:"edgeReplicas,omitempty"` // number of its edge replicas that are connected to the group
 	// number of objects that were deleted there, but are served until a user confirms the deletion: see heldDeletions
 	Held int `json:"held,omitempty"`
+	// those by which global policies select it
+	Labels map[string]string `json:"labels,omitempty"`
 	// nil = it is not drained
 	Drain *ClusterDrain `json:"drain,omitempty"`
 	// nil = all its fleets run the release of the installation

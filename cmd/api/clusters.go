@@ -35,6 +35,8 @@ type RegisterRequest struct {
 	// Scope is the part of the cluster that is used, for which the credentials have rights. A request without it keeps
 	// the scope of a registered cluster, so it is sent even if it is empty.
 	Scope scope.Scope `json:"scope"`
+	// Labels are added to those that the cluster has.
+	Labels map[string]string `json:"labels,omitempty"`
 	// EdgeXDS and EdgeAuthority are set if a new cluster has edge replicas from an earlier group, which its Envoys keep
 	// using. EdgeXDS is where the Envoys reach them, and EdgeAuthority the PEM certificate of the CA that signs theirs.
 	EdgeXDS       string `json:"edgeXDS,omitempty"`
@@ -48,6 +50,13 @@ type RegisterRequest struct {
 // ClusterRequest is the body of POST /v1/clusters/remove, pause, resume, rotate and check.
 type ClusterRequest struct {
 	Cluster string `json:"cluster"`
+}
+
+// ClusterLabelRequest is the body of POST /v1/clusters/label.
+type ClusterLabelRequest struct {
+	Cluster string            `json:"cluster"`
+	Set     map[string]string `json:"set,omitempty"`
+	Remove  []string          `json:"remove,omitempty"`
 }
 
 // LossesRequest is the body of POST /v1/clusters/losses. It asks what a change would take out of service.

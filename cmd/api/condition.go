@@ -23,7 +23,7 @@ func (c Condition) Bad() bool {
 }
 
 // harmless are the reasons of conditions with which requests are still answered as before.
-var harmless = []string{RolledBack, "Pending", "Overruled", assemble.ReasonNotServed}
+var harmless = []string{RolledBack, "Pending", "Overruled", "Expired", assemble.ReasonNotServed}
 
 // Severity returns the severity of the problem that a condition shows.
 func (c Condition) Severity() string {

@@ -61,6 +61,9 @@ func (in *installation) settings(r savedReplica) map[string]any {
 		"listen-address": in.ListenAddress, "access-log": "/dev/stdout", "log-format": "text",
 		"cluster": members,
 	}
+	if len(in.Manifests) > 0 {
+		out["global-policies-from"] = in.clusterName(in.Manifests[0]) + "/fleetgate-system"
+	}
 	for _, s := range in.ServeSettings {
 		name, value, _ := strings.Cut(s, "=")
 		out[name] = value

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -26,7 +27,7 @@ func newClusterCommand(a *replicaClient) *cobra.Command {
 	cmd.AddCommand(memberClusters().command(a), newClusterShow(a), newClusterAdd(a), newClusterCheck(a),
 		newClusterAction(a, "pause", "Stop applying changes from a member cluster, but keep serving it",
 			"%s is paused: its proxies keep their configuration and their image, and still follow pods that come and go"),
-		newClusterResume(a), newClusterDrain(a),
+		newClusterResume(a), newClusterDrain(a), newClusterLabel(a),
 		newClusterAction(a, "rotate", "Replace the token with which Fleetgate accesses a member cluster",
 			"%s is accessed with a new token; the old one stays valid until it expires"),
 		newClusterVoter(a), newClusterEdge(a), newClusterUpgrade(a), newClusterRemove(a))
@@ -180,6 +181,9 @@ func describeCluster(v api.View, c api.MemberCluster, now time.Time) *table.Tabl
 			drained += ", for " + table.Age(now, c.Drain.Since.Unix())
 		}
 		t.Add([]string{"Drained", drained})
+	}
+	if len(c.Labels) > 0 {
+		t.Add([]string{"Labels", labels.Set(c.Labels).String()})
 	}
 	t.Add([]string{"Served", fmt.Sprintf("%d Gateways and %d routes, to %d proxies", gateways, routes, proxies)})
 	if c.Rollout != nil {

@@ -112,6 +112,8 @@ func (f *addition) define(fs *pflag.FlagSet) {
 	fs.BoolVar(&f.readOnly, "read-only", false, "write nothing to the cluster except Fleetgate's own token: run no "+
 		"Envoys, and show statuses only in fleetgate gateway list and route list. Envoys that you run yourself are served; "+
 		"those that Fleetgate created before keep running, but it no longer manages them")
+	fs.StringToStringVar(&f.request.Labels, "labels", nil, "labels to add, by which global policies select it, such "+
+		"as env=prod,region=eu")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show what the command would do, and exit")
 	fs.BoolVar(&f.print, "print", false, "print the manifests of the service account and its permissions, and exit")
 	fs.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")

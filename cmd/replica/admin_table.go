@@ -176,6 +176,7 @@ func (r *replica) clusterEndpoints() []admin.Endpoint {
 		{Route: "POST /v1/clusters/drain-progress", Needs: admin.Operate, Requires: []string{"cluster"},
 			About:   "How many proxies have acknowledged a drain, and what they have sent to the cluster.",
 			Handler: admin.Inquiry(drains.ProgressCall.OnLeader(m))},
+		clusterChange(m, "label", "Sets and removes labels of a member cluster.", admin.ClusterLabelled),
 		clusterChange(m, "rotate", "Replaces the token of a member cluster.", admin.OnCluster("replaced its token")),
 		clusterChange(m, "remove", "Removes a member cluster and its Envoys.", admin.OnCluster("removed")),
 		clusterChange(m, "edge", "Returns the manifests of edge replicas.", admin.EdgeRequested),

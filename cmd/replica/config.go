@@ -66,6 +66,8 @@ type Config struct {
 
 	ProxyPullSecrets []string // with which nodes pull the image of provisioned Envoys
 
+	GlobalPoliciesFrom string // CLUSTER/NAMESPACE, "" = the namespace of the installation in the home cluster
+
 	RolloutOrder []string // names and globs of member clusters, in the order in which their Envoys get a new release
 
 	ControllerNames []string
@@ -155,8 +157,10 @@ func settings() []setting {
 		{name: "proxy-image-pull-secret", usage: "name of a Secret, in the namespace of each Gateway, with which " +
 			"nodes pull the image of its Envoys, unless its EnvoyFleet sets imagePullSecrets", list: true,
 			set: setPullSecrets},
-		{name: "rollout-order", usage: "member clusters, in the order in which their Envoys get a new image: names, or " +
-			"patterns such as prod-*; all others follow, by name", list: true,
+		{name: "global-policies-from", usage: "CLUSTER/NAMESPACE whose AccessPolicies may apply to all clusters " +
+			"(default: the namespace of the installation, in the home cluster)", set: setGlobalPoliciesFrom},
+		{name: "rollout-order", usage: "member clusters, in the order in which their Envoys get a new image or global " +
+			"policy: names, or patterns such as prod-*; all others follow, by name", list: true,
 			set: func(c *Config, v []string) error { c.RolloutOrder = v; return fleet.CheckOrder(v) }},
 		{name: "fleet-xds", usage: "host:port at which provisioned Envoys reach xDS (default: --xds-advertise)",
 			set: hostPort(func(c *Config) *string { return &c.FleetXDS })},

@@ -17,10 +17,12 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	r.statuses.BeginTerm(s.Group.Term())
 	ctx = s.Fence(ctx)
 	progress, envoys := r.statuses.State.Progress, r.fleetManager(s)
+	policies := r.statuses.State.Globals.NewTerm(s.Group.Propose, envoys.HasReports)
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
 	run("assigning shards", s.Leader.Run)
 	run("watching the progress of replicas", func(ctx context.Context) { progress.Watch(ctx, s.Leader) })
+	run("rolling global policies out", policies.Run)
 	run("maintaining pins and rollbacks", s.Versions.Maintain)
 	run("writing statuses", r.onceAssembled(func(ctx context.Context) { r.statuses.Write(ctx, s.Leader) }))
 	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) {

@@ -7,6 +7,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/planner"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
 func (r *replica) planEndpoint() admin.Endpoint {
@@ -28,7 +29,8 @@ func (r *replica) liveState(cluster string) (live planner.Live, err error) {
 			"this replica does not have the present objects of a cluster %q: see fleetgate status", cluster)
 	}
 	live.Compiler, live.Records = r.membership.Session().Manager.CompilerConfig(cluster), r.pipe.Assembled().Copy(cluster)
-	live.Open = r.keys.Key.Open
+	live.Open, live.Home, live.Order = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
+	live.Everything = func() assemble.Records { return r.pipe.Assembled().Copy("") }
 	if s, ok := source.(*kube.Source); ok {
 		live.Read = s.Read
 	}

@@ -304,6 +304,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	r.pipe, r.xds = pipe, pipe.Server()
 	r.survey.Source = r.surveySource()
 	r.statuses.Attach(r.db, pipe, r.registry)
+	r.statuses.State.Globals = globalsOf(r)
 	lis, err := listen("xDS port", "--xds-listen", r.cfg.XDSListen)
 	if err != nil {
 		return nil, err

@@ -141,6 +141,10 @@ func (c *check) visit(m proto.Message) {
 		if m.GetConfigDiscovery() != nil {
 			c.refer(resource.Extension, m.Name)
 		}
+	case *hcmv3.HttpFilter:
+		if m.GetConfigDiscovery() != nil {
+			c.refer(resource.Extension, m.Name)
+		}
 	case *hcmv3.Rds:
 		c.refer(resource.Route, m.RouteConfigName)
 	case *hcmv3.ScopedRds:

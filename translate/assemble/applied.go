@@ -12,6 +12,7 @@ type Applied struct {
 	Owner record.Object // the object whose record lists it
 	// ReplacedBy is the AccessPolicy of a section that applies instead of this one, nil = none.
 	ReplacedBy *record.Object
+	Global     bool // it is a global policy, which selects Owner
 }
 
 // HostPolicies is what runs before the routes of a host.

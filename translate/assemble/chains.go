@@ -8,6 +8,7 @@ import (
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -97,6 +98,9 @@ func (g *gateway) manager(l *listener, edge envoy.Edge, trusted bool) (resource.
 func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpConnectionManager, error) {
 	m, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
 		g.accessLog(g.config), g.tracing(), edge)
+	if err == nil && g.applies(format.GlobalPolicies) {
+		envoy.RunGlobalFilter(m)
+	}
 	if err == nil && g.ignoresUpgrades(l) {
 		envoy.IgnoreUpgrades(m)
 	}

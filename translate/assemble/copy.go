@@ -15,11 +15,11 @@ type Records struct {
 }
 
 // Copy returns the records that a change in a cluster can affect, and those that they depend on: its own, and
-// those of the clusters that export or import a Service.
+// those of the clusters that export or import a Service. For the cluster "", it returns all.
 func (s *State) Copy(cluster string) Records {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	related := map[string]bool{cluster: true}
+	related := map[string]bool{cluster: true, "": true}
 	for exporter := range s.exports {
 		related[exporter] = true
 	}
@@ -30,7 +30,7 @@ func (s *State) Copy(cluster string) Records {
 	}
 	out := Records{s.config, make(map[record.Key]Change, s.clusters[cluster]), s.drains}
 	for k, e := range s.entries {
-		if related[k.Cluster] {
+		if related[k.Cluster] || cluster == "" {
 			out.changes[k] = e.change()
 		}
 	}

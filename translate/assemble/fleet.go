@@ -55,6 +55,7 @@ func (f *fleet) refresh(d *changeSet, s *State) (out []resource.Resource) {
 	if g.flushConfigs(s); f.adaptForms(s) {
 		g.flushConfigs(s)
 	}
+	g.flushGlobals(s)
 	g.flushStreams(s)
 	g.flushUpgrades()
 	g.flushPorts()

@@ -15,7 +15,8 @@ type Part struct {
 }
 
 // Parts divides all records of a State into parts: one for each member cluster, except that clusters which export or
-// import Services share one. Parts are sorted by their first cluster.
+// import Services share one. Each also has the records that belong to no cluster. Parts are sorted by their first
+// cluster.
 func Parts(all []Change) []Part {
 	shares := map[string]bool{} // by cluster: it takes part in the clusterset
 	for _, c := range all {
@@ -41,8 +42,11 @@ func Parts(all []Change) []Part {
 		}
 		out[i].Changes = append(out[i].Changes, c)
 	}
-	for _, p := range out {
+	for i, p := range out {
 		slices.Sort(p.Clusters)
+		if global, some := at[""]; some && i != global {
+			out[i].Changes = append(p.Changes, out[global].Changes...)
+		}
 	}
 	slices.SortFunc(out, func(a, b Part) int { return slices.Compare(a.Clusters, b.Clusters) })
 	return out

@@ -20,6 +20,8 @@ type PolicyStatus struct {
 	Conditions []metav1.Condition
 	// Unserved is the entry that an AccessPolicy or a TrafficPolicy has instead of Ancestors, if there are none.
 	Unserved *UnservedPolicy
+	// Global means that it is a global policy, or that an earlier version is still in force as one.
+	Global bool
 }
 
 // PolicyAncestor is one Gateway that a policy affects.
@@ -43,6 +45,10 @@ func (s *State) PolicyStatus(k record.Key) (PolicyStatus, bool) {
 	out := PolicyStatus{Object: p.Object, Conditions: policyConditions(p)}
 	if record.HasTargets(p.Object.Kind) {
 		out.Ancestors, out.Unserved = s.enforcement(k, p)
+		if r := s.rolloutOf(k, p); (r != nil || p.Global != nil) && len(s.config.ControllerNames) > 0 {
+			out.Global, out.Unserved = true, s.unserved(&record.Policy{Object: p.Object}, false)
+			out.Unserved.Conditions = globalConditions(p, r)
+		}
 		return out, true
 	}
 	for _, g := range s.ancestors(s.entries[k]) {

@@ -63,6 +63,7 @@ type tables struct {
 	used        index                        // by targetOf: the backends that have users
 	targeting   index                        // by record or targetOf: the policies that target it
 	carriers    index                        // by policy: the records of which some content lists it
+	globals     set                          // the rollouts of global policies
 	classUses   map[record.Key]int           // by class: the number of its fleets
 }
 
@@ -138,6 +139,7 @@ func newTables() tables {
 		used:        index{},
 		targeting:   index{},
 		carriers:    index{},
+		globals:     set{},
 		classUses:   map[record.Key]int{},
 	}
 }
@@ -235,7 +237,9 @@ func (s *State) store(c Change, w *work) {
 
 // count adds to the number of a member cluster's records.
 func (s *State) count(cluster string, more int) {
-	tally(s.clusters, cluster, more)
+	if cluster != "" {
+		tally(s.clusters, cluster, more)
+	}
 }
 
 // entryOf decodes a change, and reuses contents that were decoded before.
@@ -288,6 +292,8 @@ func (s *State) mark(k record.Key, next *entry, w *work) {
 		s.markImports(k, w)
 	case record.KindExport:
 		s.markImports(k, w)
+	case record.KindGlobal, record.KindCluster:
+		s.markGlobal(k, next, w)
 	case record.KindNamespace:
 		s.markReferrers(s.spaces[space{k.Cluster, k.Namespace}], w)
 	case record.KindClass:

@@ -57,6 +57,9 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 			refused.Add(ranges.Allow, ranges.Deny)
 		}
 	}
+	for _, ranges := range addressesOf(g.globals) {
+		refused.Add(ranges.Allow, ranges.Deny)
+	}
 	refusal := refused.Chain(chain.GetName()+"#refused", chain.GetFilterChainMatch().GetServerNames())
 	if refusal == nil {
 		return nil

@@ -74,6 +74,9 @@ func (v Version) Fingerprint(kind record.Kind) (string, error) {
 
 func (v Version) portable(kind record.Kind) (any, error) {
 	t, err := tree(kind, v.Payload)
+	if fields, ok := t.(map[string]any); ok && kind == record.KindGateway {
+		delete(fields, "Labels") // Deployment tools label the Gateway of each cluster differently.
+	}
 	return withoutCluster(t, v.Cluster), err
 }
 

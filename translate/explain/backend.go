@@ -80,6 +80,7 @@ func backendKey(cluster string) (record.Key, bool) {
 func (t *trace) stream(cluster string) {
 	t.streams = true
 	host := t.hostPolicies("")
+	host.Applied = append(t.streamGlobals(t.URL.Scheme == "udp"), host.Applied...)
 	t.show(host.Applied)
 	if why := cmp.Or(host.Closed, t.pass(host.Applied, Request{})); why != "" {
 		t.refuse(why)

@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
@@ -87,6 +88,11 @@ func PoliciesOf(owner record.Object, policies []record.Attached) (out []Policy) 
 func RulePolicies(state *assemble.State, at assemble.Binding, route record.Key, rule int,
 	backends []record.Key) []Policy {
 	t := traceOf(state, at.Gateway, route.Cluster)
+	if kind, _, _ := strings.Cut(route.Name, "/"); kind == "HTTPRoute" || kind == "GRPCRoute" {
+		t.show(state.GlobalPolicies(at.Gateway))
+	} else {
+		t.show(t.streamGlobals(at.UDP))
+	}
 	t.show(state.HostPolicies(at.Gateway, at.Port, at.UDP, at.Hostname).Applied)
 	t.show(t.rulePolicies(route, rule))
 	for _, k := range backends {

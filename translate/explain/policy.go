@@ -20,6 +20,8 @@ type Policy struct {
 	Problem  string    `json:"problem,omitempty"` // why it admits nobody
 	// ReplacedBy is the AccessPolicy of a listener or a rule that applies instead.
 	ReplacedBy string `json:"replacedBy,omitempty"`
+	// Global means that it is a policy for all clusters, whose object is in the home cluster.
+	Global bool `json:"global,omitempty"`
 }
 
 // Setting is a field of a policy.
@@ -45,6 +47,9 @@ func policyOf(a assemble.Applied) Policy {
 		out.Target += ", " + section + " " + a.Section
 	} else if a.Section != "" {
 		out.Target += ", rule " + a.Section
+	}
+	if out.Global = a.Global; a.Global {
+		out.Target += " (global)"
 	}
 	for _, s := range a.Settings {
 		out.Settings = append(out.Settings, Setting{Field: s.Field, Value: s.Value})

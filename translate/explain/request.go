@@ -44,7 +44,9 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 	if config == nil {
 		config, _, _ = load[routev3.RouteConfiguration](t, resource.Route, t.configName(m, q.Host))
 	}
-	t.route(config, q)
+	if !t.blocked(config, q) {
+		t.route(config, q)
+	}
 }
 
 // headers returns the headers as Envoy receives them.

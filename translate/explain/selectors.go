@@ -15,13 +15,13 @@ type Selector struct {
 	Met bool
 }
 
-// listSelectors adds the selectors of some policies to the answer, unless it has them already.
+// listSelectors adds the selectors of the global policies and some others to the answer, unless it has them already.
 func (t *trace) listSelectors(policies []assemble.Applied, q Request) {
 	if t.answer.Selectors != nil {
 		return
 	}
 	j := judge{Request: q}
-	for _, a := range policies {
+	for _, a := range append(t.state.GlobalPolicies(t.gateway), policies...) {
 		if !a.Enforces() || a.ReplacedBy != nil {
 			continue
 		}

@@ -109,6 +109,8 @@ const (
 	IgnoredUpgrades = 8
 	// Draining allows the drain of a member cluster.
 	Draining = 9
+	// GlobalPolicies allows AccessPolicies for all clusters, and the labels of clusters and Gateways that they select.
+	GlobalPolicies = 9
 	// Overflowing lets an endpoints record count the pods that are not ready, whose requests other clusters take.
 	Overflowing = 9
 	// Newest is the highest level that this build supports.

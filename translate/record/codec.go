@@ -77,6 +77,10 @@ func newValue(kind Kind) any {
 		return new(Policy)
 	case KindExport:
 		return new(Export)
+	case KindGlobal:
+		return new(GlobalRollout)
+	case KindCluster:
+		return new(ClusterLabels)
 	}
 	return nil
 }

@@ -136,6 +136,8 @@ type Gateway struct {
 	// them (see AccessOf).
 	Policies []Attached `json:",omitempty" level:"4"`
 	Access   string     `json:",omitempty" level:"4"`
+	// Labels are those that global policies select it by.
+	Labels map[string]string `json:",omitempty" level:"9"`
 	// RateLimitService counts its requests for global rate limits, nil = none.
 	RateLimitService *RateLimitService `json:",omitempty" level:"4"`
 	// Level is the format level whose rules assembly applies to the Gateway, 0 = those of level 5. Assembly reads only
@@ -512,6 +514,8 @@ type Policy struct {
 	Targets []Target `json:",omitempty" level:"4"`
 	// Spec is the JSON of the spec of such a policy, for the history, with long texts abridged; nil = not kept.
 	Spec []byte `json:",omitempty" level:"4"`
+	// Global is set for an AccessPolicy with the field of that name. Only a GlobalRollout gives it an effect.
+	Global *GlobalPolicy `json:",omitempty" level:"9"`
 }
 
 // Pods selects pods for an XBackend, in its own namespace.

@@ -40,6 +40,8 @@ type AccessPolicyList struct {
 // +kubebuilder:validation:XValidation:rule="has(self.authentication) || !has(self.skipAuthentication) && (!has(self.satisfy) || self.satisfy != 'Any')",message="satisfy: Any and skipAuthentication need authentication"
 // +kubebuilder:validation:XValidation:rule="!has(self.authentication) || has(self.satisfy) && self.satisfy == 'Any' || [has(self.authentication.jwt), has(self.authentication.oidc), has(self.authentication.basic), has(self.authentication.apiKey), has(self.authentication.forward)].filter(x, x).size() <= 1",message="several ways to authenticate need satisfy: Any"
 // +kubebuilder:validation:XValidation:rule="!has(self.mode) || self.mode != 'Report' || !(has(self.public) && self.public) && (!has(self.authentication) || !has(self.authentication.oidc) && !has(self.authentication.forward))",message="public, oidc and forward have no mode Report"
+// +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.targetRefs) && !has(self.authentication) && !(has(self.public) && self.public)",message="a global policy has only addresses, rules and rateLimits: remove targetRefs, authentication and public"
+// +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.rules) || self.rules.exists(r, !has(r.match))",message="the rules of a global policy must say what happens to all other requests: end them with {action: Allow} or {action: Deny}"
 type AccessPolicySpec struct {
 	// targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
 	// listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
@@ -49,6 +51,9 @@ type AccessPolicySpec struct {
 	// +listType=atomic
 	// +optional
 	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs,omitempty"`
+	// global applies the policy to Gateways of all member clusters, in addition to their own policies. It counts only
+	// in the namespace of the installation, in the home cluster. An invalid edit leaves the last valid version in force.
+	Global *Global `json:"global,omitempty"`
 	// mode is Enforce by default. With Report, the policy only counts and logs the requests that it would refuse. It
 	// then changes no request, replaces no other policy, and closes nothing if it is invalid.
 	Mode AccessMode `json:"mode,omitempty"`

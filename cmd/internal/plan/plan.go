@@ -33,7 +33,7 @@ type Object struct {
 	JSON json.RawMessage `json:"json"`
 	// Place is the file and the line. It is "" for a Namespace that the manifests use, but do not declare.
 	Place string `json:"place,omitempty"`
-	// Unlabel has the labels that the change removes from a Namespace.
+	// Unlabel has the labels that the change removes from a Namespace or a Gateway.
 	Unlabel []string `json:"unlabel,omitempty"`
 }
 

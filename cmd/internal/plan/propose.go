@@ -33,10 +33,10 @@ func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 	p, r := Proposal{}, &Report{APIVersion: api.Version, Kind: "Plan", Invalid: []Refusal{}}
 	r.describe(manifests)
 	r.Notes = append(r.Notes, unseen(manifests, base)...)
-	labels := map[string]map[string]string{}
+	labels := map[event.Ref]map[string]string{}
 	for _, o := range base.Objects {
-		if ref := event.Of(o).Ref(); ref.Kind == "Namespace" {
-			labels[ref.Name] = o.GetLabels()
+		if ref := event.Of(o).Ref(); ref.Kind == "Namespace" || ref.Kind == "Gateway" {
+			labels[ref] = o.GetLabels()
 		}
 	}
 	size := 0
@@ -47,8 +47,8 @@ func Propose(manifests, base *gitops.Contents) (Proposal, *Report, error) {
 			return p, nil, fmt.Errorf("encoding %s: %w", ref, err)
 		}
 		next := Object{Kind: ref.Kind, JSON: text, Place: manifests.Places[ref]}
-		if ref.Kind == "Namespace" && !isWithheld(manifests, ref) {
-			next.Unlabel = removedKeys(labels[ref.Name], o.GetLabels())
+		if labels[ref] != nil && !isWithheld(manifests, ref) {
+			next.Unlabel = removedKeys(labels[ref], o.GetLabels())
 		}
 		p.Objects, size = append(p.Objects, next), size+len(text)
 	}

@@ -9,6 +9,7 @@ import (
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ratelimit/v3"
 	metadatav3 "github.com/envoyproxy/go-control-plane/envoy/type/metadata/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -43,11 +44,15 @@ func addGlobalLimits(g *Guard) error {
 	}
 	service := &corev3.GrpcService{TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{
 		EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{ClusterName: envoy.RateLimitCluster}}}
-	g.Quota, err = envoy.InSlotIf(selections(all), &ratelimitv3.RateLimit{
+	ask := &ratelimitv3.RateLimit{
 		Domain: quotaDomain, RateLimits: quotas, Timeout: durationpb.New(quotaTimeout), EnableRetryAfterHeader: true,
 		RateLimitService: &rlsv3.RateLimitServiceConfig{GrpcService: service,
 			TransportApiVersion: corev3.ApiVersion_V3},
-	})
+	}
+	if !g.Reports {
+		g.quota = []proto.Message{ask}
+	}
+	g.Quota, err = envoy.InSlotIf(selections(all), ask)
 	return err
 }
 

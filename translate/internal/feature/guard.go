@@ -58,6 +58,8 @@ type Guard struct {
 
 	// Stages configure consecutive slots. There are at most envoy.RouteSlots.
 	Stages []*anypb.Any
+	// Filters are those of Stages and Quota in one list. It is complete only for a policy without a login.
+	Filters []proto.Message
 	// Quota is a last stage, which lets requests pass if it fails; nil = none.
 	Quota      *anypb.Any
 	Addresses  *record.Addresses
@@ -78,6 +80,7 @@ type Guard struct {
 	Skipped  []record.Problem // Unlike Problems, these close nothing.
 
 	pending []proto.Message // filters of the next stage
+	quota   []proto.Message // filters of Quota
 	ways    ways
 	failed  error
 
@@ -104,6 +107,7 @@ func (g *Guard) Compile() {
 	if len(g.pending) > 0 {
 		g.await()
 	}
+	g.Filters = append(g.Filters, g.quota...)
 	if g.failed != nil {
 		g.Problems = append(g.Problems, problemOf("spec", g.failed))
 	}
@@ -127,6 +131,7 @@ func (g *Guard) await(filters ...proto.Message) {
 	if g.Reports {
 		inSlot = envoy.ReportInSlot
 	}
+	g.Filters = slices.Concat(g.Filters, g.pending, filters)
 	g.endStage(inSlot(append(g.pending, filters...)...))
 }
 

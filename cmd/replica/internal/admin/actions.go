@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/labels"
+
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -109,6 +111,15 @@ func ClusterDrained(q api.ClusterDrainRequest) Action {
 		return onCluster(q.Cluster, "no longer drained")
 	}
 	return onCluster(q.Cluster, fmt.Sprintf("drained by %d%%", q.Percent))
+}
+
+// ClusterLabelled describes a change of the labels of a member cluster.
+func ClusterLabelled(q api.ClusterLabelRequest) Action {
+	note := strings.TrimSpace("labelled " + labels.Set(q.Set).String())
+	for _, name := range q.Remove {
+		note += " " + name + "-"
+	}
+	return onCluster(q.Cluster, note)
 }
 
 // EdgeRequested describes a request about edge replicas.

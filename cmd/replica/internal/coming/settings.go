@@ -51,7 +51,13 @@ func mayIgnoreUpgrades(all stored, k record.Key, value any) bool {
 		return false
 	}
 	ofAll := slices.DeleteFunc(slices.Clone(g.Policies), func(a record.Attached) bool { return a.Section != "" })
-	if hasSetting("upgrades")(all, k, &record.Gateway{Policies: ofAll}) {
+	return !hasSetting("upgrades")(all, k, &record.Gateway{Policies: ofAll}) && mayServeHTTP(all, k, value)
+}
+
+// mayServeHTTP reports whether an object is a Gateway that serves HTTP or admits ListenerSets.
+func mayServeHTTP(_ stored, _ record.Key, value any) bool {
+	g, ok := value.(*record.Gateway)
+	if !ok {
 		return false
 	}
 	http := func(l record.Listener) bool { return strings.HasPrefix(l.Protocol, "HTTP") }

@@ -27,6 +27,7 @@ func (c *Calls) handleClusters(m call.Mux) {
 	handleCluster(m, "rotate", func(ctx context.Context, q api.ClusterRequest) (api.ClusterAnswer, error) {
 		return api.ClusterAnswer{}, c.Registry.Renew(ctx, q.Cluster)
 	})
+	handleCluster(m, "label", c.Registry.Label)
 	handleCluster(m, "check", c.Registry.Check)
 	handleCluster(m, "losses", c.Registry.Losses)
 	handleCluster(m, "edge", c.Registrar.EdgeManifests)

@@ -6,11 +6,12 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sync"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
@@ -26,6 +27,7 @@ type change struct {
 	changed map[string]bool            // the objects of events, by name
 	places  map[event.Ref]string       // of the objects in the manifests
 	applied map[event.Ref]event.Object // the same objects
+	global  bool                       // it changes a global policy
 	result  plan.Result
 	// certificates has the problems.Certificate of each Secret that was compiled, by translate.SecretContext.
 	certificates sync.Map
@@ -113,12 +115,9 @@ func (c *change) add(e event.Event, action string) {
 func merge(old, o event.Object, unlabel []string) (same bool) {
 	switch o := o.(type) {
 	case *corev1.Namespace:
-		labels := map[string]string{}
-		maps.Copy(labels, old.GetLabels())
-		maps.DeleteFunc(labels, func(key, _ string) bool { return slices.Contains(unlabel, key) })
-		maps.Copy(labels, o.Labels)
-		o.Labels = labels
-		return maps.Equal(labels, old.GetLabels())
+		return mergeLabels(old, o, unlabel)
+	case *gatewayv1.Gateway:
+		return mergeLabels(old, o, unlabel) && api.SpecHash(old) == api.SpecHash(o)
 	case *corev1.Service:
 		was, ok := old.(*corev1.Service)
 		return ok && mergeService(was.Spec, &o.Spec)
@@ -127,6 +126,16 @@ func merge(old, o event.Object, unlabel []string) (same bool) {
 		return !kind.Is(kinds.ByName) && sameSlice(old, o)
 	}
 	return api.SpecHash(old) == api.SpecHash(o)
+}
+
+// mergeLabels is merge for labels.
+func mergeLabels(old, o event.Object, unlabel []string) (same bool) {
+	labels := map[string]string{}
+	maps.Copy(labels, old.GetLabels())
+	maps.DeleteFunc(labels, func(key, _ string) bool { return slices.Contains(unlabel, key) })
+	maps.Copy(labels, o.GetLabels())
+	o.SetLabels(labels)
+	return maps.Equal(labels, old.GetLabels())
 }
 
 // mergeService is merge for the fields that the compiler reads.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -22,6 +23,11 @@ type Live struct {
 	Objects  map[event.Ref]*event.Compact // nil = the object may or may not exist
 	Compiler translate.Config
 	Records  assemble.Records
+	// Home is where global policies count, and Order that of their rollout. Everything returns the records of all
+	// clusters.
+	Home       globals.Home
+	Order      []string
+	Everything func() assemble.Records
 	// Read reads an object of a kind that is read by name, nil = Objects has all of them.
 	Read func(context.Context, event.Ref) (event.Object, error)
 	// Open decrypts a live Secret, of which a plan looks only at the certificate.
@@ -30,6 +36,15 @@ type Live struct {
 
 // maxRecords limits the memory that a plan takes from the replica.
 const maxRecords = 200_000
+
+// checkSize returns an error if the records of a place are too many for a plan.
+func checkSize(records assemble.Records, place string) error {
+	if n := records.Len(); n > maxRecords {
+		return Errorf(http.StatusUnprocessableEntity, "%s has %d records, and a plan is limited to %d: "+
+			"check the manifests with fleetgate translate", place, n, maxRecords)
+	}
+	return nil
+}
 
 // statusError is an error for the author of a request.
 type statusError struct {
@@ -65,26 +80,29 @@ type comparison struct {
 
 // newComparison compiles a proposal, and finds all but the differences of a log's requests.
 func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison, error) {
-	if n := live.Records.Len(); n > maxRecords {
-		return nil, Errorf(http.StatusUnprocessableEntity, "cluster %s has %d records, and a plan is limited to %d: "+
-			"check the manifests with fleetgate translate", p.Cluster, n, maxRecords)
+	if err := checkSize(live.Records, "cluster "+p.Cluster); err != nil {
+		return nil, err
 	}
 	ch, err := newChange(live, p)
 	if err != nil {
 		return nil, err
 	}
 	newer, err := ch.compile(ctx)
+	if err == nil {
+		err = ch.addRollouts(newer)
+	}
 	if err != nil {
 		return nil, err
 	}
-	c := &comparison{change: ch, before: newSide(live.Records.Assemble(nil)), groups: map[string]int{},
+	c := &comparison{change: ch, before: newSide(ch.Records.Assemble(nil)), groups: map[string]int{},
 		listed: map[any]bool{}}
 	if c.after = c.before; len(newer) > 0 {
-		c.after = newSide(live.Records.Assemble(newer))
+		c.after = newSide(ch.Records.Assemble(newer))
 	}
 	c.rewritten = routesAmong(newer, live.Records)
 	c.findRefusals()
 	c.noteCertificates(newer, time.Now())
+	c.noteGlobals(newer)
 	c.noteRules(newer)
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {

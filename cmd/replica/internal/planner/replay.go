@@ -29,7 +29,7 @@ func newReplay(c *comparison, only string) (*replay, error) {
 		upstreams: map[explain.Backend][]string{}}
 	places, found := map[place]bool{}, only == ""
 	for _, gateway := range c.gateways() {
-		if gateway.Cluster != c.result.Cluster || only != "" && only != c.name(gateway) {
+		if gateway.Cluster != c.result.Cluster && !c.global || only != "" && only != gateway.Namespace+"/"+gateway.Name {
 			continue
 		}
 		found = true

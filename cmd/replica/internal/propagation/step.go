@@ -71,9 +71,10 @@ func (t *Tracker) Assembled(events []store.Event, taken time.Time, fleets map[st
 	}
 }
 
-// isContent reports whether a change may be in the history. Those of endpoints and of pins are not.
+// isContent reports whether a change may be in the history. Those of endpoints, pins and rollouts are not.
 func isContent(c store.Change) bool {
-	return c.Key.Kind != record.KindEndpoints && (c.Was != nil || c.Record == nil || c.Record.Modified == c.Index)
+	return c.Key.Kind != record.KindEndpoints && c.Key.Cluster != "" &&
+		(c.Was != nil || c.Record == nil || c.Record.Modified == c.Index)
 }
 
 func (b *batch) add(e store.Event) *entry {

@@ -459,10 +459,10 @@ func (r *Registry) registerDeclared(ctx context.Context, d installation.Declarat
 	}
 	entry, _ := r.Store.Cluster(d.Cluster)
 	if entry.Origin == d.Origin && bytes.Equal(entry.Access, sealed) && !entry.Removing && entry.XDS == d.XDS &&
-		entry.Certificates == d.Certificates && entry.Scope.Equal(d.Scope) {
+		entry.Certificates == d.Certificates && entry.Scope.Equal(d.Scope) && maps.Equal(entry.Labels, d.Labels) {
 		return nil
 	}
 	_, err = r.registerCluster(ctx, api.RegisterRequest{Cluster: d.Cluster, Kubeconfig: string(kubeconfig), XDS: d.XDS,
-		Certificates: d.Certificates, Scope: d.Scope}, d.Origin)
+		Certificates: d.Certificates, Scope: d.Scope, Labels: d.Labels}, d.Origin)
 	return err
 }

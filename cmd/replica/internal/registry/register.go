@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"time"
 
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -71,6 +72,12 @@ func (r *Registry) registrationOf(q api.RegisterRequest, known store.Cluster, or
 	next.Name, next.Origin, next.XDS, next.Certificates = q.Cluster, origin, q.XDS, q.Certificates
 	if known.Registered() && origin == "" {
 		next.XDS, next.Certificates = cmp.Or(q.XDS, known.XDS), cmp.Or(q.Certificates, known.Certificates)
+	}
+	if origin == "" {
+		q.Labels = labels.Merge(known.Labels, q.Labels)
+	}
+	if err := r.setLabels(&next, q.Labels); err != nil {
+		return next, err
 	}
 	if len(q.Addresses) > 0 || !known.Registered() {
 		next.Addresses = q.Addresses

@@ -1,6 +1,7 @@
 package serving
 
 import (
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
@@ -45,6 +46,10 @@ func (p *Pipeline) waiting(first store.Event) []store.Event {
 func together(events []store.Event) int {
 	changes, endpoints := 0, map[store.Key]bool{}
 	for i, e := range events {
+		// A global policy may change any fleet, and span.indexOf could not tell which.
+		if slices.ContainsFunc(e.Changes, func(c store.Change) bool { return c.Key.Cluster == "" }) {
+			return max(i, 1)
+		}
 		if i > 0 && (e.Reset || changes >= maxStep) || repeatsEndpoints(e, endpoints) && i > 0 {
 			return i
 		}

@@ -5,6 +5,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -17,6 +18,7 @@ type Reader struct {
 	Pipeline *serving.Pipeline
 	Registry *registry.Registry
 	Progress *converge.Progress
+	Globals  *globals.Controller
 }
 
 // Converged returns how many proxies of a fleet have ACKed everything up to an index.
@@ -68,7 +70,8 @@ func (r *Reader) Class(k record.Key) (assemble.ClassStatus, bool) {
 
 // Policy returns the assembled state of a policy.
 func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
-	return ifComplete(r, k, r.Pipeline.Policy)
+	s, ok := ifComplete(r, k, r.Pipeline.Policy)
+	return r.Globals.Complete(k, s), ok
 }
 
 // Export returns the assembled state of a ServiceExport.

@@ -225,6 +225,10 @@ func (d *drawing) routeOf(k record.Key, s assemble.RouteStatus) api.Route {
 // policies adds their conditions to policies.
 func (d *drawing) policies(all []explain.Policy) (out []api.GraphPolicy) {
 	for _, p := range all {
+		if p.Global { // The version that is in force is a valid one.
+			out = append(out, api.GraphPolicy{Policy: p, Conditions: []api.Condition{}})
+			continue
+		}
 		s, _ := d.state.PolicyStatus(record.Key{Cluster: d.Subject.Cluster, Namespace: p.Namespace,
 			Kind: record.KindPolicy, Name: record.Join(p.Kind, p.Name)})
 		out = append(out, api.GraphPolicy{Policy: p, Conditions: statusview.PolicyConditions(s)})

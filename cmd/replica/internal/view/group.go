@@ -90,6 +90,7 @@ func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 	for i := range clusters {
 		c := &clusters[i]
 		entry, _ := b.Store.Cluster(c.Name)
+		c.Labels = entry.Labels
 		if entry.Drained > 0 {
 			c.Drain = &api.ClusterDrain{Percent: entry.Drained, Since: admin.UnixTime(entry.DrainedSince)}
 		}

@@ -1,0 +1,57 @@
+package store
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// GlobalCommand writes the rollout of a global policy, which belongs to no shard. It is rejected unless that record was
+// last modified at the index Expect; 0 = it must not exist.
+type GlobalCommand struct {
+	Name    string
+	Payload []byte // nil = delete it
+	Expect  uint64
+}
+
+func (st *step) global(c *GlobalCommand) (Result, error) {
+	k := Key{Kind: record.KindGlobal, Name: c.Name}
+	old, err := st.get(k)
+	if err != nil {
+		return Result{}, err
+	}
+	if old == nil && c.Expect != 0 || old != nil && c.Expect != old.Modified {
+		return Result{Code: CodeConflict,
+			Message: fmt.Sprintf("the rollout of global policy %s was changed in the meantime", c.Name)}, nil
+	}
+	return Result{}, st.setUnsharded(k, c.Payload)
+}
+
+// relabel copies changed labels of a member cluster into a record, so that they reach assembly in the order of the log.
+func (st *step) relabel(old, next Cluster) error {
+	if maps.Equal(old.Labels, next.Labels) {
+		return nil
+	}
+	payload, err := record.Marshal(record.ClusterLabels{Name: next.Name, Labels: next.Labels})
+	if err != nil {
+		return err
+	}
+	return st.setUnsharded(Key{Kind: record.KindCluster, Name: next.Name}, payload)
+}
+
+// setUnsharded writes a record that belongs to no member cluster, or deletes it if the payload is nil.
+func (st *step) setUnsharded(k Key, payload []byte) error {
+	old, err := st.get(k)
+	switch {
+	case err != nil || old == nil && payload == nil:
+		return err
+	case payload == nil:
+		return st.drop(old)
+	}
+	next := &Record{Key: k, Created: st.index, Modified: st.index, Cur: record.NewContent(payload, nil)}
+	if old != nil {
+		next.Created = old.Created
+	}
+	return st.save(next)
+}

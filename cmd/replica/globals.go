@@ -1,0 +1,21 @@
+package replica
+
+import "github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
+
+// globalsOf returns the controller of a replica's global policies, once its statuses are attached.
+func globalsOf(r *replica) *globals.Controller {
+	home := func() globals.Home {
+		if named, err := globals.ParseHome(r.cfg.GlobalPoliciesFrom); err == nil {
+			return named
+		}
+		return globals.Home{Cluster: r.registry.HomeCluster(), Namespace: r.cfg.installedIn()}
+	}
+	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, Order: r.cfg.RolloutOrder,
+		Converged: r.statuses.State.Converged, Reports: r.statuses.Acks.All, Touch: r.statuses.Touch, Log: r.log}
+}
+
+func setGlobalPoliciesFrom(c *Config, v []string) error {
+	c.GlobalPoliciesFrom = v[0]
+	_, err := globals.ParseHome(v[0])
+	return err
+}

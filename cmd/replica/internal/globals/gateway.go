@@ -1,0 +1,91 @@
+package globals
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
+
+// gateway is a Gateway with what its proxies have reported.
+type gateway struct {
+	assemble.GlobalTarget
+	acks        status.Convergence // of all that it is served up to its Index
+	proxies     []xds.Report
+	provisioned bool // Fleetgate runs its Envoys, and so knows them all
+	skipped     bool // its cluster is paused or completely drained, so no rollout waits for it
+}
+
+// isGuardedBy reports whether a version, which may be nil, selects the Gateway and asks anything of its listeners.
+func (g gateway) isGuardedBy(p *record.GlobalPolicy) bool {
+	return p.Selects(g.Selectable) && (g.HTTP || p.Attached.Guard.Addresses != nil)
+}
+
+// refusal returns why a proxy rejects the Gateway's present global policies, nil = it does not.
+func (g gateway) refusal(p xds.Report) *xds.Rejection {
+	for _, r := range p.Rejected {
+		if r.Name == envoy.GlobalFilter && r.Version == g.Version {
+			return &r
+		}
+	}
+	return nil
+}
+
+// rejection describes the first refusal, "" = there is none.
+func (g gateway) rejection() string {
+	for _, p := range g.proxies {
+		if r := g.refusal(p); r != nil {
+			return fmt.Sprintf("Envoy %s rejected it (%s)", p.Name(),
+				kubeclient.Shorten(kubeclient.SanitizeText(strings.TrimSpace(r.Message)), 300))
+		}
+	}
+	return ""
+}
+
+// current returns the number of proxies that run what they are served. An ACKed index passes over rejections, and
+// streams have their addresses in listeners.
+func (g gateway) current() int {
+	n := g.acks.Acked
+	for _, p := range g.proxies {
+		if slices.ContainsFunc(p.Rejected, func(r xds.Rejection) bool {
+			return r.Name == envoy.GlobalFilter || g.Streams && r.Type == resource.URLs[resource.Listener]
+		}) {
+			n--
+		}
+	}
+	return max(n, 0)
+}
+
+// crashSince describes a crash beyond the counted ones, "" = there is none.
+func (g gateway) crashSince(counted map[string]int) string {
+	for _, p := range g.proxies {
+		if crashesOf(p) > counted[proxyKey(p)] {
+			return fmt.Sprintf("Envoy %s crashed (%s)", p.Name(), p.Crashes.Newest().Cause)
+		}
+	}
+	return ""
+}
+
+// hasLost reports whether one of the listed proxies has disconnected. It reports a crash only when it is back.
+func (g gateway) hasLost(listed map[string]int) bool {
+	return slices.ContainsFunc(g.proxies, func(p xds.Report) bool {
+		_, watched := listed[proxyKey(p)]
+		return watched && !p.Connected
+	})
+}
+
+func proxyKey(p xds.Report) string { return record.Hash([]byte(record.Join(p.Fleet, p.Proxy))) }
+
+func crashesOf(p xds.Report) int {
+	if p.Crashes == nil {
+		return 0
+	}
+	return p.Crashes.Total
+}

@@ -1,0 +1,219 @@
+// Package globals rolls the AccessPolicies for all clusters out, one cluster after the other, and says how far they are
+// in force. All state of a rollout is in its record, so a new leader only repeats the wait of the present turn.
+package globals
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+// maxPolicies bounds the filters that every request of the installation may have to pass.
+const maxPolicies = 32
+
+// The pauses between two looks at the proxies.
+const (
+	whileRolling = 100 * time.Millisecond
+	whileInForce = time.Second
+	whileUnused  = 10 * time.Second
+)
+
+// Pipeline is what a Controller uses of serving.Pipeline.
+type Pipeline interface {
+	Assembled() *assemble.State
+	Await(ctx context.Context, index uint64) error
+	IsComplete(cluster string) bool
+}
+
+// Controller holds what rollouts and their statuses need of a replica.
+type Controller struct {
+	Store    *store.Store
+	Pipeline Pipeline
+	Home     func() Home
+	Order    []string // see --rollout-order
+	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
+	Converged func(fleet string, index uint64, part record.Key) status.Convergence
+	Reports   func() []xds.Report
+	Touch     func([]record.Key) // queues statuses
+	Log       *slog.Logger
+}
+
+// Term is one term of a replica as the leader.
+type Term struct {
+	*Controller
+	propose    func(context.Context, store.Command) (store.Result, error)
+	hasReports func() bool
+
+	// unread means that the home cluster had not been read at the last look, as in a new or restored group. Its
+	// policies then take no turns, since the proxies may have been enforcing them already.
+	unread  bool
+	settled map[string]time.Time // by policy: since when its rollout has been settled
+	said    map[string]string    // by policy: its last status
+}
+
+// NewTerm must be called before the leader assigns shards. hasReports reports whether every live replica has reported
+// its proxies.
+func (c *Controller) NewTerm(propose func(context.Context, store.Command) (store.Result, error),
+	hasReports func() bool) *Term {
+	home := c.Home()
+	complete, _ := c.Store.IsComplete(home.Cluster) // A store that cannot be read stops the replica.
+	return &Term{Controller: c, propose: propose, hasReports: hasReports, unread: home.Cluster != "" && !complete,
+		settled: map[string]time.Time{}}
+}
+
+// Run advances all rollouts until ctx is done.
+func (t *Term) Run(ctx context.Context) {
+	events, cancel := t.Store.Subscribe()
+	defer cancel()
+	for t.Pipeline.Await(ctx, t.Store.Applied()) == nil {
+		home := t.Home()
+		due := time.After(group.Tick(t.reconcile(ctx, home, time.Now())))
+		for waiting := true; waiting; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-due:
+				waiting = false
+			case e, open := <-events:
+				if !open {
+					return
+				}
+				waiting = !concerns(e, home)
+			}
+		}
+	}
+}
+
+func concerns(e store.Event, home Home) bool {
+	return e.Completed != "" || e.ClustersMoved || slices.ContainsFunc(e.Changes, func(c store.Change) bool {
+		_, atHome := home.PolicyName(c.Key)
+		return atHome || c.Key.Kind == record.KindGlobal
+	})
+}
+
+// reconcile takes the next step of each policy, and returns when to look again.
+func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause time.Duration) {
+	complete, said := t.Pipeline.IsComplete(home.Cluster), map[string]string{}
+	pause, failed := whileUnused, false
+	for _, name := range t.names(home) {
+		p := t.observe(home, name)
+		p.source.withdrawn = p.source.withdrawn && complete // Unknown is not absent.
+		if next := t.next(p, now); next != p.rollout {
+			if err := t.write(ctx, p, next); err != nil && ctx.Err() == nil {
+				failed = true
+				t.Log.Warn("the rollout of a global policy cannot be written, retrying", "policy", name, "err", err)
+			}
+		}
+		if said[name] = p.describe(now).message; said[name] != t.said[name] {
+			t.Touch([]record.Key{p.source.key})
+		}
+		if pause = min(pause, whileInForce); p.rollout != nil && turnOf(p.rollout) != "" && len(p.rollout.Failed) == 0 {
+			pause = whileRolling
+		}
+	}
+	for name := range t.said {
+		if said[name] == "" {
+			t.Touch([]record.Key{home.keyOf(name)})
+		}
+	}
+	t.said, t.unread = said, t.unread && (!complete || failed)
+	return pause
+}
+
+// names returns the policies that have a rollout, or ask for one. Emergencies come last: policies share one resource,
+// so its rejection is blamed on the first that has changed.
+func (c *Controller) names(home Home) []string {
+	state := c.Pipeline.Assembled()
+	names, urgent := state.GlobalNames(), []string(nil)
+	for _, k := range state.PoliciesOf(home.Cluster, home.Namespace) {
+		name, ok := home.PolicyName(k)
+		if p := sourceIn(state, k).valid; ok && p != nil && p.Emergency {
+			urgent = append(urgent, name)
+		} else if ok && p != nil && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return append(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(urgent, name) }), urgent...)
+}
+
+// policy is all that is known about one global policy.
+type policy struct {
+	name     string
+	source   source
+	rollout  *record.GlobalRollout // nil = it has none
+	index    uint64                // of the rollout
+	gateways []gateway
+	crowded  bool // there is no room for another rollout
+}
+
+func (c *Controller) observe(home Home, name string) policy {
+	state, proxies := c.Pipeline.Assembled(), map[string][]xds.Report{}
+	rollout, index, targets := state.GlobalRollout(name)
+	p := policy{name: name, source: sourceIn(state, home.keyOf(name)), rollout: rollout, index: index,
+		crowded: len(state.GlobalNames()) >= maxPolicies}
+	for _, target := range targets {
+		entry, _ := c.Store.Cluster(target.Cluster)
+		fleet, _ := c.Store.Fleet(target.Fleet)
+		p.gateways = append(p.gateways, gateway{GlobalTarget: target, provisioned: fleet.Provisioned,
+			acks: c.Converged(target.Fleet, target.Index, record.Key{}), skipped: entry.Paused || entry.Drained == 100})
+	}
+	for _, r := range c.Reports() { // They are read last, so that they have the rejections which the ACKs pass over.
+		proxies[r.Fleet] = append(proxies[r.Fleet], r)
+	}
+	for i, g := range p.gateways {
+		p.gateways[i].proxies = proxies[g.Fleet]
+	}
+	return p
+}
+
+// next returns the rollout that a policy is to have now. That is the present one if nothing is to be written.
+func (t *Term) next(p policy, now time.Time) *record.GlobalRollout {
+	r, wanted := p.rollout, p.source.wanted(p.rollout, now)
+	switch {
+	case wanted == nil || r == nil && p.crowded:
+		return nil
+	case r == nil || wanted.ID != r.Newest.ID:
+		return begin(r, p.source, p.gateways, t.Order, wanted.Emergency || t.unread)
+	case isFinished(r) || !t.hasReports():
+		return r
+	}
+	if !isSettled(r, p.gateways) {
+		delete(t.settled, p.name)
+	} else if t.settled[p.name].IsZero() {
+		t.settled[p.name] = now
+	}
+	return advance(r, p.gateways, now.Sub(t.settled[p.name]) >= r.Newest.Soak)
+}
+
+// write commits a rollout, or its end, and waits until it is served.
+func (t *Term) write(ctx context.Context, p policy, next *record.GlobalRollout) (err error) {
+	delete(t.settled, p.name)
+	command := &store.GlobalCommand{Name: p.name, Expect: p.index}
+	if next != nil {
+		if command.Payload, err = record.Marshal(next); err != nil {
+			return err
+		}
+	}
+	result, err := t.propose(ctx, store.Command{Global: command})
+	switch {
+	case err != nil:
+		return err
+	case result.Code != "":
+		return errors.New(result.Message)
+	case next == nil:
+		t.Log.Info("a global policy has ended", "policy", p.name)
+	default:
+		t.Log.Info("rollout of a global policy", "policy", p.name, "generation", next.Newest.Attached.Policy.Generation,
+			"turn", turnOf(next), "waiting", len(next.Waiting), "failed", len(next.Failed), "finished", isFinished(next))
+	}
+	return t.Pipeline.Await(ctx, result.Index)
+}

@@ -1,0 +1,75 @@
+package globals
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Preview returns the records of the rollouts as they would end if some records had newer contents. nil stands for a
+// deletion in both. It is for plans.
+func Preview(home Home, live assemble.Records, newer map[record.Key]*record.Content,
+	now time.Time) (map[record.Key]*record.Content, error) {
+	out := map[record.Key]*record.Content{}
+	for k, content := range newer {
+		name, ok := home.PolicyName(k)
+		if !ok {
+			continue
+		}
+		var p record.Policy
+		if content != nil {
+			if err := record.UnmarshalWhole(content.Payload, &p); err != nil {
+				return nil, err
+			}
+		}
+		s, key := sourceOf(k, &p), record.Key{Kind: record.KindGlobal, Name: name}
+		if wanted := s.wanted(nil, now); wanted != nil {
+			payload, err := record.Marshal(record.GlobalRollout{Source: k, Newest: *wanted})
+			if err != nil {
+				return nil, err
+			}
+			out[key] = new(record.NewContent(payload, nil))
+		} else if (s.withdrawn || s.valid != nil) && live.Hash(key) != "" {
+			out[key] = nil
+		}
+	}
+	return out, nil
+}
+
+// Foretell says what would become of a global policy in a state that includes its Preview. reason is set if it would
+// have no effect. Both results are empty for an invalid policy, whose conditions tell.
+func Foretell(home Home, order []string, state *assemble.State, k record.Key, now time.Time) (reason, message string) {
+	name, ok := home.PolicyName(k)
+	if !ok {
+		return notAllowed, home.Misplaced()
+	}
+	p := policy{source: sourceIn(state, k), crowded: len(state.GlobalNames()) > maxPolicies}
+	wanted := p.source.valid
+	if wanted == nil {
+		return "", ""
+	}
+	if p.crowded || hasEnded(wanted, now) {
+		v := p.describe(now)
+		return v.reason, v.message
+	}
+	_, _, all := state.GlobalRollout(name)
+	var clusters []string
+	for _, target := range all {
+		if (gateway{GlobalTarget: target}).isGuardedBy(wanted) {
+			clusters = append(clusters, target.Cluster)
+		}
+	}
+	if message = fmt.Sprintf("applies to %d of %d Gateways", len(clusters), len(all)); len(clusters) == 0 {
+		return "", message
+	}
+	slices.SortFunc(clusters, func(a, b string) int { return fleet.CompareTurns(order, a, b) })
+	how := "one after the other"
+	if wanted.Emergency {
+		how = "all at once"
+	}
+	return "", message + ", and reaches these clusters " + how + ": " + some(slices.Compact(clusters), ", ", 50)
+}

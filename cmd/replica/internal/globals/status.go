@@ -1,0 +1,180 @@
+package globals
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The reasons of the condition Programmed.
+const (
+	programmed = "Programmed"
+	pending    = "Pending"
+	stopped    = "Stopped"
+	expired    = "Expired"
+	invalid    = "Invalid"
+	notAllowed = "NotAllowed"
+)
+
+// verdict is the condition Programmed, or why one Gateway is not protected.
+type verdict struct{ reason, message string }
+
+// Complete adds the condition Programmed to the status of a global policy, and returns any other status unchanged. Only
+// the leader knows all proxies.
+func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
+	if !s.Global {
+		return s
+	}
+	home := c.Home()
+	v, types := verdict{notAllowed, home.Misplaced()}, []string{"Accepted", programmed}
+	if name, ok := home.PolicyName(k); ok {
+		p := c.observe(home, name)
+		v, types = p.describe(time.Now()), []string{programmed}
+	}
+	s.Unserved = new(*s.Unserved)
+	s.Unserved.Conditions = slices.Clone(s.Unserved.Conditions)
+	for _, typ := range types {
+		condition := metav1.Condition{Type: typ, Status: metav1.ConditionFalse, Reason: v.reason,
+			Message: assemble.Limit(v.message), ObservedGeneration: s.Object.Generation}
+		if v.reason == programmed {
+			condition.Status = metav1.ConditionTrue
+		}
+		s.Unserved.Conditions = append(slices.DeleteFunc(s.Unserved.Conditions,
+			func(c metav1.Condition) bool { return c.Type == typ }), condition)
+	}
+	return s
+}
+
+// describe says whether all are protected.
+func (p policy) describe(now time.Time) verdict {
+	valid, r := p.source.valid, p.rollout
+	switch {
+	case valid != nil && hasEnded(valid, now):
+		return verdict{expired, "it ended at " + endOf(valid) + ": delete it, or change global.until"}
+	case valid == nil && r == nil:
+		return verdict{invalid, "it is invalid, and no version of it is in force"}
+	case r == nil && p.crowded:
+		return verdict{record.ReasonNotEnforced, fmt.Sprintf("%d global policies are in force, which is the limit: "+
+			"delete one, or add these checks to one", maxPolicies)}
+	case p.source.withdrawn || valid != nil && (r == nil || valid.ID != r.Newest.ID):
+		return verdict{pending, "the leader has not begun to roll this version out"}
+	case valid == nil:
+		return verdict{invalid, fmt.Sprintf("this version is invalid, so generation %d stays: %s",
+			r.Newest.Attached.Policy.Generation, progress(r, p.gateways).message)}
+	}
+	return progress(r, p.gateways)
+}
+
+func endOf(p *record.GlobalPolicy) string { return time.Unix(p.Until, 0).UTC().Format(time.RFC3339) }
+
+// census counts what the newest version of a rollout protects.
+type census struct {
+	clusters          map[string]bool // those with a selected Gateway: whether all of these are protected
+	protected, envoys int
+	unselected        int       // Gateways
+	lapses            []verdict // the gravest first
+}
+
+func count(r *record.GlobalRollout, all []gateway) census {
+	c := census{clusters: map[string]bool{}}
+	for _, g := range all {
+		if !g.isGuardedBy(&r.Newest) && r.Failed[g.Fleet] == "" {
+			c.unselected++
+			continue
+		}
+		protected, why := protection(r, g)
+		c.protected, c.envoys = c.protected+protected, c.envoys+g.acks.Counted
+		whole, seen := c.clusters[g.Cluster]
+		if c.clusters[g.Cluster] = (whole || !seen) && why == nil; why != nil && why.message != "" {
+			c.lapses = append(c.lapses, verdict{why.reason, "Gateway " + g.Fleet + ": " + why.message})
+		}
+	}
+	gravity := []string{stopped, record.ReasonNotEnforced, pending}
+	slices.SortStableFunc(c.lapses, func(a, b verdict) int {
+		return slices.Index(gravity, a.reason) - slices.Index(gravity, b.reason)
+	})
+	return c
+}
+
+// protection returns how many Envoys of a Gateway run the newest version, and why that is not enough, nil = it is. A
+// Gateway that only waits for its turn has no message.
+func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
+	switch rejection := g.rejection(); {
+	case r.Failed[g.Fleet] != "":
+		return 0, &verdict{stopped, r.Failed[g.Fleet] + ", so it has gone back"}
+	case !sameChecks(r.VersionOf(g.Cluster, g.Fleet), &r.Newest, g):
+		return 0, &verdict{reason: pending}
+	case g.Outdated:
+		return 0, &verdict{record.ReasonNotEnforced, "it is served in a version from before the upgrade"}
+	case rejection != "":
+		return g.current(), &verdict{record.ReasonNotEnforced, rejection}
+	case g.acks.Counted == 0 && !g.provisioned:
+		return 0, &verdict{pending, "none of its Envoys is connected"}
+	case g.current() < g.acks.Counted:
+		return g.current(), &verdict{pending, fmt.Sprintf("%d of %d Envoys have not acknowledged it",
+			g.acks.Counted-g.current(), g.acks.Counted)}
+	case g.Datagrams && r.Newest.Attached.Guard.Addresses != nil:
+		return 0, &verdict{record.ReasonNotEnforced, "its UDP listeners stay open, since they cannot check addresses"}
+	}
+	return g.acks.Counted, nil
+}
+
+// progress describes the rollout of a version.
+func progress(r *record.GlobalRollout, all []gateway) verdict {
+	c := count(r, all)
+	reason, parts := "", []string{c.summary(&r.Newest)}
+	if len(c.lapses) > 0 {
+		var each []string
+		for _, l := range c.lapses {
+			each = append(each, l.message)
+		}
+		reason, parts = c.lapses[0].reason, append(parts, "Not protected: "+some(each, "; ", 10))
+	}
+	if turn := turnOf(r); turn != "" {
+		reason, parts = cmp.Or(reason, pending), append(parts, "Cluster "+turn+" has its turn")
+	}
+	if len(r.Waiting) > 0 {
+		reason, parts = cmp.Or(reason, pending), append(parts, "Waiting: "+some(r.Waiting, ", ", 50))
+	}
+	if reason == stopped {
+		parts = append(parts, "To try again, edit the policy")
+	}
+	if reason == "" && len(c.clusters) == 0 {
+		return verdict{assemble.ReasonNotServed, "it applies to no Gateway: check its selectors against the labels " +
+			"of the clusters and Gateways"}
+	}
+	return verdict{cmp.Or(reason, programmed), strings.Join(parts, ". ")}
+}
+
+func (c census) summary(p *record.GlobalPolicy) string {
+	verb := "enforced"
+	if p.Attached.Guard.Reports {
+		verb = "reporting only,"
+	}
+	whole := slices.DeleteFunc(slices.Collect(maps.Values(c.clusters)), func(protected bool) bool { return !protected })
+	text := fmt.Sprintf("%s in %d of %d clusters, by %d of %d Envoys", verb, len(whole), len(c.clusters), c.protected,
+		c.envoys)
+	if p.Until != 0 {
+		text += ", until " + endOf(p)
+	}
+	if c.unselected > 0 {
+		text += fmt.Sprintf(". Gateways that it does not apply to: %d", c.unselected)
+	}
+	return text
+}
+
+// some joins the first texts, and counts the others.
+func some(texts []string, separator string, most int) string {
+	if len(texts) <= most {
+		return strings.Join(texts, separator)
+	}
+	return fmt.Sprintf("%s%sand %d more", strings.Join(texts[:most], separator), separator, len(texts)-most)
+}

@@ -1,0 +1,42 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// addRollouts adds the rollouts of global policies to the records that the change writes. If there are any, the plan
+// covers all clusters.
+func (c *change) addRollouts(newer map[record.Key]*record.Content) error {
+	rollouts, err := globals.Preview(c.Home, c.Records, newer, time.Now())
+	if err != nil || len(rollouts) == 0 {
+		return err
+	}
+	maps.Copy(newer, rollouts)
+	c.Records, c.global = c.Everything(), true
+	return checkSize(c.Records, "the installation")
+}
+
+// noteGlobals says where each global policy among the written records would apply, or why it would not.
+func (c *comparison) noteGlobals(newer map[record.Key]*record.Content) {
+	for _, k := range slices.SortedFunc(maps.Keys(newer), record.Key.Compare) {
+		s, _ := c.after.PolicyStatus(k)
+		if !s.Global {
+			continue
+		}
+		ref := event.Ref{Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name}
+		switch reason, message := globals.Foretell(c.Home, c.Order, c.after.State, k, time.Now()); {
+		case reason != "":
+			c.result.Refused.Add(plan.Refusal{Object: ref.String(), Place: c.places[ref], Reason: reason,
+				Message: message})
+		case message != "":
+			c.note("%s %s", ref, message)
+		}
+	}
+}

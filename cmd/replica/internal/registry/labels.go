@@ -1,0 +1,74 @@
+package registry
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+const maxLabels = 64
+
+// Label changes the labels of a member cluster, whether that is registered or in the configuration of the replicas.
+func (r *Registry) Label(ctx context.Context, q api.ClusterLabelRequest) (answer api.ClusterAnswer, err error) {
+	entry, stored := r.Store.Cluster(q.Cluster)
+	switch {
+	case !stored && r.Get(q.Cluster) == nil:
+		return answer, fmt.Errorf("there is no member cluster %q; see fleetgate cluster list", q.Cluster)
+	case entry.Origin != "" && !entry.Reclaims(""):
+		return answer, fmt.Errorf("member cluster %s is registered by %s: set fleetgate.io/labels there", q.Cluster,
+			entry.Origin)
+	}
+	next := labels.Merge(entry.Labels, q.Set)
+	for _, name := range q.Remove {
+		delete(next, name)
+	}
+	if maps.Equal(next, entry.Labels) {
+		return answer, nil
+	}
+	entry.Name = q.Cluster
+	if err := r.setLabels(&entry, next); err != nil {
+		return answer, err
+	}
+	return answer, r.storeCluster(ctx, entry)
+}
+
+// setLabels replaces the labels in the entry of a cluster, if they are valid.
+func (r *Registry) setLabels(entry *store.Cluster, all labels.Set) error {
+	switch {
+	case len(all) == 0:
+		all = nil
+	case len(all) > maxLabels:
+		return fmt.Errorf("a cluster may have %d labels, not %d: remove some", maxLabels, len(all))
+	case all.Has(record.LabelCluster):
+		return fmt.Errorf("the label %s is always the name of the cluster: choose another", record.LabelCluster)
+	case r.Store.Level() < format.GlobalPolicies:
+		return fmt.Errorf("labels need format level %d: run fleetgate upgrade finish first", format.GlobalPolicies)
+	}
+	if _, err := labels.ValidatedSelectorFromSet(all); err != nil {
+		return fmt.Errorf("a label is not valid: %w", err)
+	}
+	entry.Labels = all
+	return nil
+}
+
+// HomeCluster returns the name of the member cluster in which Fleetgate is installed, "" = there is none.
+func (r *Registry) HomeCluster() string {
+	if at := slices.IndexFunc(r.cfg.Clusters, func(c ClusterConfig) bool { return c.InCluster }); at >= 0 &&
+		r.cfg.VoterIn == "" && r.cfg.EdgeOf == "" {
+		return r.cfg.Clusters[at].Name
+	}
+	for _, entry := range r.Store.Clusters() {
+		if entry.Home {
+			return entry.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,89 @@
+package assemble
+
+import (
+	"maps"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// GlobalTarget is a Gateway that serves clients, as the rollout of a global policy sees it.
+type GlobalTarget struct {
+	record.Selectable
+	// Index is that of the last change of the rollout, of the Gateway, or of the labels of its cluster.
+	Index   uint64
+	Version string // of its Extension envoy.GlobalFilter, "" = it has none
+	// HTTP, Streams and Datagrams say which kinds of listeners it has.
+	HTTP, Streams, Datagrams bool
+	Outdated                 bool // it is served in a version from before format.GlobalPolicies
+}
+
+// GlobalNames returns the names of the global policies that have a rollout, sorted.
+func (s *State) GlobalNames() (out []string) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for k := range s.globals {
+		out = append(out, k.Name)
+	}
+	slices.Sort(out)
+	return out
+}
+
+// GlobalRollout returns the rollout of a global policy with its index, or nil and 0, and all Gateways, sorted.
+func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint64, all []GlobalTarget) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if e := s.entries[record.Key{Kind: record.KindGlobal, Name: name}]; e != nil {
+		r, index = liveAs[record.GlobalRollout](e), e.cur.Index
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(s.fleets), record.Key.Compare) {
+		g := s.fleets[k].gateway
+		t := GlobalTarget{Selectable: s.selectable(g), Index: max(index, s.entries[k].cur.Index),
+			Version: g.globalVersion(), HTTP: g.serves(protocolHTTP, protocolHTTPS),
+			Streams: g.serves(protocolTCP, protocolTLS), Datagrams: g.serves(protocolUDP),
+			Outdated: !g.applies(format.GlobalPolicies)}
+		if e := s.labelsOf(k.Cluster); e != nil {
+			t.Index = max(t.Index, e.cur.Index)
+		}
+		if t.HTTP || t.Streams || t.Datagrams {
+			all = append(all, t)
+		}
+	}
+	return r, index, all
+}
+
+// GlobalPolicies returns the global policies of a Gateway, in the order in which requests pass them.
+func (s *State) GlobalPolicies(gateway record.Key) (out []Applied) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if f := s.fleets[gateway]; f != nil {
+		for _, p := range f.gateway.globals {
+			out = append(out, Applied{Attached: p.Attached, Owner: f.gateway.record.Object, Global: true})
+		}
+	}
+	return out
+}
+
+// rolloutOf returns the rollout of the AccessPolicy with a record, nil = it has none.
+func (s *State) rolloutOf(k record.Key, p *record.Policy) *record.GlobalRollout {
+	r := liveAs[record.GlobalRollout](s.entries[record.Key{Kind: record.KindGlobal, Name: p.Object.Name}])
+	if r == nil || r.Source != k {
+		return nil
+	}
+	return r
+}
+
+// globalConditions returns the conditions of a global policy, whose rollout may be nil. They include Programmed only if
+// a fleet has failed; otherwise ACKs decide.
+func globalConditions(p *record.Policy, r *record.GlobalRollout) []metav1.Condition {
+	out := policyConditions(p)
+	if r == nil || len(r.Failed) == 0 {
+		return out
+	}
+	fleet := slices.Min(slices.Collect(maps.Keys(r.Failed)))
+	why := lapse{reason: "Stopped", message: "Gateway " + fleet + ": " + r.Failed[fleet]}
+	return append(out, why.condition(p.Object))
+}

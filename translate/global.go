@@ -1,0 +1,113 @@
+package translate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// A global policy is compiled into its own record, where it has no effect. The leader rolls out those of the
+// installation's namespace.
+
+const (
+	defaultSoak = 10 * time.Second
+	maxSoak     = time.Hour
+	// maxGlobal is the size of the largest version in bytes. The record of a rollout holds several.
+	maxGlobal = 128 << 10
+)
+
+// describeGlobal adds the compiled form of a global policy to its record, or else why there is none.
+func describeGlobal(v *view, p *attach.Policy, out *record.Policy) {
+	g := v.guard(p).Guard
+	if specOf[policyv1.AccessPolicySpec](p).Global == nil {
+		return
+	}
+	if !v.c.cfg.Allows(format.GlobalPolicies) {
+		out.Problems = append(out.Problems, accepted("Pending", fmt.Sprintf(
+			"global needs format level %d, so the policy has no effect: run `fleetgate upgrade finish`",
+			format.GlobalPolicies)))
+		return
+	}
+	if out.Global = new(record.GlobalPolicy); len(g.Problems) > 0 {
+		return
+	}
+	if compiled, err := compileGlobal(g); err != nil {
+		out.Problems = append(out.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), err.Error()))
+	} else {
+		out.Global = compiled
+	}
+}
+
+func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
+	if err := checkGlobal(g.Spec); err != nil {
+		return nil, err
+	}
+	in := g.Spec.Global
+	out := &record.GlobalPolicy{Attached: attachGuard(g, ""), Emergency: in.Emergency, Soak: defaultSoak}
+	if out.Clusters, err = canonicalSelector("clusterSelector", in.ClusterSelector); err != nil {
+		return nil, err
+	}
+	if out.Gateways, err = canonicalSelector("gatewaySelector", in.GatewaySelector); err != nil {
+		return nil, err
+	}
+	if in.SoakSeconds != nil {
+		out.Soak = min(max(time.Duration(*in.SoakSeconds)*time.Second, 0), maxSoak)
+	}
+	if in.Until != nil {
+		out.Until = max(in.Until.Unix(), 1)
+	}
+	for _, f := range g.Filters {
+		out.Filters = append(out.Filters, mustBytes(envoy.Any(f)))
+	}
+	payload, err := record.Marshal(out)
+	if len(payload) > maxGlobal {
+		return nil, fmt.Errorf("global: the policy compiles to %d KiB, and the limit is %d KiB: split it",
+			len(payload)>>10, maxGlobal>>10)
+	}
+	out.ID = record.Hash(payload)
+	return out, err
+}
+
+// checkGlobal repeats the rules of the schema, which a cluster may have in another version.
+func checkGlobal(spec *policyv1.AccessPolicySpec) error {
+	takesAll := func(r policyv1.AccessRule) bool { return r.Match == nil }
+	switch {
+	case len(spec.TargetRefs) > 0 || spec.Authentication != nil || spec.Public:
+		return errors.New("a global policy has only addresses, rules and rateLimits: remove targetRefs, " +
+			"authentication and public")
+	case len(spec.Rules) > 0 && !slices.ContainsFunc(spec.Rules, takesAll):
+		return errors.New("rules: say what happens to all other requests: end them with {action: Allow} or " +
+			"{action: Deny}")
+	}
+	return nil
+}
+
+// canonicalSelector returns a selector as text, "" = it selects all.
+func canonicalSelector(field string, in *metav1.LabelSelector) (string, error) {
+	if in == nil {
+		return "", nil
+	}
+	selector, err := metav1.LabelSelectorAsSelector(in)
+	if err != nil {
+		return "", fmt.Errorf("global.%s is not valid (%w): correct it", field, err)
+	}
+	requirements, _ := selector.Requirements()
+	var each []string
+	for _, r := range requirements {
+		each = append(each, r.String())
+	}
+	slices.Sort(each) // The library leaves the order of requirements with the same key to chance.
+	return strings.Join(each, ","), nil
+}
