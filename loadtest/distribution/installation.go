@@ -31,7 +31,8 @@ type scale struct {
 	// number of namespaces in all clusters together, each with one Service for all its routes; 0 = each cluster has one
 	// namespace, and each route its own Service
 	namespaces   int
-	scopedRoutes bool // see the EnvoyFleet's field
+	scopedRoutes bool           // see the EnvoyFleet's field
+	settings     map[string]any // of the replicas
 }
 
 // install starts replicas. The routes are spread over the clusters.
@@ -49,7 +50,8 @@ func install(ctx context.Context, b *study.Bench, s scale) (*installation, error
 	if i.dir, err = os.MkdirTemp("", "loadtest-"); err != nil {
 		return nil, err
 	}
-	config := local.Config{Program: program, Replicas: s.replicas, State: filepath.Join(i.dir, "state")}
+	config := local.Config{Program: program, Replicas: s.replicas, State: filepath.Join(i.dir, "state"),
+		Settings: s.settings}
 	for c := range s.clusters {
 		dir := i.manifests(local.ClusterName(c))
 		config.Manifests = append(config.Manifests, dir)

@@ -31,7 +31,7 @@ func newMeter(
 	ctx context.Context, b *study.Bench, size map[string]int, f *fleet.Fleet, usage func() (local.Usage, error),
 ) (*meter, error) {
 	m := &meter{bench: b, size: size, fleet: f, usage: usage, idle: time.Hour}
-	if err := m.settle(ctx); err != nil {
+	if err := m.settle(ctx, time.Second/10); err != nil {
 		return nil, err
 	}
 	for range 10 {
@@ -44,12 +44,12 @@ func newMeter(
 	return m, nil
 }
 
-// settle waits until the server uses less than a tenth of a core.
-func (m *meter) settle(ctx context.Context) error {
+// settle waits until the server uses less than some CPU time in a second.
+func (m *meter) settle(ctx context.Context, below time.Duration) error {
 	const patience = 5 * time.Minute
 	for began := time.Now(); ; {
 		used, _, err := m.cpuDuring(ctx, time.Second)
-		if err != nil || used < time.Second/10 {
+		if err != nil || used < below {
 			return err
 		}
 		if time.Since(began) > patience {

@@ -171,6 +171,7 @@ func schemaFields(s fieldSchema, path string) (out []string) {
 func noteFields(used map[string]bool, value any, path string) {
 	switch v := value.(type) {
 	case tree:
+		used[path] = true // A map of labels has no fields in its schema.
 		for name, field := range v {
 			noteFields(used, field, path+"."+name)
 		}

@@ -244,6 +244,7 @@ func (r *rig) commit(out translate.Output) {
 		r.t.Fatalf("the compiler panics on %v", out.Quarantined)
 	}
 	r.index++
+	out = r.withRollouts(out)
 	var changes []assemble.Change
 	for _, p := range out.Puts {
 		r.records[p.Key] = assemble.Change{Key: p.Key, Prev: r.records[p.Key].Cur,

@@ -1,0 +1,215 @@
+package policytest
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/loadtest/freeport"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// withRollouts adds what the leader writes in the end for the global policies among some records.
+func (r *rig) withRollouts(out translate.Output) translate.Output {
+	keyOf := func(k record.Key) record.Key {
+		return record.Key{Kind: record.KindGlobal, Name: strings.TrimPrefix(k.Name, "AccessPolicy/")}
+	}
+	for _, put := range out.Puts {
+		var p record.Policy
+		if put.Key.Kind == record.KindPolicy && record.Unmarshal(put.Payload, &p) == nil && p.Global != nil &&
+			p.Global.ID != "" {
+			payload, err := record.Marshal(record.GlobalRollout{Source: put.Key, Newest: *p.Global})
+			r.must(err)
+			out.Puts = append(out.Puts, translate.Put{Key: keyOf(put.Key), Payload: payload})
+		}
+	}
+	for _, k := range out.Deletes {
+		if k.Kind == record.KindPolicy {
+			out.Deletes = append(out.Deletes, keyOf(k))
+		}
+	}
+	return out
+}
+
+func everywhere(name, fields string) string {
+	return policy("AccessPolicy", name, "", "global: {}, "+fields)
+}
+
+func denying(prefix string) string {
+	return "rules: [{action: Deny, match: {paths: [{prefix: " + prefix + "}]}}, {action: Allow}]"
+}
+
+// globalFeature meets the other features. The trials of an Envoy share it, so it refuses only what no other sends.
+var globalFeature = &pairFeature{name: "global", add: func(tr *trial, d dice) func() {
+	const selector = "{matchExpressions: [{key: a, operator: NotIn, values: [b]}], matchLabels: {%s}}"
+	spec := d.fields("AccessPolicy", "global: {until: '2200-01-01T00:00:00Z', emergency: $, soakSeconds: $, "+
+		"clusterSelector: "+fmt.Sprintf(selector, "fleetgate.io/cluster: c1")+", gatewaySelector: "+
+		fmt.Sprintf(selector, "")+"}, addresses: {deny: [127.0.0.66]}, rules: [{action: Deny, match: {headers: "+
+		"[{name: x-exploit, anyOf: ["+tr.name+"]}]}}, {action: Allow}]")
+	tr.others = append(tr.others, objectOfKind("AccessPolicy", tr.name+"-global", spec))
+	return func() {
+		tr.refuses(http.StatusForbidden, tr.base.at("127.0.0.66"))
+		tr.refuses(http.StatusForbidden, tr.base.with("x-exploit: "+tr.name))
+	}
+}}
+
+// TestGlobalPolicyComesFirst: no policy of a member lifts it, and a filter that pauses skips no later one.
+func TestGlobalPolicyComesFirst(t *testing.T) {
+	t.Parallel()
+	log := &agentLog{}
+	r := start(t, protected("a", "public: true")+policy("AccessPolicy", "open", "Gateway/edge/http", "public: true")+
+		everywhere("block", denying("/admin")), loggingAgent(log))
+	r.answers("403", "GET a.example/admin")
+	for _, line := range []string{"GET a.example/ADMIN/x", "GET a.example/x/../admin", "GET unknown.example/admin"} {
+		r.explainsAsEnvoy(403, line)
+	}
+	r.explainsAsEnvoy(200, "GET a.example/")
+	r.answers("403", "GET a.example/admin", "Connection: upgrade", "Upgrade: websocket")
+
+	r.apply(everywhere("trial", reporting+denying("/tried")) + everywhere("a-limit", denying("/late")+
+		", rateLimits: [{requests: 2, per: Day, match: {methods: [PUT]}}, {requests: 10000000, per: Second}]"))
+	r.becomes("403", "GET a.example/late")
+	r.answers("200", "GET a.example/tried")
+	r.until("the agent logs the request", func() bool { return log.count("policy=shop/trial check=rules[0]") == 1 })
+	if n := r.judged("trial", "denied"); n != 1 {
+		t.Errorf("%d requests are counted as denied, want 1", n)
+	}
+	if got := statuses([]*rig{r, r, r}, "PUT a.example/admin") + statuses([]*rig{r, r, r}, "PUT a.example/"); got !=
+		"403 403 403 200 200 429 " {
+		t.Errorf("blocked requests must not use up the limit, but the answers are %s", got)
+	}
+	r.remove("AccessPolicy", "block")
+	r.becomes("200", "GET a.example/admin")
+	r.answers("429", "PUT a.example/")
+}
+
+func TestGlobalPolicyCountsAcrossClusters(t *testing.T) {
+	t.Parallel()
+	address := fmt.Sprint("grpc://127.0.0.1:", startLimitService(t).port)
+	east, west := start(t, "", usingLimits(t, "east", "", address)), start(t, "", usingLimits(t, "west", "", address))
+	name := ""
+	counted([]*rig{east, west}, func(attempt string) string {
+		name = attempt
+		return route(name) + everywhere("limit", denying("/"+name)+", rateLimits: [{requests: 3, per: Day, "+
+			"scope: Global, match: {headers: [{name: x-attempt, anyOf: ["+name+"]}]}}]")
+	}, "200 200 200 429 200 ", func(line string) string {
+		east.becomes("403", line+name)
+		west.becomes("403", line+name)
+		return statuses([]*rig{east, west, east, west}, line, "x-attempt: "+name) + statuses([]*rig{west}, line)
+	})
+}
+
+// TestGlobalPolicyOfStreams: they refuse its addresses, ignore its rules, and keep their connections.
+func TestGlobalPolicyOfStreams(t *testing.T) {
+	t.Parallel()
+	tcp := freeport.Take(t)
+	r := start(t, streamGateway(tcp, freeport.Take(t))+serviceAt("greeter", greeter(t))+
+		streamRoute("TCPRoute", "db", "", "greeter"))
+	kept, err := dialFrom("127.0.0.3", tcp)
+	r.must(err)
+	defer kept.Close()
+	answers := bufio.NewReader(kept)
+	_, err = answers.ReadString('\n')
+	r.must(err)
+	r.apply(everywhere("block", "addresses: {deny: [127.0.0.2]}, "+denying("/")))
+	r.until("only the other client enters", func() bool { return !greets("127.0.0.2", tcp) && greets("127.0.0.3", tcp) })
+	r.remove("AccessPolicy", "block")
+	r.until("the block has ended", func() bool { return greets("127.0.0.2", tcp) })
+	fmt.Fprintln(kept, "still here")
+	_, err = answers.ReadString('\n')
+	r.must(err)
+}
+
+// TestGlobalPolicyAmongChangingTenants makes random changes of tenants and of policies together. The connection manager
+// of a tenant is an Extension itself, and outlives the listener that has asked for it. No tenant ever serves a blocked
+// request, and no connection closes.
+func TestGlobalPolicyAmongChangingTenants(t *testing.T) {
+	t.Parallel()
+	certificate, secret := selfSigned(t, "a")
+	r := start(t, secret+fleetWith("http3: {}")+edgeWith(httpsListener, "")+tenantWithHTTPS("stays", "a")+
+		everywhere("block", denying("/never")), withAgent)
+	var dialed atomic.Int32
+	tcp := &http.Transport{TLSClientConfig: clientOf("stays"), MaxConnsPerHost: 1,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			dialed.Add(1)
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}}
+	random := rand.New(rand.NewPCG(1, 0))
+	for step := range size(300, 25) {
+		tenant, path := fmt.Sprint("t", random.IntN(5)), fmt.Sprint("/p", step)
+		r.remove("ListenerSet", fmt.Sprint("t", random.IntN(5)))
+		more := oneOf(dice{random}, "", ", rateLimits: [{requests: 10000000, per: Second, scope: Global}]")
+		r.commit(r.compiler.Apply(r.parse(tenantWithHTTPS(tenant, "a") + everywhere("changing", denying(path)+more) +
+			everywhere("trial", reporting+oneOf(dice{random}, nobody, loopback)))))
+		fresh := &http.Transport{TLSClientConfig: clientOf(tenant), DisableKeepAlives: true}
+		r.until(tenant+" is served", func() bool {
+			if got := r.sendBy(fresh, "GET "+tenant+".example/never"); matches(got, "200") || matches(got, "500") {
+				t.Fatalf("step %d: a blocked request gets\n%s", step, got)
+			}
+			return matches(r.sendBy(fresh, "GET "+tenant+".example/"), "200")
+		})
+		r.becomesBy(fresh, "403", "GET "+tenant+".example"+path)
+		r.becomesBy(tcp, "403", "GET stays.example"+path)
+		r.becomesBy(tcp, "200", "GET stays.example/")
+	}
+	r.acknowledged()
+	r.becomesBy(r.quicTo("stays", certificate), "403", "GET stays.example/never")
+	if n := dialed.Load(); n != 1 {
+		t.Errorf("a tenant that did not change needed %d connections", n)
+	}
+}
+
+// TestMeasureGlobalPolicy measures what a global policy adds to a request over TLS, and to an Envoy with many tenants.
+func TestMeasureGlobalPolicy(t *testing.T) {
+	_, secret := selfSigned(t, "a")
+	var tenants strings.Builder
+	n := size(2000, 2)
+	for i := range n {
+		tenants.WriteString(tenantWithHTTPS(fmt.Sprint("t", i), "a"))
+	}
+	manifests := secret + fleetWith("") + edgeWith(httpsListener, "") + tenants.String()
+	without := start(t, manifests, options{compiler: func(c *translate.Config) { c.Level = format.GlobalPolicies - 1 }})
+	r, client := start(t, manifests), &http.Transport{TLSClientConfig: clientOf("t1")}
+	requests := func(r *rig) float64 {
+		before := r.envoyUsage().CPU
+		for range size(200, 1) {
+			r.becomesBy(client, "200", "GET t1.example/")
+		}
+		return float64(max(r.envoyUsage().CPU-before, 1))
+	}
+	var ranges []string
+	for i := range 256 {
+		ranges = append(ranges, fmt.Sprintf("10.%d.0.0/24", i))
+	}
+	for _, c := range [][2]string{{"no policy", ""}, {"one range", "addresses: {deny: [192.0.2.0/24]}"},
+		{"one path", denying("/admin")}, {"256 ranges", "addresses: {deny: [" + strings.Join(ranges, ",") + "]}"}} {
+		before := r.envoyUsage().CPU
+		if c[1] != "" {
+			r.apply(everywhere("block", c[1]))
+		}
+		change, with, plain := r.envoyUsage().CPU-before, 0.0, 0.0
+		for range size(40, 1) {
+			with, plain = with+requests(r), plain+requests(without)
+		}
+		t.Logf("%d tenants, %s: the change takes %v of Envoy's CPU; against an Envoy without the filter, a request "+
+			"takes %.2f times the CPU, and the heap is %d MiB and not %d", n, c[0], change, with/plain, r.heapMiB(),
+			without.heapMiB())
+	}
+}
+
+func (r *rig) heapMiB() int {
+	var memory struct {
+		Allocated int `json:"allocated,string"`
+	}
+	r.must(json.Unmarshal([]byte(r.adminPage("/memory")), &memory))
+	return memory.Allocated >> 20
+}

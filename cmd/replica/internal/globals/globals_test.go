@@ -1,0 +1,122 @@
+package globals
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+const fleetA, fleetB = "a/default/gw", "b/default/gw"
+
+func TestClustersTakeTurns(t *testing.T) {
+	w := newWorld(t, "a", "b", "staging-1")
+	w.save(home, "p", blocking("/one", ""))
+	w.settle(fleetA)
+	w.blocks("/one", "a staging-1")
+	w.says("p", pending, "enforced in 1 of 3 clusters, by 1 of 3 Envoys. Not protected: Gateway a/default/gw: 1 of 1 "+
+		"Envoys have not acknowledged it. Cluster a has its turn. Waiting: b")
+	w.answer(fleetA, true)
+	w.step(0)
+	w.step(9 * time.Second)
+	w.blocks("/one", "a staging-1")
+	w.proxies[fleetA].Connected = false // It may have crashed.
+	w.settle()
+	w.blocks("/one", "a staging-1")
+	w.proxies[fleetA].Connected = true
+	w.settle()
+	w.says("p", programmed, "enforced in 3 of 3 clusters, by 3 of 3 Envoys")
+}
+
+func TestAFailureStopsTheRolloutAndTakesOneFleetBack(t *testing.T) {
+	for says, fail := range map[string]func(*world){"rejected it (no)": func(w *world) { w.answer(fleetA, false) },
+		"crashed (segmentation fault)": func(w *world) { w.crash(fleetA) }} {
+		w := newWorld(t, "a", "b")
+		w.gateway("a", "other", "HTTP", nil)
+		w.crash(fleetA) // An earlier crash does not count.
+		w.save(home, "p", blocking("/one", ""))
+		w.settle()
+		w.save(home, "p", blocking("/two", ""))
+		w.settle(fleetA)
+		fail(w)
+		w.elect()
+		w.settle()
+		w.blocks("/one", "a b")
+		w.says("p", stopped, "Gateway a/default/gw: Envoy envoy "+says)
+		w.changeCluster("a", func(c *store.Cluster) { c.Paused = true })
+		w.settle()
+		w.blocks("/two", "a/default/other b")
+		w.save(home, "p", blocking("/two", "soakSeconds: 11"))
+		w.settle()
+		w.says("p", programmed, "2 of 2 clusters")
+	}
+}
+
+func TestAnEmergencyWaitsForNothing(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.term.hasReports = func() bool { return false }
+	w.save(home, "p", blocking("/one", "emergency: true"))
+	w.step(0)
+	w.blocks("/one", "a b")
+	w.elect()
+	w.crash(fleetB)
+	w.settle(fleetA)
+	w.blocks("/one", "a b")
+}
+
+func TestARejectedNeighbourDoesNotUndoAnEmergency(t *testing.T) {
+	w := newWorld(t, "a")
+	w.save(home, "z", blocking("/bad", ""))
+	w.save(home, "p", blocking("/one", "emergency: true"))
+	w.settle(fleetA)
+	w.answer(fleetA, false)
+	w.settle()
+	w.blocks("/one", "a")
+	w.blocks("/bad", "")
+}
+
+func TestEndAndUnknown(t *testing.T) {
+	w := newWorld(t, "a")
+	w.save(home, "p", blocking("/one", "until: "+w.now.Add(time.Hour).Format(time.RFC3339)))
+	w.settle()
+	w.serve(home.keyOf("p"), []byte("damaged"))
+	w.settle()
+	w.incomplete = true
+	w.serve(home.keyOf("p"), nil)
+	w.settle()
+	w.blocks("/one", "a")
+	w.step(time.Hour)
+	w.blocks("/one", "")
+	w.save(home, "p", blocking("/one", "until: 2020-01-01T01:00:00+01:00"))
+	w.settle()
+	w.blocks("/one", "")
+	w.says("p", expired, "ended at 2020-01-01T00:00:00Z")
+}
+
+func TestANewGroupGivesNoTurns(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.term.unread = true
+	w.save(home, "p", blocking("/one", ""))
+	w.step(0)
+	w.blocks("/one", "a b")
+	w.save(home, "p", blocking("/two", ""))
+	w.settle(fleetA)
+	w.blocks("/two", "a")
+}
+
+func TestStatusNamesWhatIsOpen(t *testing.T) {
+	w := newWorld(t, "a")
+	w.gateway("b", "gw", "UDP", nil)
+	w.save(home, "p", "global: {}, addresses: {deny: [192.0.2.0/24]}")
+	w.save(home, "typo", blocking("/one", "clusterSelector: {matchLabels: {env: prd}}"))
+	w.settle()
+	w.says("p", record.ReasonNotEnforced, "Gateway b/default/gw: its UDP listeners stay open")
+	w.says("typo", "NotServed", "applies to no Gateway")
+	for i := range maxPolicies - 1 {
+		w.save(home, fmt.Sprint("more-", 100+i), blocking("/one", "emergency: true"))
+	}
+	w.step(0)
+	w.says(fmt.Sprint("more-", 100+maxPolicies-2), record.ReasonNotEnforced, "which is the limit")
+}
