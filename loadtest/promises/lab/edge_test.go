@@ -43,6 +43,7 @@ func TestHomeClusterIsLost(t *testing.T) {
 	})
 
 	away.asksEdge(true)
+	home.blocksEverywhere()
 	home.operates("cluster", "pause", "home")
 	home.makeRoute("withheld", "withheld.example", "nginx-service")
 	away.serves("while-home-is-paused")
@@ -84,6 +85,7 @@ func TestHomeClusterIsLost(t *testing.T) {
 		t.Logf("| without the home cluster: %s | requests are answered after %v |", step.name,
 			time.Since(begin).Round(time.Second/10))
 		away.asksForPassword(step.name)
+		away.isBlocked(step.name)
 		inARow := 0 // each Envoy learns of the remaining pods in its own time
 		away.eventually(step.name+", from all Envoys and pods", away.address, "by-edge.example",
 			func(r *http.Response, body string, err error) bool {

@@ -43,6 +43,9 @@ deploy/docs/drain.md:
 deploy/docs/from-ingress-nginx.md:
   "*": "not run: they need a cluster with ingress-nginx; TestScripts and TestConvertReadsACluster run convert"
 
+deploy/docs/global-policies.md:
+  "## Block something now": TestHomeClusterIsLost
+
 deploy/docs/high-availability.md:
   "## Edge replicas": TestHomeClusterIsLost
   "## Voters in three clusters": TestMeasureVoters
