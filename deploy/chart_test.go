@@ -40,6 +40,7 @@ func TestChartAndBaseGiveTheSameObjects(t *testing.T) {
 image: registry.example/fleetgate:v1
 replicas: 7
 rolloutOrder: [staging, "prod-*", "eu-[1-3]"]
+dns: {domains: ["example.com=prod-*", shop.example.com=prod-eu], ttl: 30s}
 storage: {size: 20Gi, className: fast}
 resources: {requests: {cpu: 1}, limits: {memory: 2Gi}}
 placement:
@@ -62,6 +63,10 @@ rights: {references: [default, kube-system]}` + podValues + serviceValues + rate
 			ordered := bytes.Contains(chart, []byte("FLEETGATE_ROLLOUT_ORDER\n          value: staging,prod-*,eu-[1-3]"))
 			if ordered != strings.Contains(test.values, "rolloutOrder") {
 				t.Errorf("the replicas get an order of rollouts = %v", ordered)
+			}
+			published := bytes.Contains(chart, []byte("FLEETGATE_DNS_DOMAINS\n          value: example.com=prod-*,shop."))
+			if published != strings.Contains(test.values, "dns:") {
+				t.Errorf("the replicas get domains = %v", published)
 			}
 			accepts(t, server, chart)
 		})
@@ -97,6 +102,9 @@ func TestChartRefusesValues(t *testing.T) {
 		"{rateLimits: {address: 'limits.example:8081'}}":           "/rateLimits/address",
 		"{rateLimits: {ca: ca.crt}}":                               "/rateLimits/ca",
 		"{rateLimits: {enabled: true, serviceType: LoadBalancer}}": "rateLimits.allowFrom is empty",
+
+		"{dns: {domains: [example.com]}}": "/dns/domains/0",
+		"{dns: {ttl: 60}}":                "/dns/ttl",
 
 		"{namespace: Gateways}":                                "/namespace",
 		"{imagePullSecrets: [registry]}":                       "/imagePullSecrets/0",

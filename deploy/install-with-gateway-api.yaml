@@ -340,6 +340,10 @@ rules:
   resources: [services]
   resourceNames: [fleetgate-voter]
   verbs: [get]
+# With --dns-domains, the leader writes the records that external-dns publishes.
+- apiGroups: [externaldns.k8s.io]
+  resources: [dnsendpoints]
+  verbs: [list, watch, create, patch, delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -41,7 +41,8 @@ type namespaceFact struct{ labels map[string]string }
 type gatewayFact struct {
 	identity
 	spec    *gatewayv1.GatewaySpec
-	issuing bool // see asksCertManager
+	issuing bool   // see asksCertManager
+	dns     string // see dnsValue
 }
 
 type listenerSetFact struct {
@@ -147,7 +148,7 @@ func factOf(kind string, o event.Object) any {
 	case *corev1.Namespace:
 		return &namespaceFact{o.Labels}
 	case *gatewayv1.Gateway:
-		return &gatewayFact{identityOf(kind, o), new(o.Spec), asksCertManager(o)}
+		return &gatewayFact{identityOf(kind, o), new(o.Spec), asksCertManager(o), dnsValue(o)}
 	case *gatewayv1.ListenerSet:
 		return &listenerSetFact{identityOf(kind, o), new(o.Spec), asksCertManager(o)}
 	case *gatewayv1.HTTPRoute:

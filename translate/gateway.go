@@ -39,6 +39,7 @@ func compileGateway(v *view, k record.Key) compiled {
 	out.Policies = listenerPolicies(v, f.object, f)
 	out.Access, out.Listeners = v.access, compileListeners(v, f.object, f)
 	compileGatewayTLS(v, f, &out)
+	compileDNS(v, f.dns, &out)
 	scope, err := scopeOf("defaultScope", f.spec.DefaultScope)
 	if err != nil {
 		out.Problems = append(out.Problems, accepted("Invalid", err.Error()))

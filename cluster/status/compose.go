@@ -92,7 +92,7 @@ func Gateway(s assemble.GatewayStatus, r FleetAddresses, c Convergence, now meta
 	case s.Routability:
 		conditions = append(conditions, r.assigned(has, s.Object.Generation, present.Conditions)...)
 	}
-	out.Conditions = merge(present.Conditions, conditions, now)
+	out.Conditions = merge(present.Conditions, settleDNS(conditions, nil), now)
 	if s.AttachedListenerSets > 0 {
 		out.AttachedListenerSets = &s.AttachedListenerSets
 	}
@@ -163,8 +163,8 @@ func Route(s assemble.RouteStatus, converge func(fleet string) Convergence, now 
 		entry := gatewayv1.RouteParentStatus{ParentRef: p.Ref,
 			ControllerName: gatewayv1.GatewayController(p.Controller)}
 		before := parentConditions(present, entry)
-		entry.Conditions = merge(before, append(slices.Clone(p.Conditions), routeProgrammed(s, p, converge, before)...),
-			now)
+		want := append(slices.Clone(p.Conditions), routeProgrammed(s, p, converge, before)...)
+		entry.Conditions = merge(before, settleDNS(want, before), now)
 		out.Parents = append(out.Parents, entry)
 	}
 	out.Parents = append(out.Parents, foreign...)
@@ -239,7 +239,7 @@ func foreign(kind string) bool {
 	case "Accepted", "SupportedVersion", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid",
 		"OverlappingTLSConfig", "AddressesAssigned", ConditionRouteProgrammed,
 		record.ConditionHeadersEffective, record.ConditionSettingsLimited, record.ConditionHTTP3,
-		record.ConditionUnverifiedTLS,
+		record.ConditionUnverifiedTLS, record.ConditionDNS,
 		"InsecureFrontendValidationMode", "DefaultGateway": // the last three are removed when they do not apply
 		return false
 	}

@@ -17,6 +17,8 @@ func (c Condition) Bad() bool {
 	switch c.Type {
 	case "Conflicted", "Conflict", "PartiallyInvalid":
 		return c.Status == "True"
+	case record.ConditionDNS: // The route is served while its records are on their way.
+		return c.Status == "False" && c.Reason != "Pending"
 	default:
 		return c.Status != "True" && !slices.Contains(noticeTypes, c.Type)
 	}
@@ -27,7 +29,8 @@ var harmless = []string{RolledBack, "Pending", "Overruled", assemble.ReasonNotSe
 
 // Severity returns the severity of the problem that a condition shows.
 func (c Condition) Severity() string {
-	return errorIf(!slices.Contains(harmless, c.Reason) && c.Type != record.ConditionHeadersEffective)
+	return errorIf(!slices.Contains(harmless, c.Reason) && c.Type != record.ConditionHeadersEffective &&
+		c.Type != record.ConditionDNS)
 }
 
 // noticeTypes are the conditions that describe a choice of the object's author, with which the object is served.

@@ -23,6 +23,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/scope"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/cmd/loopback"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/translate"
@@ -76,6 +77,7 @@ type Config struct {
 	Limits          limits
 
 	RateLimits translate.RateLimitServices
+	dns        dns.Settings
 
 	ListenAddress    string // address that Envoy's listeners bind
 	AccessLog        string // file to which every Envoy logs requests, "" = none
@@ -209,6 +211,13 @@ func settings() []setting {
 		{name: "rate-limit-ca", usage: "the text of the PEM certificates that Envoys trust for a grpcs:// " +
 			"--rate-limit-service (default: those of their system)",
 			set: func(c *Config, v []string) error { return c.RateLimits.SetTrust(v[0]) }},
+		{name: "dns-domains", usage: "DOMAIN=CLUSTER-PATTERN, such as example.com=prod-*: the member clusters whose " +
+			"Gateways may publish a domain and the names below it through external-dns; the most specific domain decides",
+			list: true, set: func(c *Config, v []string) error { return c.dns.SetDomains(v) }},
+		{name: "dns-ttl", usage: "TTL of the records for --dns-domains", fallback: "60s",
+			set: func(c *Config, v []string) error { return c.dns.SetTTL(v[0]) }},
+		{name: "dns-weights", usage: "none, or route53 for a weighted record for each Gateway", fallback: "none",
+			set: func(c *Config, v []string) error { return c.dns.SetWeights(v[0]) }},
 		{name: "log-format", usage: "text or json", fallback: "json", set: setLogFormat},
 		{name: "log-level", usage: "debug, info, warn or error", fallback: "info",
 			set: func(c *Config, v []string) error { return c.LogLevel.UnmarshalText([]byte(v[0])) }},
@@ -557,6 +566,10 @@ func (c *Config) problems() []error {
 	if c.HomeNamespace == "" && !loopback.IsHost(c.AdminListen) {
 		errs = append(errs, fmt.Errorf("--admin-listen %s: without --home-namespace the admin port has no "+
 			"authentication, and it shows the names and addresses of all clusters: listen on 127.0.0.1", c.AdminListen))
+	}
+	if c.dns.Enabled() && c.HomeNamespace == "" {
+		errs = append(errs, errors.New("--dns-domains: DNSEndpoints are written to the namespace of the installation: "+
+			"run the replica in a pod, with --home-namespace"))
 	}
 	for _, from := range c.ClustersFrom {
 		if c.registry().Cluster(from.cluster) == nil && c.VoterIn == "" { // a voter reads it from the store

@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -26,6 +28,11 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) {
 		r.keys.WithFleetBundle(ctx, envoys.Provision)
 	}))
+	run("publishing hostnames", r.onceAssembled(func(ctx context.Context) {
+		if progress.AwaitReports(ctx, s.Leader) {
+			r.dns.Lead(ctx, r.dnsClient)
+		}
+	}))
 	run("recording crashes of Envoy", func(ctx context.Context) { r.statuses.RecordCrashes(ctx, s.Group) })
 	run("rotating keys", rotator.Lead)
 	run("following certificates", r.followCertificates)
@@ -44,6 +51,14 @@ func (r *replica) fleetManager(s *session.Session) *fleets.Manager {
 		Registry: r.registry, Objects: s.Manager, Statuses: r.statuses, Propose: s.Group.Propose, Log: r.log,
 		Reports:    r.membership.Reports,
 		HasReports: func() bool { return r.statuses.State.Progress.HasReports(s.Leader) }}
+}
+
+func (r *replica) dnsClient() (dns.Client, error) {
+	home, err := r.registry.HomeConnection()
+	if err != nil {
+		return nil, err
+	}
+	return endpoint.NewClient(home, r.cfg.installedIn())
 }
 
 // onceAssembled returns a task that begins when all that is in the store has been assembled. Until then, a new leader

@@ -171,7 +171,7 @@ func (r *replica) sessionParts() session.Parts {
 			Version: r.keys.Key.Version, KeepSpecs: true, RateLimitServices: &r.cfg.RateLimits,
 			Limits: r.cfg.Limits.ofNamespaces()},
 		Store: r.db, Pipeline: r.pipe, Registry: r.registry, Acks: r.statuses.Acks, Standing: r.standing,
-		Proxies: r.proxies, Feed: r.feed, Heard: r.statuses.News.Fire, Log: r.log}
+		Proxies: r.proxies, Feed: r.feed, Heard: r.statuses.News.Fire, Problems: r.dns.Problems, Log: r.log}
 }
 
 func (r *replica) groupConfig() group.Config {

@@ -35,7 +35,7 @@ func (r *replica) measureGroup() (metrics.Group, bool) {
 	}
 	v := r.view.Group()
 	g := metrics.Group{Replicas: v.Replicas, Proxies: v.Proxies, Format: *v.Format, Rollbacks: r.db.Rollbacks(),
-		Problems: r.survey.Count}
+		Problems: r.survey.Count, DNS: (*metrics.DNS)(r.dns.Summary())}
 	lag, rollouts := r.statuses.Tracker.Lag(), r.queues.Rollouts()
 	for _, c := range r.registry.List() {
 		entry, _ := r.db.Cluster(c.Name)

@@ -29,6 +29,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
@@ -56,6 +57,7 @@ type replica struct {
 	membership *session.Membership
 	metrics    *metrics.Metrics
 	statuses   *statuses.Keeper
+	dns        *dns.Publisher
 	survey     survey.Survey
 	departed   converge.Departed // departed holds the proxies whose pods were deleted.
 	ended      chan error        // ended receives the reason why the group stops this replica; see stopFor.
@@ -92,6 +94,8 @@ type replica struct {
 func newReplica(cfg Config, log *slog.Logger) *replica {
 	r := &replica{cfg: cfg, log: log, ended: make(chan error, 1), metrics: metrics.New()}
 	r.statuses = statuses.New(cfg.ControllerNames, r.metrics, log)
+	r.dns = dns.New(cfg.dns, r.statuses, log)
+	r.statuses.Amend = r.dns.AddConditions
 	if cfg.EdgeOf != "" {
 		r.role = r.edgeRole()
 	} else {
@@ -286,6 +290,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	r.queues = fleets.Queues{Registry: r.registry, Leading: r.statuses.Leading}
 	touch := func(changed []record.Key) {
 		r.statuses.Touch(changed)
+		r.dns.Touch(changed)
 		r.queues.TouchGateways(changed)
 	}
 	pipe, err := serving.New(serving.Config{Store: r.db, Logger: r.log, Standing: r.standing,

@@ -117,6 +117,14 @@ groups:
     annotations:
       summary: Cluster {{ or $labels.member $labels.cluster }} has been drained for six hours.
       runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterdrained
+  - alert: FleetgateDNSStale
+    expr: |-
+      max by (namespace) (fleetgate_dns_failing + fleetgate_dns_endpoints_unread) > 0
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: DNS records do not follow the clusters.
+      runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatednsstale
   - alert: FleetgateCredentialsExpiring
     expr: |-
       max by (namespace, cluster, member) (

@@ -14,6 +14,13 @@ namespace: ""
 # others follow, by name.
 rolloutOrder: []
 
+# One hostname in many clusters, through external-dns: see deploy/docs/dns.md.
+dns:
+  # Which member clusters may publish which domains: ["example.com=prod-*", "shop.example.com=prod-eu"].
+  domains: []
+  ttl: 60s
+  weights: none # or route53
+
 # 3, 5 or 7: of these, 1, 2 or 3 may fail at the same time. 1 if three clusters have one each (fleetgate cluster voter).
 replicas: 3
 

@@ -130,6 +130,8 @@ type Gateway struct {
 	ClientKey *Key   `json:",omitempty"`
 	// Infrastructure is the Gateway's configuration of its fleet, nil = none.
 	Infrastructure *Infrastructure `json:",omitempty"`
+	// DNS means that the hostnames of its routes are published with its addresses.
+	DNS bool `json:",omitempty" level:"9"`
 	// Tracing configures the tracing of its requests, nil = off.
 	Tracing *Tracing `json:",omitempty"`
 	// Policies are those of the group fleetgate.io that apply to it, and Access identifies the AccessPolicies among

@@ -15,6 +15,11 @@
 {{- with $values.rolloutOrder }}
 {{- $_ := set $container "env" (append $container.env (dict "name" "FLEETGATE_ROLLOUT_ORDER" "value" (join "," .))) }}
 {{- end }}
+{{- with ($values.dns).domains }}
+{{- range $name, $value := dict "DOMAINS" (join "," .) "TTL" $values.dns.ttl "WEIGHTS" $values.dns.weights }}
+{{- $_ := set $container "env" (append $container.env (dict "name" (print "FLEETGATE_DNS_" $name) "value" ($value | default ""))) }}
+{{- end }}
+{{- end }}
 {{- with $values.imagePullSecrets }}
 {{- $_ := set $pod "imagePullSecrets" . }}
 {{- $names := list }}

@@ -139,7 +139,7 @@ export function conditionTone({ type, status, reason }) {
   if (["fleetgate.io/SettingsLimited", "fleetgate.io/UnverifiedTLS"].includes(type)) return "plain";
   if ((status === "True") !== ["Conflicted", "Conflict", "PartiallyInvalid"].includes(type)) return "good";
   const harmless = ["RolledBack", "Pending", "Overruled", "NotServed"].includes(reason);
-  return harmless || type === "fleetgate.io/HeadersEffective" ? "warn" : "bad";
+  return harmless || ["fleetgate.io/HeadersEffective", "fleetgate.io/DNS"].includes(type) ? "warn" : "bad";
 }
 
 /** @param {number} n */

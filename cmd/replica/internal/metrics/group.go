@@ -16,6 +16,7 @@ type Group struct {
 	Format    api.Format
 	Clusters  []Cluster
 	Rollbacks []record.Key
+	DNS       *DNS // DNS is nil unless hostnames are published.
 	// Problems calls add for each finding about an object; nil = there are none.
 	Problems func(add func(cluster, severity, reason string))
 }

@@ -8,6 +8,7 @@ package metrics
 import (
 	"log/slog"
 	"net/http"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -60,7 +61,7 @@ func (m *Metrics) Handler() http.Handler {
 // Watch registers the metrics that are read during a scrape. group returns false unless this replica leads.
 func (m *Metrics) Watch(replica func() Replica, group func() (Group, bool)) {
 	m.Registry.MustRegister(collector[Replica]{replicaFamilies, func() (Replica, bool) { return replica(), true }},
-		collector[Group]{groupFamilies, group})
+		collector[Group]{slices.Concat(groupFamilies, dnsFamilies), group})
 }
 
 // ObserveChange records the stages of a change that all proxies have ACKed.

@@ -82,7 +82,8 @@ func stateOf(conditions []metav1.Condition) (out state) {
 
 func stateOfCondition(c api.Condition) state {
 	switch c.Type {
-	case record.ConditionHeadersEffective, record.ConditionHTTP3, string(gatewayv1.GatewayConditionAddressesAssigned):
+	case record.ConditionHeadersEffective, record.ConditionHTTP3, record.ConditionDNS,
+		string(gatewayv1.GatewayConditionAddressesAssigned):
 		return live // it is served nevertheless, or Programmed says that it is not
 	}
 	if !c.Bad() {

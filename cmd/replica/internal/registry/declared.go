@@ -184,12 +184,10 @@ func (r *Registry) declaredHome() (declarationSource, error) {
 		d.notify, d.gone = r.notifyHome, uninstalling(r.Installed)
 		return d, nil
 	}
-	entries := r.Store.Clusters()
-	i := slices.IndexFunc(entries, func(c store.Cluster) bool { return c.Home && c.Registered() })
-	if i < 0 {
-		return declarationSource{}, errors.New("the cluster in which Fleetgate was installed is no longer a member cluster")
+	to, err := r.HomeConnection()
+	if err != nil {
+		return declarationSource{}, err
 	}
-	to := r.connectionOf(entries[i])
 	home, err := installation.NewNamespace(to.Connect, r.cfg.Pod, r.cfg.InstalledIn)
 	if err != nil {
 		return declarationSource{}, err
@@ -197,7 +195,7 @@ func (r *Registry) declaredHome() (declarationSource, error) {
 	d, stays := objects(home, r.cfg.InstalledIn, installation.OwnSecrets), uninstalling(home.Lifecycle(homePod))
 	d.notify = r.notifyHome
 	d.gone = func(ctx context.Context, origin string) error {
-		if err := r.verifyIdentity(ctx, entries[i].Name, to); err != nil {
+		if err := r.verifyIdentity(ctx, to.Name, to); err != nil {
 			return err
 		}
 		return stays(ctx, origin)

@@ -114,6 +114,16 @@ func (p *Pipeline) completeFleet(fleet string) <-chan struct{} {
 	return p.complete.ofFleet(cluster, fleet)
 }
 
+// IsFleetComplete reports whether the configuration of a fleet is complete and served.
+func (p *Pipeline) IsFleetComplete(fleet string) bool {
+	select {
+	case <-p.completeFleet(fleet):
+		return true
+	default:
+		return false
+	}
+}
+
 // finish records that the configuration of clusters is complete and served. The caller holds mu.
 func (p *Pipeline) finish(clusters ...string) {
 	for _, cluster := range clusters {

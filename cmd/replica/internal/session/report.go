@@ -32,6 +32,9 @@ func (s *Session) report() *shard.Report {
 	out.FleetImage = s.FleetImage
 	out.Problems = append(out.Problems, s.damageProblems()...)
 	out.Problems = append(out.Problems, s.Registry.UnconnectedProblems()...)
+	if s.Problems != nil {
+		out.Problems = append(out.Problems, s.Problems()...)
+	}
 	if expires, _ := s.Proxies.Expiry(); time.Now().After(expires) {
 		out.Problems = append(out.Problems, shard.Problem{Object: "replica " + s.Pod, Message: "its certificate " +
 			"for proxies has expired, so no Envoy can connect to it: check its clock, and see its log or --proxy-cert"})

@@ -39,6 +39,8 @@ type Parts struct {
 	Feed     *edge.Feed  // Feed is nil if this replica issues no certificates.
 	Heard    func()      // Heard is called after each heartbeat that the leader receives.
 	Log      *slog.Logger
+	// Problems returns those of the leader's tasks, and must not block. It may be nil.
+	Problems func() []shard.Problem
 }
 
 // Session holds everything that exists only once a replica has opened its group.

@@ -35,6 +35,8 @@ type Keeper struct {
 	Tracker    *propagation.Tracker
 	RouteViews admin.RouteViews // RouteViews caches the routes of views. Each queued status invalidates its entry.
 	News       group.Signal     // News fires when a view may have changed.
+	// Amend adds conditions to the status of a route before it is written. It may be nil.
+	Amend func(record.Key, assemble.RouteStatus) assemble.RouteStatus
 
 	log      *slog.Logger
 	metrics  *metrics.Metrics
@@ -48,7 +50,7 @@ type Keeper struct {
 // that reports to it.
 func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
 	k := &Keeper{log: log, metrics: m, crashes: crashes.New()}
-	k.writer = status.NewWriter(&k.State, controllers, log)
+	k.writer = status.NewWriter(amended{&k.State, k}, controllers, log)
 	k.writer.Features = func(c assemble.ClassStatus) []gatewayv1.SupportedFeature {
 		return translate.WithoutKinds(translate.SupportedFeatures(c.Experimental, c.TrustBundles), c.Missing)
 	}
@@ -66,6 +68,21 @@ func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
 	k.Acks = converge.NewAcks(log, converge.Hooks{Changed: k.writer.Acked, Reported: reported,
 		RecheckAll: k.reviewAll, Received: k.News.Fire, Crashed: k.crashes.Observe})
 	return k
+}
+
+// amended is the state that the status writer reads.
+type amended struct {
+	*Reader
+	keeper *Keeper
+}
+
+// Route implements status.StateReader.
+func (a amended) Route(k record.Key) (assemble.RouteStatus, bool) {
+	s, ok := a.Reader.Route(k)
+	if ok && a.keeper.Amend != nil {
+		s = a.keeper.Amend(k, s)
+	}
+	return s, ok
 }
 
 // Attach sets the state that statuses describe, before pipe serves proxies. A replica that has served from a damaged
@@ -114,9 +131,9 @@ func (k *Keeper) Touch(keys []record.Key) {
 	}
 }
 
-// review is Touch for many objects that have not changed themselves. All but Gateways are checked in the
+// Review is Touch for many objects that have not changed themselves. All but Gateways are checked in the
 // background.
-func (k *Keeper) review(keys []record.Key) {
+func (k *Keeper) Review(keys []record.Key) {
 	if !k.leading.Load() {
 		return
 	}
@@ -143,10 +160,10 @@ func (k *Keeper) Observed() uint64 { return k.observed.Load() }
 // TouchFleet queues the statuses that depend on a Gateway, after the set of proxies that count for it has changed.
 func (k *Keeper) TouchFleet(cluster, namespace, name string) {
 	gateway := record.Key{Cluster: cluster, Namespace: namespace, Kind: record.KindGateway, Name: name}
-	k.review(k.State.Pipeline.Dependents(gateway))
+	k.Review(k.State.Pipeline.Dependents(gateway))
 }
 
-func (k *Keeper) reviewAll() { k.review(k.State.Pipeline.Objects()) }
+func (k *Keeper) reviewAll() { k.Review(k.State.Pipeline.Objects()) }
 
 // modified implements propagation.Config.Modified.
 func (k *Keeper) modified(key record.Key) uint64 {

@@ -46,6 +46,22 @@ tests:
       exp_annotations:
         summary: Cluster eu has been drained for six hours.
         runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgateclusterdrained
+- name: FleetgateDNSStale
+  interval: 60m
+  input_series:
+  - series: fleetgate_dns_failing{namespace="fleetgate-system", pod="fleetgate-0"}
+    values: 0+0x6
+  - series: fleetgate_dns_endpoints_unread{namespace="fleetgate-system", pod="fleetgate-0"}
+    values: 0 3 0 1+0x3
+  alert_rule_test:
+  - {eval_time: 60m, alertname: FleetgateDNSStale}
+  - eval_time: 300m
+    alertname: FleetgateDNSStale
+    exp_alerts:
+    - exp_labels: {namespace: fleetgate-system, severity: warning}
+      exp_annotations:
+        summary: DNS records do not follow the clusters.
+        runbook_url: https://github.com/fleetgate/fleetgate/blob/main/deploy/docs/alerts.md#fleetgatednsstale
 - name: FleetgateRollbackForgotten
   interval: 60m
   input_series:

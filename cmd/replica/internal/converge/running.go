@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package converge
+
+import (
+	"math"
+	"time"
+)
+
+// heardWithin is how recently a proxy must have been seen at a live replica to count as connected. A replica that dies
+// with its cluster cannot report the end of its streams.
+const heardWithin = 3 * time.Second
+
+// Running returns the index up to which all proxies of a fleet run everything, and whether any is connected. Unlike
+// Converged, it trusts no earlier ACK: the index is 0 if a proxy is not connected now, or rejects something.
+func (p *Progress) Running(fleet string) (index uint64, heard bool) {
+	state, _ := p.Store.Fleet(fleet)
+	if index, heard = p.Acks.running(fleet, countedProxies(state)); index > 0 {
+		index = p.Pipeline.Reaches(fleet, index)
+	}
+	return index, heard
+}
+
+func (a *Acks) running(fleet string, listed []string) (index uint64, heard bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	index, since := uint64(math.MaxUint64), a.now().Add(-heardWithin)
+	for _, r := range a.counted(a.proxies[fleet], listed) {
+		connected := r.Connected && r.at.After(since)
+		index, heard = min(index, r.Acked), heard || connected
+		if !connected || len(r.Rejected) > 0 {
+			index = 0
+		}
+	}
+	if !heard {
+		return 0, false
+	}
+	return index, true
+}

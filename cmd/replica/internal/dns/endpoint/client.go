@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
+)
+
+var resource = schema.GroupVersionResource{Group: "externaldns.k8s.io", Version: "v1alpha1", Resource: "dnsendpoints"}
+
+// Client reaches Fleetgate's DNSEndpoints in one namespace. Its writes obey kubeclient.WithFence.
+type Client struct{ objects dynamic.ResourceInterface }
+
+// NewClient returns a Client, and does not connect yet.
+func NewClient(to kubeclient.Cluster, namespace string) (*Client, error) {
+	client, err := dynamic.NewForConfig(kubeclient.Prepare(to.Connect, to.Replica))
+	if err != nil {
+		return nil, fmt.Errorf("connecting to the home cluster: %w", err)
+	}
+	return &Client{client.Resource(resource).Namespace(namespace)}, nil
+}
+
+// Write creates or replaces the object of a hostname, or deletes it if o is nil.
+func (c *Client) Write(ctx context.Context, hostname string, o *Object) error {
+	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	defer cancel()
+	if o == nil {
+		if err := c.objects.Delete(ctx, Name(hostname), metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
+			return withRemedy(err)
+		}
+		return nil
+	}
+	body, err := encode(o)
+	if err != nil {
+		return err
+	}
+	_, err = c.objects.Patch(ctx, Name(hostname), types.ApplyPatchType, body,
+		metav1.PatchOptions{FieldManager: "fleetgate", Force: new(true)})
+	return withRemedy(err)
+}
+
+// An Observer receives objects by their names, with nil for a deleted one. If all is set, there are no others.
+type Observer func(objects map[string]*Object, all bool)
+
+// Follow passes on all objects and then each change, until ctx ends. report receives the outcome of each request.
+func (c *Client) Follow(ctx context.Context, observe Observer, report func(error)) {
+	list := func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return c.objects.List(ctx, o) }
+	kubeclient.Reflect(ctx, resource.Resource, kubeclient.ListWatch(kubeclient.NewBudget(0, 0).Reserve(),
+		func(o *metav1.ListOptions) { o.LabelSelector = label + "=true" }, func(err error) { report(withRemedy(err)) },
+		list, c.objects.Watch), relay(observe))
+}
+
+func withRemedy(err error) error {
+	switch {
+	case apierrors.IsNotFound(err):
+		return errors.New("the home cluster has no CRD dnsendpoints.externaldns.k8s.io: install that of external-dns")
+	case apierrors.IsForbidden(err):
+		return fmt.Errorf("%w: check that the Role fleetgate-home is that of this release", err)
+	}
+	return err
+}
+
+// relay is a cache.ReflectorStore that keeps nothing.
+type relay Observer
+
+func (r relay) pass(list []any, all bool, read func(*unstructured.Unstructured) *Object) error {
+	out := make(map[string]*Object, len(list))
+	for _, o := range list {
+		if u, ok := o.(*unstructured.Unstructured); ok {
+			out[u.GetName()] = read(u)
+		}
+	}
+	r(out, all)
+	return nil
+}
+
+// Add implements cache.ReflectorStore.
+func (r relay) Add(o any) error { return r.pass([]any{o}, false, decode) }
+
+// Update implements cache.ReflectorStore.
+func (r relay) Update(o any) error { return r.Add(o) }
+
+// Delete implements cache.ReflectorStore.
+func (r relay) Delete(o any) error {
+	return r.pass([]any{o}, false, func(*unstructured.Unstructured) *Object { return nil })
+}
+
+// Replace implements cache.ReflectorStore.
+func (r relay) Replace(list []any, _ string) error { return r.pass(list, true, decode) }
+
+// Resync implements cache.ReflectorStore.
+func (relay) Resync() error { return nil }

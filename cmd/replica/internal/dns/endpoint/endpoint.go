@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package endpoint reads and writes the DNSEndpoints from which external-dns makes DNS records.
+package endpoint
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+const (
+	label              = "fleetgate.io/dns"
+	annotationHostname = "fleetgate.io/hostname"
+	annotationGateways = "fleetgate.io/gateways"
+)
+
+// Object is the DNSEndpoint of one hostname.
+type Object struct {
+	Hostname string
+	// Gateways has the addresses in Records by the name of their fleet. It is all that a leader leaves to the next.
+	Gateways map[string][]string
+	Records  []Record
+	Read     bool // Read means that external-dns has seen this generation.
+}
+
+// Record is an entry of spec.endpoints.
+type Record struct {
+	Name       string     `json:"dnsName"`
+	Type       string     `json:"recordType"`
+	Targets    []string   `json:"targets"`
+	TTL        int64      `json:"recordTTL"` // TTL is in seconds.
+	Set        string     `json:"setIdentifier,omitempty"`
+	Properties []Property `json:"providerSpecific,omitempty"`
+}
+
+// Property is a setting that only one DNS provider reads.
+type Property struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+}
+
+// Name returns a valid name of at most 63 characters for the object of a hostname. External-dns repeats it in a TXT
+// record, whose strings end at 255.
+func Name(hostname string) string {
+	readable, sum := strings.Replace(hostname, "*", "wildcard", 1), sha256.Sum256([]byte(hostname))
+	return fmt.Sprintf("%s-%x", strings.TrimRight(readable[:min(len(readable), 42)], ".-"), sum[:10])
+}
+
+// manifest has the fields of a DNSEndpoint that Fleetgate uses.
+type manifest struct {
+	metav1.TypeMeta `json:",inline"`
+	Metadata        metav1.ObjectMeta `json:"metadata"`
+	Spec            struct {
+		Endpoints []Record `json:"endpoints"`
+	} `json:"spec"`
+}
+
+func encode(o *Object) ([]byte, error) {
+	gateways, err := json.Marshal(o.Gateways)
+	if err != nil {
+		return nil, err
+	}
+	m := manifest{TypeMeta: metav1.TypeMeta{APIVersion: resource.GroupVersion().String(), Kind: "DNSEndpoint"},
+		Metadata: metav1.ObjectMeta{Name: Name(o.Hostname), Labels: map[string]string{label: "true"},
+			Annotations: map[string]string{annotationHostname: o.Hostname, annotationGateways: string(gateways)}}}
+	m.Spec.Endpoints = o.Records
+	return json.Marshal(m)
+}
+
+// decode leaves out what it cannot read. The object then differs from the desired one, and is written again.
+func decode(u *unstructured.Unstructured) *Object {
+	observed, _, _ := unstructured.NestedInt64(u.Object, "status", "observedGeneration")
+	annotations := u.GetAnnotations()
+	out := &Object{Hostname: annotations[annotationHostname], Read: observed == u.GetGeneration()}
+	if json.Unmarshal([]byte(annotations[annotationGateways]), &out.Gateways) != nil {
+		out.Gateways = nil
+	}
+	var m manifest
+	if runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &m) == nil {
+		out.Records = m.Spec.Endpoints
+	}
+	return out
+}

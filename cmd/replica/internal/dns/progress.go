@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/fleetgate/fleetgate/shard"
+)
+
+// Summary describes all hostnames after the last round.
+type Summary struct {
+	Hostnames int
+	Waiting   int    // Waiting counts the objects that are still to be written.
+	Unread    int    // Unread counts those that external-dns has not read.
+	Writes    int    // Writes counts the successful writes of this leader.
+	Problem   string // Problem says why records are not up to date, if that needs an operator.
+}
+
+// Summary returns nil unless this replica publishes hostnames. It does not block.
+func (p *Publisher) Summary() *Summary { return p.summary.Load() }
+
+// Problems returns what `fleetgate status` shows. It does not block.
+func (p *Publisher) Problems() []shard.Problem {
+	if s := p.Summary(); s != nil && s.Problem != "" {
+		return []shard.Problem{{Object: "DNS", Message: s.Problem}}
+	}
+	return nil
+}
+
+func (p *Publisher) publish(s Summary) {
+	if before := p.summary.Swap(&s); s.Problem != "" && (before == nil || before.Problem == "") {
+		p.log.Warn("publishing hostnames failed, retrying", "err", s.Problem)
+	}
+}
+
+func (t *table) summarize() Summary {
+	return Summary{Hostnames: len(t.hosts), Waiting: len(t.pending), Unread: len(t.unread), Writes: t.writes,
+		Problem: t.problem()}
+}
+
+func unchanged(err error) string { return "records stay as they are: " + err.Error() }
+
+func (t *table) problem() string {
+	if err := t.inbox.failure(); err != nil {
+		return unchanged(err)
+	}
+	var first *host
+	for h := range t.failed {
+		if first == nil || h.name < first.name {
+			first = h
+		}
+	}
+	if first != nil {
+		return unchanged(fmt.Errorf("writing the DNSEndpoint of %s: %w", first.name, t.failed[first]))
+	}
+	var strangers []string
+	for fleet, g := range t.gateways {
+		if g.stranger() {
+			strangers = append(strangers, clusterOf(fleet))
+		}
+	}
+	if len(strangers) == 0 {
+		return ""
+	}
+	slices.Sort(strangers)
+	return "records keep the addresses of clusters that are not members (" +
+		strings.Join(slices.Compact(strangers), ", ") + "): add them again, or take them out of --dns-domains"
+}
+
+// Progress says how far the records have followed the drain of a cluster, or its end. The numbers count the cluster's
+// hostnames.
+type Progress struct {
+	Enabled bool // Enabled means that this replica has domains to publish.
+	Known   bool // Known means that the numbers are valid: the leader has read the objects, and the drain.
+	Waiting int  // Waiting counts those whose objects are still to be written.
+	Kept    int  // Kept counts those that keep an address of the completely drained cluster, for want of another.
+	Missing int  // Missing counts those that get its address once its Envoys are ready.
+	Unread  int  // Unread counts those that are written, and that external-dns has not read.
+	TTL     time.Duration
+	Problem string // Problem is that of Summary.
+
+	Fleets    []string // Fleets lists the Gateways of the cluster that have such hostnames, sorted.
+	KeptHosts []string // KeptHosts lists those that Kept counts, sorted.
+}
+
+// Progress returns the progress of a member cluster.
+func (p *Publisher) Progress(cluster string) Progress {
+	out := Progress{Enabled: p.settings.Enabled(), TTL: p.settings.ttl}
+	if s := p.Summary(); s != nil {
+		out.Problem = s.Problem
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	t := p.table
+	if t == nil || !t.listed {
+		return out
+	}
+	out.Known = true
+	hosts := map[*host][]string{}
+	for fleet, g := range t.gateways {
+		if clusterOf(fleet) != cluster {
+			continue
+		}
+		out.Known = out.Known && t.source.fleet(fleet).drained == g.drained
+		out.Fleets = append(out.Fleets, fleet)
+		for h := range g.hosts {
+			hosts[h] = append(hosts[h], fleet)
+		}
+	}
+	for h, fleets := range hosts {
+		t.count(&out, h, fleets)
+	}
+	slices.Sort(out.Fleets)
+	slices.Sort(out.KeptHosts)
+	return out
+}
+
+// count adds a hostname of some fleets to the progress of their cluster.
+func (t *table) count(out *Progress, h *host, fleets []string) {
+	if t.pending[h] {
+		out.Waiting++
+	} else if t.unread[h] {
+		out.Unread++
+	}
+	if h.want != nil && slices.ContainsFunc(fleets, func(f string) bool {
+		return h.want.Gateways[f] != nil && t.gateways[f].drained == 100
+	}) {
+		out.Kept, out.KeptHosts = out.Kept+1, append(out.KeptHosts, h.name)
+	}
+	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == unready }) {
+		out.Missing++
+	}
+}

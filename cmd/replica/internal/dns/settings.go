@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet"
+)
+
+// Settings are the operator's choices. With the zero value, no DNSEndpoint is read or written.
+type Settings struct {
+	domains  map[string][]string // domains has the patterns of the clusters that may publish each domain.
+	ttl      time.Duration
+	weighted bool
+}
+
+// Enabled reports whether any domain is published.
+func (s *Settings) Enabled() bool { return len(s.domains) > 0 }
+
+// SetDomains reads entries of the form DOMAIN=CLUSTER-PATTERN. A domain may have several.
+func (s *Settings) SetDomains(entries []string) error {
+	s.domains = map[string][]string{}
+	for _, entry := range entries {
+		domain, pattern, ok := strings.Cut(strings.TrimSpace(entry), "=")
+		domain = canonical(domain)
+		if !ok || !validName(domain) {
+			return fmt.Errorf("%q is not DOMAIN=CLUSTER-PATTERN: write example.com=prod-*, which includes all names "+
+				"below example.com, and repeat the domain for another pattern", entry)
+		}
+		if err := fleet.CheckOrder([]string{pattern}); err != nil {
+			return fmt.Errorf("%s: %w", domain, err)
+		}
+		s.domains[domain] = append(s.domains[domain], pattern)
+	}
+	return nil
+}
+
+// SetTTL reads the TTL of all records.
+func (s *Settings) SetTTL(value string) error {
+	ttl, err := time.ParseDuration(value)
+	if err != nil || ttl < time.Second || ttl > 24*time.Hour || ttl%time.Second != 0 {
+		return fmt.Errorf("%q is not a TTL: give whole seconds from 1s to 24h, such as 60s", value)
+	}
+	s.ttl = ttl
+	return nil
+}
+
+// SetWeights reads for which provider records have weights.
+func (s *Settings) SetWeights(provider string) error {
+	if provider != "none" && provider != "route53" {
+		return fmt.Errorf("%q is neither none nor route53", provider)
+	}
+	s.weighted = provider != "none"
+	return nil
+}
+
+// domainOf returns the most specific domain that contains a hostname, or "" if there is none.
+func (s *Settings) domainOf(hostname string) string {
+	for hostname != "" && s.domains[hostname] == nil {
+		_, hostname, _ = strings.Cut(hostname, ".")
+	}
+	return hostname
+}
+
+// allows reports whether a cluster may publish a hostname. A wildcard answers for all names below it that have no
+// record (RFC 4592), so it also needs each domain that it covers.
+func (s *Settings) allows(cluster, hostname string) bool {
+	matches := func(pattern string) bool {
+		ok, _ := path.Match(pattern, cluster) // SetDomains has found the errors.
+		return ok
+	}
+	if suffix, wildcard := strings.CutPrefix(hostname, "*"); wildcard {
+		for domain, patterns := range s.domains {
+			if strings.HasSuffix(domain, suffix) && !slices.ContainsFunc(patterns, matches) {
+				return false
+			}
+		}
+	}
+	return slices.ContainsFunc(s.domains[s.domainOf(hostname)], matches)
+}
+
+func canonical(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+
+// validName reports whether DNS can hold a name. Kubernetes does not limit the length of its labels.
+func validName(name string) bool {
+	return len(validation.IsDNS1123Subdomain(name)) == 0 && !hasLongLabel(name)
+}
+
+func hasLongLabel(name string) bool {
+	return slices.ContainsFunc(strings.Split(name, "."), func(label string) bool { return len(label) > 63 })
+}

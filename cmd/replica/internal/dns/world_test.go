@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+const www = "www.example.com"
+
+// gatewayWith returns the Gateway default/gw with a value of the annotation. More listeners may be appended.
+func gatewayWith(value string) string {
+	return strings.Replace(replicatest.GatewayWith("80"), "name: gw,",
+		fmt.Sprintf("name: gw, annotations: {fleetgate.io/dns: %q},", value), 1)
+}
+
+func routeFor(hostname string) string {
+	return strings.Replace(replicatest.OneBackend, "  rules:", "  hostnames: ['"+hostname+"']\n  rules:", 1)
+}
+
+// site is the Gateway of one cluster. Its Envoys acknowledge everything while they are heard, unless they lag.
+type site struct {
+	fleetState
+	lags, unreachable bool
+}
+
+// world runs a Publisher on the real compiler and assembly. It stands in for the Envoys, the clock and the API server.
+type world struct {
+	*Publisher
+	t      *testing.T
+	now    time.Time
+	state  *assemble.State
+	index  uint64
+	hashes map[record.Key]string // hashes has those of the records that put has committed.
+	sites  map[string]*site
+	model  record.Route // model is the record that the method route copies.
+	reads  int          // reads counts the routes that were read.
+	told   []record.Key // told lists the routes whose statuses were queued.
+
+	server     sync.Mutex
+	stored     map[string]*endpoint.Object
+	writes     int
+	refuses    bool // refuses makes writes fail.
+	unanswered bool // unanswered makes writes fail after they have taken effect.
+}
+
+// newWorld returns a world with a leader, and the healthy clusters prod-a, prod-b and so on with the given addresses.
+func newWorld(t *testing.T, addresses ...string) *world {
+	w := &world{t: t, now: time.Unix(1e9, 0), sites: map[string]*site{}, stored: map[string]*endpoint.Object{},
+		hashes: map[record.Key]string{},
+		state:  assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
+	w.Publisher = &Publisher{source: w, log: slog.New(slog.DiscardHandler), inbox: inbox{clusters: map[string]bool{}},
+		settings: Settings{ttl: time.Minute}, restate: func(keys []record.Key) { w.told = append(w.told, keys...) }}
+	w.model = record.Route{Object: record.Object{Kind: "HTTPRoute", Namespace: "default"},
+		Parents: []record.Parent{{Group: "gateway.networking.k8s.io", Kind: "Gateway", Namespace: "default", Name: "gw"}}}
+	for i, list := range addresses {
+		cluster := "prod-" + string(rune('a'+i))
+		w.sites[cluster] = &site{fleetState: fleetState{addresses: usable(strings.Fields(list)),
+			health: health{member: true, complete: true, heard: true}}}
+		w.put(cluster, gatewayWith("true"))
+	}
+	w.configure("example.com=prod-*,shop.example.com=prod-a")
+	return w
+}
+
+func (w *world) objects() []record.Key { return w.state.Objects() }
+func (w *world) served() uint64        { return w.index }
+
+func (w *world) hosts(k record.Key) []assemble.DNSHost {
+	w.reads++
+	return w.state.DNSHosts(k)
+}
+
+func (w *world) recertified(k record.Key, known string) (string, []record.Key) {
+	return w.state.Recertified(k, known)
+}
+
+func (w *world) answered(cluster string) time.Time {
+	if w.sites[cluster].unreachable {
+		return time.Time{}
+	}
+	return w.now
+}
+
+func (w *world) fleet(name string) fleetState {
+	s := w.sites[clusterOf(name)]
+	switch {
+	case s == nil:
+		return fleetState{health: health{unassigned: true}}
+	case !s.heard:
+		s.running = 0
+	case !s.lags:
+		s.running = w.index
+	}
+	return s.fleetState
+}
+
+func (w *world) Follow(_ context.Context, observe endpoint.Observer, _ func(error)) {
+	observe(maps.Clone(w.stored), true)
+}
+
+func (w *world) Write(_ context.Context, hostname string, o *endpoint.Object) error {
+	w.server.Lock()
+	defer w.server.Unlock()
+	if !w.refuses {
+		w.writes++
+		w.store(hostname, o)
+	}
+	if w.refuses || w.unanswered {
+		return errors.New("no answer")
+	}
+	return nil
+}
+
+func (w *world) store(hostname string, o *endpoint.Object) {
+	w.stored[endpoint.Name(hostname)] = o
+	w.inbox.observe(map[string]*endpoint.Object{endpoint.Name(hostname): o}, false)
+}
+
+// configure elects a leader with other domains.
+func (w *world) configure(domains string) {
+	if err := w.settings.SetDomains(strings.Split(domains, ",")); err != nil {
+		w.t.Fatal(err)
+	}
+	w.elect()
+}
+
+func (w *world) elect() {
+	w.setTable(newTable(&w.settings, w, &w.inbox))
+	w.Follow(w.t.Context(), w.inbox.observe, nil)
+}
+
+func (w *world) run(d time.Duration) {
+	for range d / roundInterval {
+		w.now = w.now.Add(roundInterval)
+		w.round(w.t.Context(), w, w.now)
+	}
+}
+
+// put adds or replaces the records of manifests.
+func (w *world) put(cluster, manifests string) {
+	w.t.Helper()
+	var all []assemble.Change
+	config := translate.Config{Cluster: cluster, Version: func(plain []byte) string { return fmt.Sprintf("%x", plain) },
+		Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}
+	for _, p := range replicatest.Compile(w.t, config, manifests) {
+		if content := p.Content(); w.hashes[p.Key] != content.Hash {
+			w.hashes[p.Key] = content.Hash
+			all = append(all, assemble.Change{Key: p.Key, Cur: &assemble.Content{Content: content, Index: w.index + 1}})
+		}
+	}
+	w.commit(all...)
+}
+
+func (w *world) commit(all ...assemble.Change) {
+	w.index++
+	w.Touch(w.state.Apply(all).Status)
+}
+
+func routeKey(cluster, name string) record.Key {
+	return record.Key{Cluster: cluster, Namespace: "default", Kind: record.KindRoute, Name: "HTTPRoute/" + name}
+}
+
+// route returns a new version of a route, or its deletion if there are no hostnames.
+func (w *world) route(cluster, name string, hostnames ...string) assemble.Change {
+	out, r := assemble.Change{Key: routeKey(cluster, name)}, w.model
+	r.Object.Name, r.Object.Generation, r.Hostnames = name, int64(w.index), hostnames
+	if len(hostnames) > 0 {
+		p := translate.Put{Key: out.Key, Payload: replicatest.Encoded(w.t, r).Payload}
+		out.Cur = &assemble.Content{Content: p.Content(), Index: w.index + 1}
+	}
+	return out
+}
+
+// everywhere gives all clusters the route web.
+func (w *world) everywhere(hostnames ...string) *world {
+	for cluster := range w.sites {
+		w.commit(w.route(cluster, "web", hostnames...))
+	}
+	w.run(time.Second)
+	return w
+}
+
+func (w *world) drain(cluster string, percent int) {
+	w.commit()
+	w.sites[cluster].drained, w.sites[cluster].drainIndex = percent, w.index
+}
+
+// targets returns the published addresses of a hostname, each with its weight if it has one.
+func (w *world) targets(hostname string) (out []string) {
+	if o := w.stored[endpoint.Name(hostname)]; o != nil {
+		for _, r := range o.Records {
+			for _, target := range r.Targets {
+				for _, p := range r.Properties {
+					target += "*" + p.Value
+				}
+				out = append(out, target)
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// expect lets the leader finish its work, and checks the targets of a hostname.
+func (w *world) expect(hostname, want string) {
+	w.t.Helper()
+	w.run(2 * retryInterval)
+	if got := strings.Join(w.targets(hostname), " "); got != want {
+		w.t.Fatalf("%s has %q, want %q", hostname, got, want)
+	}
+}
+
+// expectCondition checks the status and the reason of the route web.
+func (w *world) expectCondition(cluster, want string) {
+	w.t.Helper()
+	k, got := routeKey(cluster, "web"), ""
+	s, _ := w.state.RouteStatus(k)
+	if c := meta.FindStatusCondition(w.AddConditions(k, s).Parents[0].Conditions, record.ConditionDNS); c != nil {
+		got = string(c.Status) + " " + c.Reason
+	}
+	if got != want {
+		w.t.Fatalf("the route of %s has the condition %q, want %q", cluster, got, want)
+	}
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package assemble
+
+import (
+	"slices"
+	"strings"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// DNSHost is a hostname that a route has on one listener of a Gateway that takes part in DNS.
+type DNSHost struct {
+	Name   string
+	Fleet  string
+	Parent record.Parent
+	Index  uint64 // Index is that of the last change of the route, the listener or its certificates.
+	Served bool   // Served means that the listener accepts connections.
+	Broken bool   // Broken means that the route only answers with errors.
+	// Reason and Message say why no further clients should be sent to the Gateway for this hostname. They may be empty.
+	Reason, Message string
+}
+
+// Ref returns the parentRef as the status of the route has it.
+func (h DNSHost) Ref() gatewayv1.ParentReference { return reference(h.Parent) }
+
+// DNSHosts returns the hostnames of the served version of a route, on the Gateways that take part in DNS.
+func (s *State) DNSHosts(route record.Key) (out []DNSHost) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	r := s.routes[route]
+	if r == nil {
+		return nil
+	}
+	for _, a := range r.attachments {
+		if !a.gateway.record.DNS {
+			continue
+		}
+		for _, o := range a.outcomes {
+			for _, l := range o.taken {
+				out = append(out, s.dnsHostsOn(r, a.gateway, o, l)...)
+			}
+		}
+	}
+	return out
+}
+
+func (s *State) dnsHostsOn(r *routeState, g *gateway, o outcome, l *listener) (out []DNSHost) {
+	served, index := r.in(g.fleet), max(r.indexIn(g.fleet), g.index)
+	if l.set != nil {
+		index = max(index, l.set.index)
+	}
+	for _, p := range domains(l, served.route()) {
+		if p.host == "" || l.ownedByOther(p.host) {
+			continue
+		}
+		h := DNSHost{Name: p.host, Fleet: g.fleet, Parent: *o.parent, Index: index, Served: l.served(),
+			Broken: !l.forwards() || served.degraded || o.reason != gatewayv1.RouteReasonAccepted}
+		h.Reason, h.Message, _ = summary(g.record.Problems, record.ConditionDNS)
+		// A listener that has lost a conflict must not keep the winner out of DNS.
+		if h.Reason == "" && l.terminates() && l.valid() && !s.certifies(g, l, p.host) {
+			h.Reason, h.Message = "NoCertificate", "listener "+l.id+" has no certificate for it: add one"
+		}
+		out = append(out, h)
+	}
+	return out
+}
+
+// certifies reports whether a listener has a certificate that clients accept for a hostname. A wildcard in a
+// certificate stands for exactly one label (RFC 9525, 6.3).
+func (s *State) certifies(g *gateway, l *listener, host string) bool {
+	_, parent, _ := strings.Cut(host, ".")
+	return slices.ContainsFunc(l.certified, func(k record.Key) bool {
+		secret, _ := s.secretsOf(g.fleet)(k)
+		return secret != nil && (slices.Contains(secret.Hosts, host) || slices.Contains(secret.Hosts, "*."+parent))
+	})
+}
+
+// Recertified returns the version of the certificates of a Gateway or ListenerSet that takes part in DNS, and its
+// routes unless that version is the known one. A Delta does not list these routes, although their DNSHosts may change.
+func (s *State) Recertified(owner record.Key, known string) (version string, routes []record.Key) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	gateways := []record.Key{owner}
+	if e := s.entries[owner]; e != nil && owner.Kind == record.KindListenerSet {
+		gateways = setParents(e)
+	}
+	for _, k := range gateways {
+		f := s.fleets[k]
+		if f == nil || !f.gateway.record.DNS || k != owner && f.gateway.setsByKey[owner] == nil {
+			continue
+		}
+		set := f.gateway.setsByKey[owner]
+		if version = s.versionOfCertificates(f.gateway, set); version != known {
+			routes = slices.Collect(s.childrenOf(f.gateway, set))
+		}
+	}
+	return version, routes
+}
+
+func (s *State) versionOfCertificates(g *gateway, set *listenerSet) string {
+	var out strings.Builder
+	for _, l := range g.of(set) {
+		for _, k := range l.certified {
+			if secret, _ := s.secretsOf(g.fleet)(k); secret != nil {
+				out.WriteString(secret.Version)
+			}
+		}
+	}
+	return out.String()
+}
