@@ -43,6 +43,7 @@ func compileGateway(v *view, k record.Key) compiled {
 	if v.c.cfg.Allows(format.GlobalPolicies) {
 		out.Labels = f.labels
 	}
+	compileDNS(v, f.dns, &out)
 	scope, err := scopeOf("defaultScope", f.spec.DefaultScope)
 	if err != nil {
 		out.Problems = append(out.Problems, accepted("Invalid", err.Error()))

@@ -34,7 +34,7 @@ func (y yard) blocksEverywhere() {
 // isBlocked checks that the first answer of an Envoy for the blocked path is a refusal.
 func (y yard) isBlocked(after string) {
 	y.Helper()
-	y.eventually(after, y.address+"/actuator", "by-edge.example", func(r *http.Response, _ string, err error) bool {
+	y.eventually(after, y.address, "by-edge.example/actuator", func(r *http.Response, _ string, err error) bool {
 		if err == nil && r.StatusCode != http.StatusForbidden {
 			y.Errorf("%s: the blocked path gets %s", after, r.Status)
 		}
