@@ -101,6 +101,7 @@ func uncounted(v *view, p *attach.Policy) []record.Problem {
 	cfg := v.c.cfg
 	global := func(l policyv1.RateLimit) bool { return l.Scope == policyv1.ScopeGlobal }
 	if cfg.RateLimitServices == nil || cfg.rateLimitService() != nil || !cfg.Allows(format.Policies) || v.reports(p) ||
+		specOf[policyv1.AccessPolicySpec](p).Global != nil || // Its status names the Gateways without a service.
 		!slices.ContainsFunc(specOf[policyv1.AccessPolicySpec](p).RateLimits, global) {
 		return nil
 	}

@@ -1,6 +1,10 @@
 package xds
 
-import "github.com/fleetgate/fleetgate/xds/resource"
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
+)
 
 // awaitsListener reports whether a change of a stream's endpoints must wait until the client has the listener that
 // says who may reach them (see resource.After). Otherwise, everybody could for a moment.
@@ -14,4 +18,19 @@ func (s *stream) awaitsListener(t resource.Type, it *item) bool {
 	}
 	held := s.types[resource.Listener].held[newest.id]
 	return held != nil && held.version != newest.version && (held.opaque || held.index < it.after.Index)
+}
+
+// awaitsExtension reports whether a resource must wait until the client has accepted the newest version of an
+// Extension. A client that has not asked for that yet is just starting, and does not wait.
+func (s *stream) awaitsExtension(it *item) bool {
+	if it.after == nil || it.after.Extension == "" {
+		return false
+	}
+	sub, first := &s.types[resource.Extension], s.table(resource.Extension).lookup(it.after.Extension)
+	if first == nil || !first.exists() {
+		return true
+	}
+	carries := func(r *response) bool { return len(r.items) > 0 && r.items[0].id == first.id }
+	return sub.due.has(first.id) || sub.forced.has(first.id) || sub.rejected[first.id] != nil ||
+		slices.ContainsFunc(sub.inflight, carries)
 }

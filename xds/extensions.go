@@ -1,11 +1,15 @@
 package xds
 
 import (
+	"bytes"
+	"crypto/rand"
+	"slices"
 	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
@@ -90,4 +94,16 @@ func (f *fleet) inlineFilter(filter *listenerv3.Filter) bool {
 	filter.Name = connectionManager
 	filter.ConfigType = &listenerv3.Filter_TypedConfig{TypedConfig: extension.TypedConfig}
 	return true
+}
+
+// stamped returns an entry with random text for its first resource.Stamp, and shares all other bytes. Envoy 1.40 ACKs
+// an Extension that equals the one it has just rejected, so after reconnecting it would count as running that.
+func stamped(entry mem.BufferSlice) mem.BufferSlice {
+	for i, b := range entry {
+		if before, after, ok := bytes.Cut(b.ReadOnlyData(), []byte(resource.Stamp)); ok {
+			return slices.Concat(entry[:i], mem.BufferSlice{mem.SliceBuffer(before),
+				mem.SliceBuffer(rand.Text()[:len(resource.Stamp)]), mem.SliceBuffer(after)}, entry[i+1:])
+		}
+	}
+	return entry
 }

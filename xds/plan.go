@@ -129,7 +129,7 @@ func (s *stream) consider(t resource.Type, it *item, b *batch, now time.Time) {
 		if sub.present.has(it.id) {
 			sub.late.add(it.id)
 		}
-	case s.keeps(t, it), s.awaitsListener(t, it), s.awaitsAgent(t, now):
+	case s.keeps(t, it), s.awaitsListener(t, it), s.awaitsExtension(it), s.awaitsAgent(t, now):
 		sub.due.add(it.id)
 	case rejected != nil && rejected.version == it.version:
 		sub.due.remove(it.id)

@@ -35,6 +35,9 @@ func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
 	if it.hinted {
 		return s.nearby(it)
 	}
+	if t == resource.Extension && it.name == resource.GlobalExtension {
+		return stamped(it.entry)
+	}
 	if t != resource.Listener {
 		return it.entry
 	}

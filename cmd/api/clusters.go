@@ -80,6 +80,7 @@ const (
 	NotServed = "NotServed"
 	Broken    = "Broken"    // it is served without something that it refers to
 	FailsOver = "FailsOver" // an imported Service is left with the pods of other clusters
+	Lifted    = "Lifted"    // a global policy ends in all clusters
 	Unmanaged = "Unmanaged" // Fleetgate no longer runs the Envoys of the Gateway
 )
 

@@ -33,6 +33,11 @@ func describeLosses(all []api.Loss, q api.LossesRequest) string {
 		notServed += ". Envoys and load balancers remain until you delete them"
 	}
 	var b strings.Builder
+	for _, l := range all {
+		if l.Effect == api.Lifted {
+			fmt.Fprintf(&b, "The global %s will end in all clusters.\n\n", describeLoss(l, q.Cluster))
+		}
+	}
 	for _, e := range []struct{ effect, text string }{
 		{api.NotServed, notServed},
 		{api.Broken, "will lose an object that requests need"},

@@ -198,6 +198,9 @@ func (o served) judge(v api.View, t Target) (Outcome, string) {
 	return Reached, say
 }
 
+// final are the reasons for which a generation will not be programmed, however long one waits.
+var final = []string{"Rejected", "RolledBack", "Stopped", "Expired", "NotAllowed"}
+
 // judgeConditions considers only conditions of the current generation.
 func judgeConditions(conditions []api.Condition, programmed string, generation int64) (Outcome, string) {
 	c := api.FindCondition(conditions, programmed)
@@ -208,7 +211,7 @@ func judgeConditions(conditions []api.Condition, programmed string, generation i
 		}
 	}
 	if bad := api.Cause(conditions); bad != nil {
-		if (c.Reason == "Rejected" || c.Reason == "RolledBack") && c.Status != "True" {
+		if slices.Contains(final, c.Reason) && c.Status != "True" {
 			return Impossible, c.Reason + ": " + c.Message
 		}
 		return Pending, bad.Reason + ": " + bad.Message

@@ -53,6 +53,9 @@ func (s blockStep) Run(ctx context.Context, b *study.Bench) (err error) {
 	s.t.Logf("%d clusters, %d proxies, %d routes: a route takes %v, %v of CPU and %d bytes a proxy; a block takes %v, "+
 		"%v and %d bytes: %.2f times as long", s.clusters, s.proxies, s.routes, route.took, route.cpu, route.bytes,
 		block.took, block.cpu, block.bytes, float64(block.took)/float64(route.took))
+	if block.bytes > 1000 {
+		s.t.Errorf("a block takes %d bytes for each proxy, so more than its filter is sent", block.bytes)
+	}
 	return err
 }
 
@@ -113,12 +116,13 @@ func (s blockStep) once(ctx context.Context, i *installation, fleets []*fleet.Fl
 
 func measuring() bool { return os.Getenv("FLEETGATE_MEASURE") == "1" }
 
-// TestMeasureGlobalBlock fails if a proxy does not acknowledge a block. Its times are only logged.
+// TestMeasureGlobalBlock fails if a proxy does not acknowledge a block, or gets routes with it.
+// Its times are only logged.
 func TestMeasureGlobalBlock(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: make lab runs it")
 	}
-	steps := []blockStep{{t, 2, 4, 4, 1}}
+	steps := []blockStep{{t, 2, 4, 40, 1}}
 	if measuring() {
 		steps = []blockStep{{t, 30, 1000, 300, 15}, {t, 30, 1000, 3000, 15}, {t, 30, 1000, 30000, 15}}
 	}

@@ -99,7 +99,7 @@ func (g *gateway) connectionManager(l *listener, edge envoy.Edge) (*hcmv3.HttpCo
 	m, err := envoy.HTTPConnectionManager(fmt.Sprintf("%s_%d", l.Protocol, l.Port), configName(g.fleet, l),
 		g.accessLog(g.config), g.tracing(), edge)
 	if err == nil && g.applies(format.GlobalPolicies) {
-		envoy.RunGlobalFilter(m)
+		envoy.RunGlobalFilter(m, l.hasGlobalsInRoutes())
 	}
 	if err == nil && g.ignoresUpgrades(l) {
 		envoy.IgnoreUpgrades(m)

@@ -65,7 +65,8 @@ type config struct {
 	guard   *listenerFilters                     // filters of all hosts that do not override them
 	guardOf func(domain string) *listenerFilters // nil = no listener has filters
 
-	withPolicies int // number of members that have any
+	withPolicies int  // number of members that have any
+	hasGlobals   bool // see listener.hasGlobalsInRoutes
 
 	dirtyHosts  []*host
 	dirtyShares []*share
@@ -120,6 +121,8 @@ func newConfig(g *gateway, l *listener, name string, scoped bool) *config {
 		backends:  map[record.Key]int{},
 		gateway:   g,
 		owners:    map[string]live{},
+
+		hasGlobals: l.hasGlobalsInRoutes(),
 	}
 }
 

@@ -52,10 +52,10 @@ func (f *fleet) refresh(d *changeSet, s *State) (out []resource.Resource) {
 	for k := range d.backends {
 		g.touch(k, s)
 	}
+	g.flushGlobals(s)
 	if g.flushConfigs(s); f.adaptForms(s) {
 		g.flushConfigs(s)
 	}
-	g.flushGlobals(s)
 	g.flushStreams(s)
 	g.flushUpgrades()
 	g.flushPorts()
@@ -129,7 +129,7 @@ func (g *gateway) flushConfigs(s *State) {
 	g.dirtyConfigs = map[*config]struct{}{}
 	parallel.For(len(changed), func(i int) { changed[i].flush(g.cluster(s)) })
 	for _, c := range changed {
-		g.offer(c.resource)
+		g.offer(c.withGlobals())
 		g.overruling, c.overrulingChanged = append(g.overruling, c.overrulingChanged...), nil
 	}
 }

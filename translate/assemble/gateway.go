@@ -33,7 +33,7 @@ type gateway struct {
 	forms      forms
 	inherited  *listenerFilters                  // of the listeners without filters or policies of their own
 	split      []*routev3.RouteAction_HashPolicy // see defaultSplit
-	globals    []*record.GlobalPolicy            // see flushGlobals
+	globals    globals
 
 	listeners    []*listener    // its own
 	sets         []*listenerSet // ListenerSets that name it, in order of precedence

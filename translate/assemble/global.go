@@ -2,7 +2,6 @@ package assemble
 
 import (
 	"cmp"
-	"maps"
 	"reflect"
 	"slices"
 
@@ -12,8 +11,27 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// The global policies of a Gateway are one Extension, which all its connection managers run first. So a change of them
-// touches no route. TCP and TLS streams refuse their addresses, and ignore the rest.
+// The global policies of a Gateway are one Extension, which its connection managers run first. So a change of them
+// touches no route, except on the HTTPS listeners of ListenerSets (see envoy.RunGlobalFilter). TCP and TLS streams
+// refuse their addresses, and ignore the rest.
+
+// globals are the global policies of a Gateway.
+type globals struct {
+	policies []*record.GlobalPolicy // in the order in which requests pass them
+	// unknown means that a further one cannot be read. There is no Extension then, so proxies keep the one that they
+	// have, and new ones wait.
+	unknown bool
+
+	extension, ofRoutes []byte // see envoy.GlobalConfigs
+	version             string // hash of extension
+}
+
+// afterGlobals makes routes wait until the proxy has accepted the same filters in the Extension. If it rejected the
+// routes instead, their owners would be blamed.
+var afterGlobals = &resource.After{Extension: envoy.GlobalFilter}
+
+// hasGlobalsInRoutes reports whether the RouteConfiguration of a listener carries the global policies.
+func (l *listener) hasGlobalsInRoutes() bool { return l.set != nil && l.Protocol == protocolHTTPS }
 
 // markGlobal marks what a rollout, or the labels of a cluster, may affect. next is nil for a deletion.
 func (s *State) markGlobal(k record.Key, next *entry, w *work) {
@@ -34,33 +52,38 @@ func (s *State) labelsOf(cluster string) *entry {
 	return s.entries[record.Key{Kind: record.KindCluster, Name: cluster}]
 }
 
-func (s *State) selectable(g *gateway) record.Selectable {
-	out := record.Selectable{Cluster: g.key.Cluster, Fleet: g.fleet,
-		Labels: [2]map[string]string{g.record.Labels, g.record.Labels}}
-	if newest := s.entries[g.key].cur; newest.err == nil {
-		out.Labels[0] = newest.value.(*record.Gateway).Labels
-	}
-	if c := liveAs[record.ClusterLabels](s.labelsOf(g.key.Cluster)); c != nil {
+// unlabelled is selectable without the Gateway's own labels.
+func (s *State) unlabelled(gateway record.Key) record.Selectable {
+	out := record.Selectable{Cluster: gateway.Cluster,
+		Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)}
+	if c := liveAs[record.ClusterLabels](s.labelsOf(gateway.Cluster)); c != nil {
 		out.ClusterLabels = c.Labels
 	}
 	return out
 }
 
-// globalsOf returns the global policies of a Gateway, in the order in which requests pass them. known is false if the
-// record of some policy cannot be read.
-func (s *State) globalsOf(g *gateway) (out []*record.GlobalPolicy, known bool) {
-	known = true
+func (s *State) selectable(g *gateway) record.Selectable {
+	out := s.unlabelled(g.key)
+	out.Labels = [2]map[string]string{g.record.Labels, g.record.Labels}
+	if newest := s.entries[g.key].cur; newest.err == nil {
+		out.Labels[0] = newest.value.(*record.Gateway).Labels
+	}
+	return out
+}
+
+// globalsOf returns the global policies of a Gateway, without their marshalled forms.
+func (s *State) globalsOf(g *gateway) (out globals) {
 	for k := range s.globals {
 		if r := liveAs[record.GlobalRollout](s.entries[k]); r == nil {
-			known = false
+			out.unknown = true
 		} else if p := r.VersionOf(g.key.Cluster, g.fleet); p.Selects(s.selectable(g)) {
-			out = append(out, p)
+			out.policies = append(out.policies, p)
 		}
 	}
-	slices.SortFunc(out, func(a, b *record.GlobalPolicy) int {
+	slices.SortFunc(out.policies, func(a, b *record.GlobalPolicy) int {
 		return cmp.Or(rankGlobal(a)-rankGlobal(b), cmp.Compare(a.Attached.Policy.Name, b.Attached.Policy.Name))
 	})
-	return out, known
+	return out
 }
 
 // rankGlobal puts blocks first, so that a blocked client neither fills the log nor uses up a limit.
@@ -74,52 +97,65 @@ func rankGlobal(p *record.GlobalPolicy) int {
 	return 0
 }
 
-// flushGlobals updates the Extension, and marks the streams if they must refuse other addresses. If a policy is
-// unknown, there is no Extension: proxies then keep the one that they have, and new ones wait.
+// flushGlobals updates the Extension. It has no Parts, because the search for a rejected part would send proxies trials
+// that lack a policy. The leader answers its rejection instead.
 func (g *gateway) flushGlobals(s *State) {
 	if !g.applies(format.GlobalPolicies) {
 		return
 	}
-	next, known := s.globalsOf(g)
-	changed := !slices.Equal(next, g.globals)
-	if changed && !reflect.DeepEqual(addressesOf(next), addressesOf(g.globals)) {
+	if next := s.globalsOf(g); g.globals.version == "" || next.unknown ||
+		!slices.Equal(next.policies, g.globals.policies) {
+		g.setGlobals(next)
+	}
+	switch {
+	case g.globals.unknown || !g.serves(protocolHTTP, protocolHTTPS):
+		g.withdraw(resource.Extension, envoy.GlobalFilter)
+	case g.made[resourceKey{resource.Extension, envoy.GlobalFilter}].Version != g.globals.version:
+		g.offer(resource.Resource{Type: resource.Extension, Name: envoy.GlobalFilter, Version: g.globals.version,
+			Bytes: [][]byte{g.globals.extension}, Index: g.live.Index})
+	}
+}
+
+// setGlobals replaces the global policies, and marks the streams and routes that this changes.
+func (g *gateway) setGlobals(next globals) {
+	var filters [][]byte
+	for _, p := range next.policies {
+		filters = append(filters, p.Filters...)
+	}
+	extension, ofRoutes, err := envoy.GlobalConfigs(filters)
+	if next.unknown = next.unknown || err != nil; !next.unknown {
+		next.extension, next.ofRoutes, next.version = extension, ofRoutes, record.Hash(extension)
+	}
+	old := g.globals
+	if g.globals = next; next.version == old.version && !next.unknown {
+		return
+	}
+	if !reflect.DeepEqual(next.addresses(), old.addresses()) {
 		for _, st := range g.streams {
 			g.dirtyStreams[st] = struct{}{}
 		}
 	}
-	g.globals = next
-	switch {
-	case !known || !g.serves(protocolHTTP, protocolHTTPS):
-		g.withdraw(resource.Extension, envoy.GlobalFilter)
-	case changed || g.globalVersion() == "":
-		g.offerGlobals()
+	for _, c := range g.configs {
+		if c.hasGlobals {
+			g.dirtyConfigs[c] = struct{}{}
+		}
 	}
 }
 
-// offerGlobals offers the Extension. It has no Parts, because the search for a rejected part would send proxies trials
-// that lack a policy. The leader answers its rejection instead.
-func (g *gateway) offerGlobals() {
-	var filters [][]byte
-	for _, p := range g.globals {
-		filters = append(filters, p.Filters...)
+// withGlobals returns the resource of a configuration as it is served. All tenants share the bytes that this adds.
+func (c *config) withGlobals() resource.Resource {
+	r, all := c.resource, &c.gateway.globals
+	if !c.hasGlobals || all.ofRoutes == nil && !all.unknown {
+		return r
 	}
-	b, err := envoy.GlobalExtension(filters)
-	if err != nil {
-		g.withdraw(resource.Extension, envoy.GlobalFilter)
-		return
-	}
-	g.offer(resource.Resource{Type: resource.Extension, Name: envoy.GlobalFilter, Version: record.Hash(b),
-		Bytes: [][]byte{b}, Index: g.live.Index})
-}
-
-// globalVersion returns the version of the Extension, "" = there is none.
-func (g *gateway) globalVersion() string {
-	return g.made[resourceKey{resource.Extension, envoy.GlobalFilter}].Version
+	r.Bytes, r.Version = append(slices.Clip(r.Bytes), all.ofRoutes), record.Hash([]byte(r.Version+all.version))
+	r.After = afterGlobals
+	return r
 }
 
 // serves reports whether a listener with one of some protocols is served.
 func (g *gateway) serves(protocols ...string) bool {
-	for p := range maps.Values(g.ports) {
+	for _, p := range g.ports {
 		if slices.ContainsFunc(protocols, func(protocol string) bool { return p.serving[protocol] > 0 }) {
 			return true
 		}
@@ -127,9 +163,9 @@ func (g *gateway) serves(protocols ...string) bool {
 	return false
 }
 
-// addressesOf returns the lists of addresses that some policies enforce.
-func addressesOf(policies []*record.GlobalPolicy) (out []*record.Addresses) {
-	for _, p := range policies {
+// addresses returns the lists of addresses that the policies enforce.
+func (g globals) addresses() (out []*record.Addresses) {
+	for _, p := range g.policies {
 		if ranges := p.Attached.Guard.Addresses; ranges != nil {
 			out = append(out, ranges)
 		}

@@ -18,7 +18,9 @@ type GlobalTarget struct {
 	Version string // of its Extension envoy.GlobalFilter, "" = it has none
 	// HTTP, Streams and Datagrams say which kinds of listeners it has.
 	HTTP, Streams, Datagrams bool
-	Outdated                 bool // it is served in a version from before format.GlobalPolicies
+	CountsGlobally           bool // it has a rate limit service
+	// Outdated means that its proxies run a version from before format.GlobalPolicies, or that it is withheld.
+	Outdated bool
 }
 
 // GlobalNames returns the names of the global policies that have a rollout, sorted.
@@ -32,7 +34,7 @@ func (s *State) GlobalNames() (out []string) {
 	return out
 }
 
-// GlobalRollout returns the rollout of a global policy with its index, or nil and 0, and all Gateways, sorted.
+// GlobalRollout returns the rollout of a global policy with its index, or nil and 0, and all Gateways.
 func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint64, all []GlobalTarget) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -42,15 +44,18 @@ func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint6
 	for _, k := range slices.SortedFunc(maps.Keys(s.fleets), record.Key.Compare) {
 		g := s.fleets[k].gateway
 		t := GlobalTarget{Selectable: s.selectable(g), Index: max(index, s.entries[k].cur.Index),
-			Version: g.globalVersion(), HTTP: g.serves(protocolHTTP, protocolHTTPS),
+			Version: g.globals.version, HTTP: g.serves(protocolHTTP, protocolHTTPS),
 			Streams: g.serves(protocolTCP, protocolTLS), Datagrams: g.serves(protocolUDP),
-			Outdated: !g.applies(format.GlobalPolicies)}
+			Outdated: !g.applies(format.GlobalPolicies), CountsGlobally: g.record.RateLimitService != nil}
 		if e := s.labelsOf(k.Cluster); e != nil {
 			t.Index = max(t.Index, e.cur.Index)
 		}
 		if t.HTTP || t.Streams || t.Datagrams {
 			all = append(all, t)
 		}
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(s.held), record.Key.Compare) {
+		all = append(all, GlobalTarget{HTTP: true, Outdated: true, Selectable: s.unlabelled(k)})
 	}
 	return r, index, all
 }
@@ -60,7 +65,7 @@ func (s *State) GlobalPolicies(gateway record.Key) (out []Applied) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if f := s.fleets[gateway]; f != nil {
-		for _, p := range f.gateway.globals {
+		for _, p := range f.gateway.globals.policies {
 			out = append(out, Applied{Attached: p.Attached, Owner: f.gateway.record.Object, Global: true})
 		}
 	}

@@ -57,7 +57,7 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 			refused.Add(ranges.Allow, ranges.Deny)
 		}
 	}
-	for _, ranges := range addressesOf(g.globals) {
+	for _, ranges := range g.globals.addresses() {
 		refused.Add(ranges.Allow, ranges.Deny)
 	}
 	refusal := refused.Chain(chain.GetName()+"#refused", chain.GetFilterChainMatch().GetServerNames())

@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,40 +11,51 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // GlobalFilter is the name of the HTTP filter that runs global policies, and of the Extension that configures it
-// (ECDS). Unlike a slot, it changes without any RouteConfiguration, and no route or host can override it.
-const GlobalFilter = "fleetgate.filters.http.global"
+// (ECDS). Unlike a slot, it can change without any RouteConfiguration, and goes on after a filter that pauses.
+const GlobalFilter = resource.GlobalExtension
 
-const chainType = "type.googleapis.com/envoy.extensions.filters.http.filter_chain.v3.FilterChainConfig"
+var noChain = mustAny(&chainv3.FilterChainConfig{})
 
-// RunGlobalFilter makes GlobalFilter the first filter of a connection manager. It has no default and no timeout, so a
-// new listener waits for it. If Envoy rejects its first version, all requests get 500.
-func RunGlobalFilter(m *hcmv3.HttpConnectionManager) {
-	source := &corev3.ExtensionConfigSource{ConfigSource: ads(), TypeUrls: []string{chainType}}
-	source.ConfigSource.InitialFetchTimeout = durationpb.New(0)
-	m.HttpFilters = slices.Insert(m.HttpFilters, 0, &hcmv3.HttpFilter{Name: GlobalFilter,
-		ConfigType: &hcmv3.HttpFilter_ConfigDiscovery{ConfigDiscovery: source}})
+// RunGlobalFilter makes GlobalFilter the first filter of a connection manager. Its Extension has no default and no
+// timeout, so a new listener waits for it. If Envoy rejects the first version, all requests get 500.
+//
+// byRoutes makes the RouteConfiguration configure the filter instead. A manager that is an Extension itself needs that:
+// it outlives its filter chain by a moment, and Envoy 1.40 crashes if a filter that it has fetched changes just then.
+func RunGlobalFilter(m *hcmv3.HttpConnectionManager, byRoutes bool) {
+	f := &hcmv3.HttpFilter{Name: GlobalFilter, Disabled: byRoutes,
+		ConfigType: &hcmv3.HttpFilter_TypedConfig{TypedConfig: noChain}}
+	if !byRoutes {
+		source := &corev3.ExtensionConfigSource{ConfigSource: ads(), TypeUrls: []string{noChain.TypeUrl}}
+		source.ConfigSource.InitialFetchTimeout = durationpb.New(0)
+		f.ConfigType = &hcmv3.HttpFilter_ConfigDiscovery{ConfigDiscovery: source}
+	}
+	m.HttpFilters = slices.Insert(m.HttpFilters, 0, f)
 }
 
-// GlobalExtension returns the marshalled Extension that makes GlobalFilter run some filters, each a marshalled Any.
-// Any of them may pause a request.
-func GlobalExtension(filters [][]byte) ([]byte, error) {
+// GlobalConfigs makes GlobalFilter run some filters, each a marshalled Any. It returns the marshalled Extension, and
+// the bytes to append to a RouteConfiguration for the same effect.
+func GlobalConfigs(filters [][]byte) (extension, ofRoutes []byte, err error) {
+	if len(filters) == 0 { // Envoy rejects an empty chain.
+		return mustMarshal(&corev3.TypedExtensionConfig{Name: GlobalFilter, TypedConfig: noChain}), nil, nil
+	}
 	chain := &chainv3.FilterChain{}
 	for i, b := range filters {
-		f := &corev3.TypedExtensionConfig{Name: fmt.Sprint(GlobalFilter, ".", i), TypedConfig: &anypb.Any{}}
+		f := &corev3.TypedExtensionConfig{Name: fmt.Sprint(resource.Stamp, ".", i), TypedConfig: &anypb.Any{}}
 		if err := proto.Unmarshal(b, f.TypedConfig); err != nil {
-			return nil, fmt.Errorf("envoy: read a filter of a global policy: %w", err)
+			return nil, nil, fmt.Errorf("envoy: read a filter of a global policy: %w", err)
 		}
 		chain.Filters = append(chain.Filters, f)
 	}
-	if len(filters) == 0 { // Envoy rejects an empty chain.
-		chain = nil
+	fetched, badExtension := Any(&chainv3.FilterChainConfig{DefaultFilterChain: chain})
+	routed, badRoutes := Any(&chainv3.FilterChainConfigPerRoute{FilterChain: chain})
+	if err := errors.Join(badExtension, badRoutes); err != nil {
+		return nil, nil, err
 	}
-	packed, err := Any(&chainv3.FilterChainConfig{DefaultFilterChain: chain})
-	if err != nil {
-		return nil, err
-	}
-	return Marshal(&corev3.TypedExtensionConfig{Name: GlobalFilter, TypedConfig: packed})
+	return mustMarshal(&corev3.TypedExtensionConfig{Name: GlobalFilter, TypedConfig: fetched}),
+		appendPerFilter(nil, configPerFilter, GlobalFilter, mustMarshal(routed)), nil
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -12,14 +13,20 @@ import (
 
 // blocked follows a request through the global policies, which precede all other filters. If one refuses it, that
 // concludes the answer, which still names the route that the request is meant for.
-func (t *trace) blocked(config *routev3.RouteConfiguration, q Request) bool {
+func (t *trace) blocked(m *hcmv3.HttpConnectionManager, config *routev3.RouteConfiguration, q Request) bool {
 	globals := t.state.GlobalPolicies(t.gateway)
+	if len(globals) == 0 {
+		return false
+	}
+	s := t.choose(config, q)
+	if len(s.Routes) == 0 && m.HttpFilters[0].Disabled { // Only a route enables it: see envoy.RunGlobalFilter.
+		return false
+	}
 	t.show(globals)
 	why := t.pass(globals, q)
 	if why == "" {
 		return false
 	}
-	s := t.choose(config, q)
 	t.answer.Hostname = s.Domain
 	for _, r := range s.Routes {
 		t.list(r)

@@ -44,7 +44,7 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 	if config == nil {
 		config, _, _ = load[routev3.RouteConfiguration](t, resource.Route, t.configName(m, q.Host))
 	}
-	if !t.blocked(config, q) {
+	if !t.blocked(m, config, q) {
 		t.route(config, q)
 	}
 }

@@ -51,7 +51,8 @@ type GlobalRollout struct {
 	// Reached are the clusters that have had their turn, of which the last still has it. Waiting are the next ones.
 	Reached []string `json:",omitempty" level:"9"`
 	Waiting []string `json:",omitempty" level:"9"`
-	// Crashes counts the crashes that proxies had before their turn. It lists all connected ones of the present turn.
+	Since   int64    `json:",omitempty" level:"9"` // Unix seconds at which the present turn began
+	// Crashes counts the crashes that proxies had at that time. It lists all connected ones of the present turn.
 	Crashes map[string]int `json:",omitempty" level:"9"`
 	// Failed says by fleet why it has gone back to its earlier version.
 	Failed map[string]string `json:",omitempty" level:"9"`
@@ -67,11 +68,12 @@ type Selectable struct {
 
 // Selects reports whether a version applies to a Gateway. p may be nil.
 func (p *GlobalPolicy) Selects(g Selectable) bool {
-	return p != nil && p.selectsCluster(g.Cluster, g.ClusterLabels) &&
+	return p != nil && p.SelectsCluster(g.Cluster, g.ClusterLabels) &&
 		(matches(p.Gateways, g.Labels[0]) || matches(p.Gateways, g.Labels[1]))
 }
 
-func (p *GlobalPolicy) selectsCluster(name string, own map[string]string) bool {
+// SelectsCluster is like Selects, for a cluster with some labels.
+func (p *GlobalPolicy) SelectsCluster(name string, own map[string]string) bool {
 	return p.Clusters == "" || matches(p.Clusters, labels.Merge(own, labels.Set{LabelCluster: name}))
 }
 
@@ -113,7 +115,7 @@ func (r *GlobalRollout) Within(cluster string, own map[string]string) *GlobalRol
 	out := &GlobalRollout{Waiting: []string{cluster}, Before: map[string]string{}}
 	add := func(fleet string) {
 		p := r.VersionOf(cluster, fleet)
-		if out.Before[fleet] = ""; p == nil || !p.selectsCluster(cluster, own) {
+		if out.Before[fleet] = ""; p == nil || !p.SelectsCluster(cluster, own) {
 			return
 		}
 		out.Before[fleet] = p.ID

@@ -108,7 +108,8 @@ type Resource struct {
 	// Chains is the number of filter chains of a listener. Envoy's time to replace the listener, and the memory that the
 	// replaced one keeps while it drains, grow with it. A long list of addresses counts as several chains.
 	Chains int
-	// After is set for the cluster and the endpoints of a stream that only some clients may reach.
+	// After is set for the cluster and the endpoints of a stream that only some clients may reach, and for routes
+	// that repeat an Extension.
 	After *After
 }
 
@@ -116,6 +117,8 @@ type Resource struct {
 type After struct {
 	Listener string
 	Index    uint64
+	// Extension, in place of these, names one whose newest version the proxy must have accepted.
+	Extension string
 }
 
 // Issue is a kind of secret that a replica issues.

@@ -2,6 +2,7 @@ package policytest
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,8 +15,11 @@ import (
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // withRollouts adds what the leader writes in the end for the global policies among some records.
@@ -106,6 +110,11 @@ func TestGlobalPolicyCountsAcrossClusters(t *testing.T) {
 		west.becomes("403", line+name)
 		return statuses([]*rig{east, west, east, west}, line, "x-attempt: "+name) + statuses([]*rig{west}, line)
 	})
+	asked := func() int { return west.statSum("ratelimit.ok") + west.statSum("ratelimit.error") }
+	before := asked()
+	if west.answers("200", "GET "+name+".example/"); asked() != before {
+		t.Error("the service is asked about a request that no limit selects")
+	}
 }
 
 // TestGlobalPolicyOfStreams: they refuse its addresses, ignore its rules, and keep their connections.
@@ -130,7 +139,7 @@ func TestGlobalPolicyOfStreams(t *testing.T) {
 }
 
 // TestGlobalPolicyAmongChangingTenants makes random changes of tenants and of policies together. The connection manager
-// of a tenant is an Extension itself, and outlives the listener that has asked for it. No tenant ever serves a blocked
+// of a tenant is an Extension itself, and outlives its filter chain. Envoy survives that, no tenant ever serves a blocked
 // request, and no connection closes.
 func TestGlobalPolicyAmongChangingTenants(t *testing.T) {
 	t.Parallel()
@@ -161,11 +170,46 @@ func TestGlobalPolicyAmongChangingTenants(t *testing.T) {
 		r.becomesBy(tcp, "403", "GET stays.example"+path)
 		r.becomesBy(tcp, "200", "GET stays.example/")
 	}
-	r.acknowledged()
+	r.apply(everywhere("last", reporting+nobody))
+	r.until("the reports of a tenant are counted", func() bool {
+		return matches(r.sendBy(tcp, "GET stays.example/"), "200") && r.judged("last", "denied") > 0
+	})
 	r.becomesBy(r.quicTo("stays", certificate), "403", "GET stays.example/never")
 	if n := dialed.Load(); n != 1 {
 		t.Errorf("a tenant that did not change needed %d connections", n)
 	}
+}
+
+// TestRejectedGlobalPolicyBlamesNoTenant: Envoy keeps the version that it has, and rejects the new one each time.
+func TestRejectedGlobalPolicyBlamesNoTenant(t *testing.T) {
+	t.Parallel()
+	_, secret := selfSigned(t, "a")
+	r := start(t, secret+fleetWith("")+edgeWith(httpsListener, "")+route("a")+tenantWithHTTPS("tenant", "a")+
+		everywhere("block", denying("/old")))
+	out := r.compiler.Apply(r.parse(everywhere("block", denying("/qqq"))))
+	out.Puts[0].Payload = bytes.ReplaceAll(out.Puts[0].Payload, []byte("qqq"), []byte("((("))
+	r.commit(out)
+	bad, _ := r.state.Resource(r.fleet(), resource.Extension, envoy.GlobalFilter)
+	rejectsOnlyThat := func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return len(r.report.Rejected) == 1 && r.report.Rejected[0].Version == bad.Version
+	}
+	r.until("Envoy rejects the Extension", rejectsOnlyThat)
+	bad.Version = "again"
+	r.server.Apply([]xds.Update{{Fleet: r.fleet(), Index: r.index, Resources: []resource.Resource{bad}}})
+	r.until("Envoy rejects it again", rejectsOnlyThat)
+	blocks := func(path string) {
+		for _, name := range []string{"a", "tenant"} {
+			r.becomesBy(&http.Transport{TLSClientConfig: clientOf(name)}, "403", "GET "+name+".example"+path)
+		}
+	}
+	blocks("/old")
+	r.commit(r.compiler.Apply(r.parse(everywhere("block", denying("/new")))))
+	blocks("/new")
+	r.until("the rejection is over", func() bool { return !rejectsOnlyThat() })
+	r.remove("HTTPRoute", "tenant")
+	r.becomesBy(&http.Transport{TLSClientConfig: clientOf("tenant")}, "404", "GET tenant.example/new")
 }
 
 // TestMeasureGlobalPolicy measures what a global policy adds to a request over TLS, and to an Envoy with many tenants.

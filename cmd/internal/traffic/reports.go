@@ -9,7 +9,7 @@ import (
 )
 
 // reportStat matches the statistics of the AccessPolicies in the mode Report.
-var reportStat = regexp.MustCompile(`^http\.[^.]*\.rbac\.` + regexp.QuoteMeta(resource.ReportPrefix) +
+var reportStat = regexp.MustCompile(`^(?:http\.[^.]*|filter_chain)\.rbac\.` + regexp.QuoteMeta(resource.ReportPrefix) +
 	`([^/]+)/(.+)\.shadow_(allowed|denied)$`)
 
 var reportedRequests = describe("policy_reported_requests_total", "Requests that an AccessPolicy in the mode Report "+

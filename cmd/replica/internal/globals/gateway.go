@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/status"
@@ -11,7 +12,6 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
-	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // gateway is a Gateway with what its proxies have reported.
@@ -21,6 +21,8 @@ type gateway struct {
 	proxies     []xds.Report
 	provisioned bool // Fleetgate runs its Envoys, and so knows them all
 	skipped     bool // its cluster is paused or completely drained, so no rollout waits for it
+	// changedSince means that another policy has changed it later. All share one resource, so that one is blamed first.
+	changedSince bool
 }
 
 // isGuardedBy reports whether a version, which may be nil, selects the Gateway and asks anything of its listeners.
@@ -49,24 +51,24 @@ func (g gateway) rejection() string {
 	return ""
 }
 
-// current returns the number of proxies that run what they are served. An ACKed index passes over rejections, and
-// streams have their addresses in listeners.
+// current returns the number of proxies that run what they are served. An ACKed index passes over rejections, and a
+// rejected listener or RouteConfiguration may be the one with the policy.
 func (g gateway) current() int {
 	n := g.acks.Acked
 	for _, p := range g.proxies {
-		if slices.ContainsFunc(p.Rejected, func(r xds.Rejection) bool {
-			return r.Name == envoy.GlobalFilter || g.Streams && r.Type == resource.URLs[resource.Listener]
-		}) {
+		if len(p.Rejected) > 0 {
 			n--
 		}
 	}
 	return max(n, 0)
 }
 
-// crashSince describes a crash beyond the counted ones, "" = there is none.
-func (g gateway) crashSince(counted map[string]int) string {
+// crashDuring describes a crash since the present turn began, "" = there is none. For a proxy that was not counted
+// then, the clock of its pod decides.
+func (g gateway) crashDuring(r *record.GlobalRollout) string {
 	for _, p := range g.proxies {
-		if crashesOf(p) > counted[proxyKey(p)] {
+		before, counted := r.Crashes[proxyKey(p)]
+		if crashesOf(p) > before && (counted || p.Crashes.Since(time.Unix(r.Since, 0).Add(-lateCrashes)) > 0) {
 			return fmt.Sprintf("Envoy %s crashed (%s)", p.Name(), p.Crashes.Newest().Cause)
 		}
 	}

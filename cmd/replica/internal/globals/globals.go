@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,6 +26,8 @@ const (
 	whileRolling = 100 * time.Millisecond
 	whileInForce = time.Second
 	whileUnused  = 10 * time.Second
+
+	closely = 3 * time.Second // for how long whileRolling applies after a turn has begun
 )
 
 // Pipeline is what a Controller uses of serving.Pipeline.
@@ -56,8 +59,9 @@ type Term struct {
 	// unread means that the home cluster had not been read at the last look, as in a new or restored group. Its
 	// policies then take no turns, since the proxies may have been enforcing them already.
 	unread  bool
-	settled map[string]time.Time // by policy: since when its rollout has been settled
-	said    map[string]string    // by policy: its last status
+	settled map[string]time.Time  // by policy: since when its rollout has been settled
+	said    map[record.Key]string // the last status of each policy
+	touched time.Time             // when those were queued
 }
 
 // NewTerm must be called before the leader assigns shards. hasReports reports whether every live replica has reported
@@ -102,77 +106,33 @@ func concerns(e store.Event, home Home) bool {
 
 // reconcile takes the next step of each policy, and returns when to look again.
 func (t *Term) reconcile(ctx context.Context, home Home, now time.Time) (pause time.Duration) {
-	complete, said := t.Pipeline.IsComplete(home.Cluster), map[string]string{}
-	pause, failed := whileUnused, false
+	caughtUp, said := t.Pipeline.IsComplete(home.Cluster), map[record.Key]string{}
+	pause = whileUnused
 	for _, name := range t.names(home) {
 		p := t.observe(home, name)
-		p.source.withdrawn = p.source.withdrawn && complete // Unknown is not absent.
 		if next := t.next(p, now); next != p.rollout {
 			if err := t.write(ctx, p, next); err != nil && ctx.Err() == nil {
-				failed = true
+				caughtUp = false
 				t.Log.Warn("the rollout of a global policy cannot be written, retrying", "policy", name, "err", err)
 			}
 		}
-		if said[name] = p.describe(now).message; said[name] != t.said[name] {
-			t.Touch([]record.Key{p.source.key})
-		}
-		if pause = min(pause, whileInForce); p.rollout != nil && turnOf(p.rollout) != "" && len(p.rollout.Failed) == 0 {
+		said[p.source.key], pause = p.describe(now).message, min(pause, whileInForce)
+		if p.rollout != nil && now.Before(time.Unix(p.rollout.Since, 0).Add(closely)) {
 			pause = whileRolling
 		}
 	}
-	for name := range t.said {
-		if said[name] == "" {
-			t.Touch([]record.Key{home.keyOf(name)})
-		}
-	}
-	t.said, t.unread = said, t.unread && (!complete || failed)
+	t.touch(said, now)
+	t.unread = t.unread && !caughtUp
 	return pause
 }
 
-// names returns the policies that have a rollout, or ask for one. Emergencies come last: policies share one resource,
-// so its rejection is blamed on the first that has changed.
-func (c *Controller) names(home Home) []string {
-	state := c.Pipeline.Assembled()
-	names, urgent := state.GlobalNames(), []string(nil)
-	for _, k := range state.PoliciesOf(home.Cluster, home.Namespace) {
-		name, ok := home.PolicyName(k)
-		if p := sourceIn(state, k).valid; ok && p != nil && p.Emergency {
-			urgent = append(urgent, name)
-		} else if ok && p != nil && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
+// touch queues the statuses that have changed. Now and then it queues all, since the status writer may have seen a
+// state between two looks.
+func (t *Term) touch(said map[record.Key]string, now time.Time) {
+	if !maps.Equal(said, t.said) || len(said) > 0 && now.Sub(t.touched) > whileUnused {
+		t.Touch(slices.AppendSeq(slices.Collect(maps.Keys(said)), maps.Keys(t.said)))
+		t.said, t.touched = said, now
 	}
-	return append(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(urgent, name) }), urgent...)
-}
-
-// policy is all that is known about one global policy.
-type policy struct {
-	name     string
-	source   source
-	rollout  *record.GlobalRollout // nil = it has none
-	index    uint64                // of the rollout
-	gateways []gateway
-	crowded  bool // there is no room for another rollout
-}
-
-func (c *Controller) observe(home Home, name string) policy {
-	state, proxies := c.Pipeline.Assembled(), map[string][]xds.Report{}
-	rollout, index, targets := state.GlobalRollout(name)
-	p := policy{name: name, source: sourceIn(state, home.keyOf(name)), rollout: rollout, index: index,
-		crowded: len(state.GlobalNames()) >= maxPolicies}
-	for _, target := range targets {
-		entry, _ := c.Store.Cluster(target.Cluster)
-		fleet, _ := c.Store.Fleet(target.Fleet)
-		p.gateways = append(p.gateways, gateway{GlobalTarget: target, provisioned: fleet.Provisioned,
-			acks: c.Converged(target.Fleet, target.Index, record.Key{}), skipped: entry.Paused || entry.Drained == 100})
-	}
-	for _, r := range c.Reports() { // They are read last, so that they have the rejections which the ACKs pass over.
-		proxies[r.Fleet] = append(proxies[r.Fleet], r)
-	}
-	for i, g := range p.gateways {
-		p.gateways[i].proxies = proxies[g.Fleet]
-	}
-	return p
 }
 
 // next returns the rollout that a policy is to have now. That is the present one if nothing is to be written.
@@ -181,7 +141,7 @@ func (t *Term) next(p policy, now time.Time) *record.GlobalRollout {
 	switch {
 	case wanted == nil || r == nil && p.crowded:
 		return nil
-	case r == nil || wanted.ID != r.Newest.ID:
+	case r == nil || wanted.ID != r.Newest.ID || p.source.key != r.Source:
 		return begin(r, p.source, p.gateways, t.Order, wanted.Emergency || t.unread)
 	case isFinished(r) || !t.hasReports():
 		return r
@@ -191,7 +151,7 @@ func (t *Term) next(p policy, now time.Time) *record.GlobalRollout {
 	} else if t.settled[p.name].IsZero() {
 		t.settled[p.name] = now
 	}
-	return advance(r, p.gateways, now.Sub(t.settled[p.name]) >= r.Newest.Soak)
+	return advance(r, p.gateways, now, now.Sub(t.settled[p.name]) >= r.Newest.Soak)
 }
 
 // write commits a rollout, or its end, and waits until it is served.

@@ -66,15 +66,41 @@ func TestAnEmergencyWaitsForNothing(t *testing.T) {
 	w.blocks("/one", "a b")
 }
 
-func TestARejectedNeighbourDoesNotUndoAnEmergency(t *testing.T) {
-	w := newWorld(t, "a")
-	w.save(home, "z", blocking("/bad", ""))
+func TestARejectedNeighbourDoesNotUndoAnUnfinishedBlock(t *testing.T) {
+	w := newWorld(t, "a", "b")
 	w.save(home, "p", blocking("/one", "emergency: true"))
-	w.settle(fleetA)
+	w.settle(fleetB)
+	w.save(home, "z", blocking("/bad", ""))
+	w.settle(fleetA, fleetB)
 	w.answer(fleetA, false)
-	w.settle()
-	w.blocks("/one", "a")
+	w.settle(fleetB)
+	w.blocks("/one", "a b")
 	w.blocks("/bad", "")
+}
+
+func TestUnrelatedCrashesTakeNothingBack(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.crash(fleetB)
+	w.step(time.Hour)
+	w.proxies[fleetB].Proxy = "heard of only later"
+	w.save(home, "p", blocking("/one", ""))
+	w.settle(fleetB)
+	w.proxies[fleetB].Proxy = "envoy"
+	w.crash(fleetA) // Its turn is long over.
+	w.settle()
+	w.says("p", programmed, "2 of 2 clusters")
+}
+
+func TestALeaderWithAnotherHomeLiftsNothing(t *testing.T) {
+	w := newWorld(t, "a")
+	w.save(home, "p", blocking("/one", ""))
+	w.settle()
+	for _, other := range []Home{{}, {"a", "elsewhere"}} {
+		w.term.reconcile(t.Context(), other, w.now)
+		w.blocks("/one", "a")
+	}
+	w.incomplete = true
+	w.says("p", pending, "cluster dev has not been read yet")
 }
 
 func TestEndAndUnknown(t *testing.T) {

@@ -33,7 +33,7 @@ func Preview(home Home, live assemble.Records, newer map[record.Key]*record.Cont
 				return nil, err
 			}
 			out[key] = new(record.NewContent(payload, nil))
-		} else if (s.withdrawn || s.valid != nil) && live.Hash(key) != "" {
+		} else if (content == nil || s.withdrawn || s.valid != nil) && live.Hash(key) != "" {
 			out[key] = nil
 		}
 	}
@@ -49,6 +49,9 @@ func Foretell(home Home, order []string, state *assemble.State, k record.Key, no
 	}
 	p := policy{source: sourceIn(state, k), crowded: len(state.GlobalNames()) > maxPolicies}
 	wanted := p.source.valid
+	if p.source.emptied {
+		return invalid, lacksGlobal
+	}
 	if wanted == nil {
 		return "", ""
 	}

@@ -31,6 +31,7 @@ type history struct {
 
 var invalidSpecs = []string{"global: {}, addresses: {deny: [nonsense]}", "addresses: {deny: [nonsense]}",
 	"global: {}, rules: [{action: Deny, match: {methods: [PUT]}}]", "global: {}, public: true",
+	"addresses: {deny: [192.0.2.1]}",
 	blocking("/invalid", "gatewaySelector: {matchExpressions: [{key: a, operator: Is}]}")}
 
 func pick[T any](h *history, all ...T) T { return all[h.IntN(len(all))] }

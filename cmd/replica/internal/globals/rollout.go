@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -82,16 +83,26 @@ func sameChecks(a, b *record.GlobalPolicy, g gateway) bool {
 	return slices.EqualFunc(a.Filters, b.Filters, bytes.Equal)
 }
 
+// isTrying reports whether a Gateway is served a version that is new to it, and from which it can go back.
+func isTrying(r *record.GlobalRollout, g gateway) bool {
+	return !isFinished(r) && r.Failed[g.Fleet] == "" && !slices.Contains(r.Waiting, g.Cluster) && changes(r, g)
+}
+
+// lateCrashes is how long a turn may overrun its soak before crashes elsewhere stop counting against the policy.
+const lateCrashes = 2 * time.Minute
+
 // failures returns the fleets that must run their earlier version, with the reasons. A crash counts only in a cluster
 // that has had a turn: in an emergency, the attack is its more likely cause.
-func failures(r *record.GlobalRollout, all []gateway) map[string]string {
-	out := map[string]string{}
+func failures(r *record.GlobalRollout, all []gateway, now time.Time) map[string]string {
+	out, halted := map[string]string{}, isStopped(r, all)
+	recent := now.Before(time.Unix(r.Since, 0).Add(r.Newest.Soak + lateCrashes))
 	for _, g := range all {
-		why := r.Failed[g.Fleet]
-		if why == "" && !slices.Contains(r.Waiting, g.Cluster) && changes(r, g) {
-			if why = g.rejection(); why == "" && slices.Contains(r.Reached, g.Cluster) {
-				why = g.crashSince(r.Crashes)
-			}
+		why, trying := r.Failed[g.Fleet], isTrying(r, g)
+		if trying && !g.changedSince {
+			why = g.rejection()
+		}
+		if trying && (recent && slices.Contains(r.Reached, g.Cluster) || !halted && turnOf(r) == g.Cluster) {
+			why = cmp.Or(why, g.crashDuring(r))
 		}
 		if why != "" {
 			out[g.Fleet] = why
@@ -113,22 +124,24 @@ func isSettled(r *record.GlobalRollout, all []gateway) bool {
 	}
 	return !isStopped(r, all) && !slices.ContainsFunc(all, func(g gateway) bool {
 		concerned := turn == g.Cluster && g.isGuardedBy(&r.Newest) || cmp.Or(turn, g.Cluster) == g.Cluster && changes(r, g)
-		return concerned && !g.skipped && (g.acks.Early || g.current() < g.acks.Counted || g.hasLost(r.Crashes))
+		return concerned && !g.skipped && !g.Outdated &&
+			(g.acks.Early || g.acks.Acked < g.acks.Counted || g.rejection() != "" ||
+				g.hasLost(r.Crashes))
 	})
 }
 
 // advance returns the next state of an unfinished rollout, or r if there is none yet. soaked means that it has been
 // settled for long enough.
-func advance(r *record.GlobalRollout, all []gateway, soaked bool) *record.GlobalRollout {
+func advance(r *record.GlobalRollout, all []gateway, now time.Time, soaked bool) *record.GlobalRollout {
 	next := *r
-	next.Failed = failures(r, all)
+	next.Failed = failures(r, all, now)
 	switch {
 	case !maps.Equal(next.Failed, r.Failed):
 	case !isSettled(r, all) || !soaked && turnOf(r) != "":
 		return r
 	case len(r.Waiting) > 0:
 		next.Reached, next.Waiting = append(slices.Clip(r.Reached), r.Waiting[0]), r.Waiting[1:]
-		next.Crashes = crashesBefore(r, all)
+		next.Since, next.Crashes = now.Unix(), countCrashes(&next, all)
 	case len(r.Failed) == 0:
 		next = record.GlobalRollout{Source: r.Source, Newest: r.Newest}
 	case turnOf(r) == "":
@@ -139,14 +152,12 @@ func advance(r *record.GlobalRollout, all []gateway, soaked bool) *record.Global
 	return &next
 }
 
-// crashesBefore returns record.GlobalRollout.Crashes for the next turn. Counting needs no clock of any pod.
-func crashesBefore(r *record.GlobalRollout, all []gateway) map[string]int {
+// countCrashes returns record.GlobalRollout.Crashes for a turn that begins. Counting needs no clock of any pod.
+func countCrashes(r *record.GlobalRollout, all []gateway) map[string]int {
 	out := map[string]int{}
-	maps.Copy(out, r.Crashes)
-	maps.DeleteFunc(out, func(_ string, crashes int) bool { return crashes == 0 })
 	for _, g := range all {
 		for _, p := range g.proxies {
-			if g.Cluster == r.Waiting[0] && (p.Connected || p.Crashes != nil) {
+			if g.Cluster == turnOf(r) && p.Connected || p.Crashes != nil && slices.Contains(r.Reached, g.Cluster) {
 				out[proxyKey(p)] = crashesOf(p)
 			}
 		}

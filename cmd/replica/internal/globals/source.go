@@ -48,7 +48,10 @@ func (h Home) Misplaced() string {
 type source struct {
 	key       record.Key
 	valid     *record.GlobalPolicy
-	withdrawn bool // the object is deleted, or is a valid policy that is not global
+	withdrawn bool // the object is deleted, or is a valid policy with targets
+	// emptied means that it has neither global nor targets. The API server drops a field whose last line is deleted.
+	emptied bool
+	moved   bool // global policies count in another namespace now
 }
 
 // sourceIn reads the record of an AccessPolicy, which need not exist.
@@ -65,7 +68,8 @@ func sourceOf(k record.Key, p *record.Policy) source {
 	switch {
 	case slices.ContainsFunc(p.Problems, func(q record.Problem) bool { return q.Condition == "Accepted" }):
 	case p.Global == nil:
-		out.withdrawn = true
+		out.withdrawn = len(p.Targets) > 0
+		out.emptied = !out.withdrawn
 	case p.Global.ID != "":
 		out.valid = p.Global
 	}

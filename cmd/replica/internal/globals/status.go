@@ -24,6 +24,8 @@ const (
 	notAllowed = "NotAllowed"
 )
 
+const lacksGlobal = "it has lost the field global (write global: {}, or delete the policy to end it)"
+
 // verdict is the condition Programmed, or why one Gateway is not protected.
 type verdict struct{ reason, message string }
 
@@ -35,8 +37,7 @@ func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.Po
 	}
 	home := c.Home()
 	v, types := verdict{notAllowed, home.Misplaced()}, []string{"Accepted", programmed}
-	if name, ok := home.PolicyName(k); ok {
-		p := c.observe(home, name)
+	if p := c.observe(home, s.Object.Name); p.source.key == k {
 		v, types = p.describe(time.Now()), []string{programmed}
 	}
 	s.Unserved = new(*s.Unserved)
@@ -66,11 +67,20 @@ func (p policy) describe(now time.Time) verdict {
 			"delete one, or add these checks to one", maxPolicies)}
 	case p.source.withdrawn || valid != nil && (r == nil || valid.ID != r.Newest.ID):
 		return verdict{pending, "the leader has not begun to roll this version out"}
+	case p.source.moved:
+		return p.stays(notAllowed, "global policies no longer count in this namespace")
+	case p.source.emptied:
+		return p.stays(invalid, lacksGlobal)
 	case valid == nil:
-		return verdict{invalid, fmt.Sprintf("this version is invalid, so generation %d stays: %s",
-			r.Newest.Attached.Policy.Generation, progress(r, p.gateways).message)}
+		return p.stays(invalid, "this version is invalid")
 	}
-	return progress(r, p.gateways)
+	return p.progress()
+}
+
+// stays describes a policy whose last good version is in force.
+func (p policy) stays(reason, why string) verdict {
+	return verdict{reason, fmt.Sprintf("%s, so generation %d stays: %s", why, p.rollout.Newest.Attached.Policy.Generation,
+		p.progress().message)}
 }
 
 func endOf(p *record.GlobalPolicy) string { return time.Unix(p.Until, 0).UTC().Format(time.RFC3339) }
@@ -113,7 +123,7 @@ func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 	case !sameChecks(r.VersionOf(g.Cluster, g.Fleet), &r.Newest, g):
 		return 0, &verdict{reason: pending}
 	case g.Outdated:
-		return 0, &verdict{record.ReasonNotEnforced, "it is served in a version from before the upgrade"}
+		return 0, &verdict{record.ReasonNotEnforced, "its Envoys run an earlier version of it: see its status"}
 	case rejection != "":
 		return g.current(), &verdict{record.ReasonNotEnforced, rejection}
 	case g.acks.Counted == 0 && !g.provisioned:
@@ -121,6 +131,8 @@ func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 	case g.current() < g.acks.Counted:
 		return g.current(), &verdict{pending, fmt.Sprintf("%d of %d Envoys have not acknowledged it",
 			g.acks.Counted-g.current(), g.acks.Counted)}
+	case r.Newest.Attached.Guard.Quota && g.HTTP && !g.CountsGlobally:
+		return 0, &verdict{record.ReasonNotEnforced, "each Envoy counts on its own, for lack of a rate limit service"}
 	case g.Datagrams && r.Newest.Attached.Guard.Addresses != nil:
 		return 0, &verdict{record.ReasonNotEnforced, "its UDP listeners stay open, since they cannot check addresses"}
 	}
@@ -128,8 +140,12 @@ func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 }
 
 // progress describes the rollout of a version.
-func progress(r *record.GlobalRollout, all []gateway) verdict {
-	c := count(r, all)
+func (p policy) progress() verdict {
+	r, c := p.rollout, count(p.rollout, p.gateways)
+	for _, cluster := range p.unread {
+		c.clusters[cluster] = false
+		c.lapses = append(c.lapses, verdict{pending, "cluster " + cluster + " has not been read yet"})
+	}
 	reason, parts := "", []string{c.summary(&r.Newest)}
 	if len(c.lapses) > 0 {
 		var each []string
