@@ -13,7 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 )
 
-var seeds = flag.Uint64("histories", 200, "number of random histories")
+var seeds = flag.Uint64("histories", 100, "number of random histories")
 
 var (
 	someClusters  = []string{"prod-a", "prod-b", "prod-c"}

@@ -141,7 +141,7 @@ func (p *Publisher) finish(writes []*write, now time.Time) {
 	for _, w := range writes {
 		h := t.hosts[endpoint.Name(w.hostname)]
 		if w.err != nil {
-			t.failed[h], h.attempt = w.err, w.object
+			t.failed[h], h.attempt = w.err, w
 			t.hold(h, now.Add(retryInterval))
 			continue
 		}

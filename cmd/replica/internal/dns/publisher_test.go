@@ -101,6 +101,14 @@ func TestWhatStays(t *testing.T) {
 			w.configure("example.org=*")
 			w.expectCondition("prod-a", "False NotConfigured")
 		}, both},
+		{"a deletion whose answer was lost", ipA, "", false, func(w *world) {
+			w.unanswered = true
+			for w.everywhere(); w.targets(www) != nil; {
+				w.run(roundInterval)
+			}
+			w.sites["prod-a"].heard = false
+			w.everywhere(www)
+		}, ""},
 		{"a deleted object", ipA, ipB, false, func(w *world) { w.sites["prod-a"].heard = false; w.store(www, nil) }, both},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -44,7 +44,7 @@ type host struct {
 	// published is what a leader has last written, by fleet. Edits of the object do not change it.
 	published    map[string][]string
 	object, want *endpoint.Object   // These are the actual and the desired object, or nil for none.
-	attempt      *endpoint.Object   // attempt is the last write if that has failed. It may have arrived nevertheless.
+	attempt      *write             // attempt is the last write if it has failed. It may still have arrived.
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
 	gateways     []*gateway         // gateways lists those whose indexes have this hostname.
 }
@@ -173,11 +173,14 @@ func (t *table) readObject(name string, o *endpoint.Object) {
 	}
 	h.object, t.dirty[h] = o, true
 	switch {
+	case h.attempt != nil && same(o, h.attempt.object):
+		h.published, h.attempt = nil, nil
+		if o != nil {
+			h.published = o.Gateways
+		}
 	case o == nil: // Deleting an object is how an operator gives up on a cluster that the group does not know.
 		h.published = maps.Clone(h.published)
 		maps.DeleteFunc(h.published, func(fleet string, _ []string) bool { return t.gateway(fleet).stranger() })
-	case same(o, h.attempt):
-		h.published, h.attempt = h.attempt.Gateways, nil
 	case !t.listed:
 		h.published = map[string][]string{}
 		for fleet, addresses := range o.Gateways {
