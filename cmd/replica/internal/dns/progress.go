@@ -84,7 +84,7 @@ type Progress struct {
 	Problem string // Problem is that of Summary.
 
 	Fleets    []string // Fleets lists the Gateways of the cluster that have such hostnames, sorted.
-	KeptHosts []string // KeptHosts lists those that Kept counts, sorted.
+	OnlyHosts []string // OnlyHosts lists those in which no other cluster has an address or stands by, sorted.
 }
 
 // Progress returns the progress of a member cluster.
@@ -115,7 +115,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 		t.count(&out, h, fleets)
 	}
 	slices.Sort(out.Fleets)
-	slices.Sort(out.KeptHosts)
+	slices.Sort(out.OnlyHosts)
 	return out
 }
 
@@ -129,9 +129,22 @@ func (t *table) count(out *Progress, h *host, fleets []string) {
 	if h.want != nil && slices.ContainsFunc(fleets, func(f string) bool {
 		return h.want.Gateways[f] != nil && t.gateways[f].drained == 100
 	}) {
-		out.Kept, out.KeptHosts = out.Kept+1, append(out.KeptHosts, h.name)
+		out.Kept++
+	}
+	if h.dependsOn(fleets) {
+		out.OnlyHosts = append(out.OnlyHosts, h.name)
 	}
 	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == unready }) {
 		out.Missing++
 	}
+}
+
+// dependsOn reports whether a hostname is published, and no fleet but the given ones can take its clients.
+func (h *host) dependsOn(fleets []string) bool {
+	for fleet, v := range h.verdicts {
+		if (v == published || v == standby) && !slices.Contains(fleets, fleet) {
+			return false
+		}
+	}
+	return len(h.published) > 0
 }

@@ -158,7 +158,7 @@ func TestNoMemberTakesAnothersHostname(t *testing.T) {
 		w.drain("prod-a", 100)
 		w.expect(hostname, ipA)
 		w.expectCondition("prod-b", "False NotAllowed")
-		if got := w.Progress("prod-a"); !slices.Equal(got.KeptHosts, []string{hostname}) {
+		if got := w.Progress("prod-a"); got.Kept != 1 || !slices.Equal(got.OnlyHosts, []string{hostname}) {
 			t.Errorf("%+v", got)
 		}
 	}
