@@ -101,6 +101,14 @@ func TestWhatStays(t *testing.T) {
 			w.configure("example.org=*")
 			w.expectCondition("prod-a", "False NotConfigured")
 		}, both},
+		{"a deletion whose answer was lost", ipA, "", false, func(w *world) {
+			w.unanswered = true
+			for w.everywhere(); w.targets(www) != nil; {
+				w.run(roundInterval)
+			}
+			w.sites["prod-a"].heard = false
+			w.everywhere(www)
+		}, ""},
 		{"a deleted object", ipA, ipB, false, func(w *world) { w.sites["prod-a"].heard = false; w.store(www, nil) }, both},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -150,7 +158,7 @@ func TestNoMemberTakesAnothersHostname(t *testing.T) {
 		w.drain("prod-a", 100)
 		w.expect(hostname, ipA)
 		w.expectCondition("prod-b", "False NotAllowed")
-		if got := w.Progress("prod-a"); !slices.Equal(got.KeptHosts, []string{hostname}) {
+		if got := w.Progress("prod-a"); got.Kept != 1 || !slices.Equal(got.OnlyHosts, []string{hostname}) {
 			t.Errorf("%+v", got)
 		}
 	}
