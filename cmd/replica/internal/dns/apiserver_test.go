@@ -71,6 +71,17 @@ func (in *installed) lead() (stop func()) {
 	return func() { cancel(); leading.Wait() }
 }
 
+// apply applies the first documents of a file, one to each path.
+func (in *installed) apply(file string, paths ...string) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		in.T.Fatal(err)
+	}
+	for i, path := range paths {
+		in.Apply(path, strings.Split(string(text), "\n---\n")[i])
+	}
+}
+
 // await keeps the Envoy up to date until an object, or a problem or the summary of the Publisher, contains a text.
 func (in *installed) await(path, text string) {
 	in.T.Helper()
@@ -100,14 +111,12 @@ func TestWithAnAPIServer(t *testing.T) {
 	in.deposed.Store(true)
 	stop := in.lead()
 	in.await(path, "Role fleetgate-home")
-	in.Install(t, "namespace.yaml")
-	in.Install(t, "home-rbac.yaml")
+	const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/fleetgate-system/"
+	in.apply("../../../../deploy/namespace.yaml", "/api/v1/namespaces/fleetgate-system")
+	in.apply("../../../../deploy/home-rbac.yaml", rbac+"roles/fleetgate-home", rbac+"rolebindings/fleetgate-home")
 	in.await(path, "has no CRD")
-	crd, err := os.ReadFile("testdata/crd.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	in.Apply("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/dnsendpoints.externaldns.k8s.io", string(crd))
+	in.apply("testdata/crd.json",
+		"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/dnsendpoints.externaldns.k8s.io")
 	in.await(path, "deposed")
 	in.deposed.Store(false)
 	in.await(path, want)
