@@ -50,7 +50,8 @@ func TestMeasureUpgradeWithPolicies(t *testing.T) {
 	}
 	stopKnocking()
 	u.hasNewDoor()
-	u.records("level-8")
+	u.steersClusters()
+	u.records("level-9")
 	u.speaksWith(u.release.Image)
 }
 
@@ -125,6 +126,23 @@ func (u *upgrade) hasNewDoor() {
 			return err == nil && strings.Contains(body, welcome)
 		})
 	}
+}
+
+// steersClusters labels and drains a cluster, and gives it a global policy, as the finished upgrade allows.
+func (u *upgrade) steersClusters() {
+	member := u.yards[1]
+	u.operator("cluster", "label", member.c.Name, "env=prod")
+	u.operator("cluster", "drain", member.c.Name, "--percent", "10")
+	u.appliesEverywhere(`apiVersion: fleetgate.io/v1alpha1
+kind: AccessPolicy
+metadata: {name: block, namespace: fleetgate-system}
+spec:
+  global: {clusterSelector: {matchLabels: {env: prod}}, soakSeconds: 0}
+  rules: [{action: Deny, match: {paths: [{prefix: /blocked}]}}, {action: Allow}]`)
+	member.eventually("the block", member.address, "plenty.example/blocked", func(r *http.Response, _ string,
+		err error) bool {
+		return err == nil && r.StatusCode == http.StatusForbidden
+	})
 }
 
 // errCheckEnded is the refusal of a request whose authorization server has not answered. Finishing the upgrade replaces
