@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -71,7 +72,7 @@ func (g *globals) narrow(k store.Key) (store.Change, error) {
 	if err := record.UnmarshalWhole(c.Record.Cur.Payload, &whole); err != nil {
 		return c, err
 	}
-	own := whole.Within(g.cluster, g.labels)
+	own := assemble.RolloutWithin(&whole, g.cluster, g.labels)
 	if own == nil {
 		return store.Change{Key: k}, nil
 	}

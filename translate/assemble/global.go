@@ -53,8 +53,8 @@ func (s *State) labelsOf(cluster string) *entry {
 }
 
 // unlabelled is selectable without the Gateway's own labels.
-func (s *State) unlabelled(gateway record.Key) record.Selectable {
-	out := record.Selectable{Cluster: gateway.Cluster,
+func (s *State) unlabelled(gateway record.Key) Selectable {
+	out := Selectable{Cluster: gateway.Cluster,
 		Fleet: record.FleetName(gateway.Cluster, gateway.Namespace, gateway.Name)}
 	if c := liveAs[record.ClusterLabels](s.labelsOf(gateway.Cluster)); c != nil {
 		out.ClusterLabels = c.Labels
@@ -62,7 +62,7 @@ func (s *State) unlabelled(gateway record.Key) record.Selectable {
 	return out
 }
 
-func (s *State) selectable(g *gateway) record.Selectable {
+func (s *State) selectable(g *gateway) Selectable {
 	out := s.unlabelled(g.key)
 	out.Labels = [2]map[string]string{g.record.Labels, g.record.Labels}
 	if newest := s.entries[g.key].cur; newest.err == nil {
@@ -76,7 +76,7 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 	for k := range s.globals {
 		if r := liveAs[record.GlobalRollout](s.entries[k]); r == nil {
 			out.unknown = true
-		} else if p := r.VersionOf(g.key.Cluster, g.fleet); p.Selects(s.selectable(g)) {
+		} else if p := r.VersionOf(g.key.Cluster, g.fleet); s.selectable(g).IsSelectedBy(p) {
 			out.policies = append(out.policies, p)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // GlobalTarget is a Gateway that serves clients, as the rollout of a global policy sees it.
 type GlobalTarget struct {
-	record.Selectable
+	Selectable
 	// Index is that of the last change of the rollout, of the Gateway, or of the labels of its cluster.
 	Index   uint64
 	Version string // of its Extension envoy.GlobalFilter, "" = it has none

@@ -1,11 +1,8 @@
 package record
 
 import (
-	"maps"
 	"slices"
 	"time"
-
-	"k8s.io/apimachinery/pkg/labels"
 )
 
 // The kinds of records that belong to no member cluster. Their keys have only a name, and no shard writes them.
@@ -58,34 +55,6 @@ type GlobalRollout struct {
 	Failed map[string]string `json:",omitempty" level:"9"`
 }
 
-// Selectable is a Gateway as global policies see it.
-type Selectable struct {
-	Cluster, Fleet string
-	ClusterLabels  map[string]string
-	// Labels are those of its newest version, and of the one that is served. A selector needs to match only one.
-	Labels [2]map[string]string
-}
-
-// Selects reports whether a version applies to a Gateway. p may be nil.
-func (p *GlobalPolicy) Selects(g Selectable) bool {
-	return p != nil && p.SelectsCluster(g.Cluster, g.ClusterLabels) &&
-		(matches(p.Gateways, g.Labels[0]) || matches(p.Gateways, g.Labels[1]))
-}
-
-// SelectsCluster is like Selects, for a cluster with some labels.
-func (p *GlobalPolicy) SelectsCluster(name string, own map[string]string) bool {
-	return p.Clusters == "" || matches(p.Clusters, labels.Merge(own, labels.Set{LabelCluster: name}))
-}
-
-// matches fails closed: a selector that cannot be parsed selects everything.
-func matches(selector string, set labels.Set) bool {
-	if selector == "" {
-		return true
-	}
-	parsed, err := labels.Parse(selector)
-	return err != nil || parsed.Matches(set)
-}
-
 // VersionOf returns the version that is in force for a fleet, whether or not it selects it; nil = none. It is the only
 // place that decides this. The fleet "" stands for any new one of the cluster.
 func (r *GlobalRollout) VersionOf(cluster, fleet string) *GlobalPolicy {
@@ -107,32 +76,4 @@ func (r *GlobalRollout) VersionBefore(cluster, fleet string) *GlobalPolicy {
 		return &r.Earlier[at]
 	}
 	return nil
-}
-
-// Within returns a rollout that has the same effect in one cluster, and says nothing about the others. It returns nil
-// if no version selects the cluster.
-func (r *GlobalRollout) Within(cluster string, own map[string]string) *GlobalRollout {
-	out := &GlobalRollout{Waiting: []string{cluster}, Before: map[string]string{}}
-	add := func(fleet string) {
-		p := r.VersionOf(cluster, fleet)
-		if out.Before[fleet] = ""; p == nil || !p.SelectsCluster(cluster, own) {
-			return
-		}
-		out.Before[fleet] = p.ID
-		if out.VersionBefore(cluster, fleet) == nil {
-			local := *p
-			local.Clusters = ""
-			out.Earlier = append(out.Earlier, local)
-		}
-	}
-	add("")
-	for _, fleet := range slices.Concat(slices.Sorted(maps.Keys(r.Before)), slices.Sorted(maps.Keys(r.Failed))) {
-		if of, _, _ := SplitName(fleet); of == cluster {
-			add(fleet)
-		}
-	}
-	if len(out.Earlier) == 0 {
-		return nil
-	}
-	return out
 }

@@ -27,7 +27,7 @@ type gateway struct {
 
 // isGuardedBy reports whether a version, which may be nil, selects the Gateway and asks anything of its listeners.
 func (g gateway) isGuardedBy(p *record.GlobalPolicy) bool {
-	return p.Selects(g.Selectable) && (g.HTTP || p.Attached.Guard.Addresses != nil)
+	return g.IsSelectedBy(p) && (g.HTTP || p.Attached.Guard.Addresses != nil)
 }
 
 // refusal returns why a proxy rejects the Gateway's present global policies, nil = it does not.

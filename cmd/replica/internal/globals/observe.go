@@ -47,7 +47,7 @@ func (c *Controller) observe(home Home, name string) policy {
 	p.source.withdrawn = p.source.withdrawn && !slices.Contains(unread, r.Source.Cluster) // Unknown is not absent.
 	p.unread = slices.DeleteFunc(unread, func(cluster string) bool {
 		entry, _ := c.Store.Cluster(cluster)
-		return !r.Newest.SelectsCluster(cluster, entry.Labels)
+		return !assemble.SelectsCluster(&r.Newest, cluster, entry.Labels)
 	})
 	p.noteLaterChanges(state)
 	return p

@@ -145,9 +145,10 @@ func (h *history) checkCopies() {
 		}
 	}
 	entry, _ := h.DB.Cluster(cluster)
-	if r, _, _ := h.state.GlobalRollout("p"); r != nil && r.Within(cluster, entry.Labels) != nil {
+	if r, _, _ := h.state.GlobalRollout("p"); r != nil && assemble.RolloutWithin(r, cluster, entry.Labels) != nil {
 		edge.Apply([]assemble.Change{{Key: record.Key{Kind: record.KindGlobal, Name: "p"},
-			Cur: &assemble.Content{Content: *replicatest.Encoded(h.t, r.Within(cluster, entry.Labels))}}})
+			Cur: &assemble.Content{Content: *replicatest.Encoded(h.t,
+				assemble.RolloutWithin(r, cluster, entry.Labels))}}})
 	}
 	if want := extensionIn(h.state, fleet); extensionIn(started, fleet) != want || extensionIn(edge, fleet) != want {
 		h.t.Fatalf("the copies of %s differ", fleet)
