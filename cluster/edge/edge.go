@@ -81,6 +81,8 @@ type followerMessage struct {
 	Reports []xds.Report `cbor:",omitempty"` // of its proxies
 	Ask     uint64       `cbor:",omitempty"` // number of a request to catch up with what is committed now, 0 = none
 	Keys    []byte       `cbor:",omitempty"` // see Follower.KeyReport
+	// Replies answers a feedMessage.Question.
+	Replies *replies `cbor:",omitempty" level:"9"`
 }
 
 // feedMessage is a message from the feeding replica.
@@ -94,6 +96,8 @@ type feedMessage struct {
 	Gone    []byte         `cbor:",omitempty"` // digests of the records that the edge replica must delete
 	More    bool           `cbor:",omitempty"` // the next message belongs to the same update
 	Answer  uint64         `cbor:",omitempty"` // Ask of a request: everything committed before it has been sent
+	// Question is for the agents of the edge replica's proxies.
+	Question *question `cbor:",omitempty" level:"9"`
 	// Drains are all that concern the cluster. They are in the last message of each update, and in each answer.
 	Drains []record.Drain `cbor:",omitempty" level:"9"`
 	Level  int            `cbor:",omitempty" level:"9"` // see session.sharedLevel

@@ -121,6 +121,7 @@ func (h *home) follow(dir, cluster string) (f *Follower, stop func()) {
 		Traffic: func(b []byte) error { h.traffic.Store(string(b)); return nil },
 		Reports: func(all bool) []xds.Report { return reportsOf(all, "east", "west") },
 		Offer:   func() (Offer, error) { return Offer{XDS: "edge:18000"}, nil }, Log: slog.New(slog.DiscardHandler)}
+	f.AskAgents = func(_ context.Context, _ string, q []byte) [][]byte { return [][]byte{append(q, cluster...)} }
 	ctx, cancel := context.WithCancel(h.t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); _ = f.Run(ctx) }()

@@ -45,6 +45,7 @@ type Feed struct {
 
 	mu       sync.Mutex
 	sessions map[*session]bool
+	asked    uint64 // the ID of the last question for agents
 }
 
 // Followers returns how many edge replicas of a cluster this replica feeds.
@@ -97,7 +98,8 @@ func (f *Feed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s := &session{Feed: f, cluster: cluster, pod: pod, level: format.Parse(r.URL.Query().Get("level")),
 		log: f.Log.With("cluster", cluster, "edge", pod), catchUps: make(chan catchUp, 1),
-		proxies: map[string]xds.Report{}}
+		proxies: map[string]xds.Report{}, questions: make(chan question, maxQuestions),
+		askers: map[uint64]chan<- [][]byte{}}
 	if !f.admit(s) {
 		http.Error(w, fmt.Sprintf("this replica already feeds %d edge replicas of %s: run fewer", maxFollowers, cluster),
 			http.StatusTooManyRequests)
@@ -146,6 +148,9 @@ type session struct {
 	keyNotice []byte // the last one sent, nil = none yet
 	keyReport []byte // the last one received; guarded by mu
 
+	questions chan question              // that wait to be sent
+	askers    map[uint64]chan<- [][]byte // who waits for the replies to each; guarded by mu
+
 	part    *part
 	seen    uint64         // index of the last event that was processed
 	drains  []record.Drain // the last ones sent
@@ -188,6 +193,7 @@ func (s *session) listen(ctx context.Context) error {
 			return err
 		}
 		s.noteKeyReport(m.Keys)
+		s.noteReplies(m.Replies)
 		for _, r := range m.Reports {
 			s.report(r)
 		}
@@ -244,6 +250,8 @@ func (s *session) feed(ctx context.Context, have []byte) error {
 			return ctx.Err()
 		case <-tick.C:
 			err = s.heartbeat()
+		case q := <-s.questions:
+			err = s.send(feedMessage{Question: &q})
 		case c := <-s.catchUps:
 			s.waiting = append(s.waiting, c)
 		case e, ok := <-events:

@@ -47,6 +47,8 @@ type Follower struct {
 	Offer    func() (Offer, error)
 	Log      *slog.Logger
 	Stamp    string // file whose time tells the age of the copy after a restart; "" = none
+	// AskAgents returns the answers of a fleet's agents, as xds.Server.AskAgents does. It may be nil.
+	AskAgents func(ctx context.Context, fleet string, question []byte) [][]byte
 
 	mu       sync.Mutex
 	link     *link         // nil = not connected
@@ -131,6 +133,10 @@ func (f *Follower) follow(ctx context.Context) error {
 		}
 		if err := f.takeKeys(a); err != nil {
 			return err
+		}
+		if a.Question != nil {
+			sending.Go(func() { contain.Do(f.Log, "asking agents", func() { f.relay(ctx, l, *a.Question) }) })
+			continue
 		}
 		if a.Index == 0 {
 			if f.fed.Load() { // a heartbeat: nothing has changed

@@ -148,6 +148,7 @@ func (e *Edge) Start(run loop.Starter) error {
 	endpoints := serving.NewOwnEndpoints(c.Name, e.pipe)
 	endpoints.Hears, endpoints.Heard = source.Connected, source.Heard
 	c.DeliverTo(endpoints.Observe)
+	e.follower.AskAgents = e.pipe.Server().AskAgents
 	run("following the group", e.follower.Run)
 	run("checking the store", e.watchCopy)
 	run("aligning the indexes of fleets", e.pipe.AlignEdge)
