@@ -8,6 +8,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -107,6 +108,9 @@ func compileImport(v *view, k record.Key, service string) compiled {
 	}
 	if !out.Import.Stream {
 		cluster := envoy.ImportCluster(out.Name) // assembly replaces its protocol
+		if v.c.cfg.Allows(format.Draining) {
+			envoy.AllowTiers(cluster)
+		}
 		out.Bytes = mustBytes(limitRetries(v, k, cluster), adaptToMirror(k, cluster, envoy.HTTP1))
 	}
 	return compiled{value: out}

@@ -39,14 +39,33 @@ type DrainResult struct {
 // DrainProgress is the response to POST /v1/clusters/drain-progress.
 type DrainProgress struct {
 	Percent int `json:"percent"` // as it is stored now
-	// Proxies are those of all clusters that import a Service of this one. The good ones have acknowledged Percent.
+	// Proxies are those of all clusters that import a Service of this one, and those of its Gateways in DNS. The good
+	// ones have acknowledged Percent.
 	Proxies Count `json:"proxies"`
 	// Early means that the leader has not heard from all replicas yet, so Proxies may lack some.
 	Early bool `json:"early,omitempty"`
-	// Counting is the number of those proxies whose counters are in Requests and Arrived.
+	// Counting is the number of those proxies whose counters are in this answer.
 	Counting int `json:"counting"`
 	// Requests were sent to the Services that this cluster shares with others, and Arrived of them went to this cluster.
 	// Both fall when pods or proxies leave, so only the difference between two answers has a meaning.
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
+	// Shares divides these requests by the percentage that the cluster should get of them at most.
+	Shares map[int]DrainShare `json:"shares,omitempty"`
+	DNS    *DrainDNS          `json:"dns,omitempty"` // nil = the cluster has no Gateway in DNS
+}
+
+// DrainShare is a part of the requests of a DrainProgress.
+type DrainShare struct {
+	Requests uint64 `json:"requests"`
+	Arrived  uint64 `json:"arrived"`
+}
+
+// DrainDNS is how far DNS and its clients have followed a drain.
+type DrainDNS struct {
+	Pending    string `json:"pending,omitempty"` // what the records still wait for
+	Kept       int    `json:"kept,omitempty"`    // hostnames that stay, because they have no other address
+	TTLSeconds int    `json:"ttlSeconds"`
+	// Served counts the requests and connections that the cluster's Gateways in DNS have served.
+	Served uint64 `json:"served"`
 }

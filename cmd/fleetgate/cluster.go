@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -212,15 +211,7 @@ func describeCluster(v api.View, c api.MemberCluster, now time.Time) *table.Tabl
 
 // changeCluster sends the leader a request about a member cluster. action is the last part of the URL.
 func (a *replicaClient) changeCluster(ctx context.Context, action string, request any) (api.ClusterAnswer, error) {
-	var answer api.ClusterAnswer
-	body, err := a.change(ctx, "/v1/clusters/"+action, request)
-	if err != nil {
-		return answer, err
-	}
-	if err := json.Unmarshal(body, &answer); err != nil {
-		return answer, fmt.Errorf("reading the answer: %w", err)
-	}
-	return answer, nil
+	return decodeAnswer[api.ClusterAnswer](a.change(ctx, "/v1/clusters/"+action, request))
 }
 
 // newClusterAction returns a command that sends the leader one request about a member cluster. done is the format

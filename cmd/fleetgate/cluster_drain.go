@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -16,10 +15,12 @@ import (
 
 // drainFlags are the flags of `fleetgate cluster drain`.
 type drainFlags struct {
-	percent    int
-	undo, wait bool
-	timeout    time.Duration
-	format     string
+	percent        int
+	undo, wait     bool
+	timeout        time.Duration
+	format         string
+	tolerate       uint // requests a second
+	allowUncounted bool
 }
 
 // drainReport is the output of `fleetgate cluster drain -o json`.
@@ -36,12 +37,12 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	var f drainFlags
 	cmd := &cobra.Command{Use: "drain NAME", Short: "Move the requests to a member cluster's Services to others",
 		Long: "Let other clusters take the requests that routes send to a member cluster through\n" +
-			"ServiceImports. That holds for the Gateways of all clusters, including its own, which still\n" +
-			"accept their clients. The cluster keeps serving a Service that no other one can serve. The\n" +
-			"command names these Services, and the hostnames that only this cluster has.\n\n" +
+			"ServiceImports, at the Gateways of all clusters. A complete drain also takes it out of the DNS\n" +
+			"records that Fleetgate publishes. It keeps serving the Services and hostnames that no other\n" +
+			"cluster has, and the command names them.\n\n" +
 			"With --wait, it ends once all proxies have acknowledged the change, and their counters show that\n" +
-			"the cluster gets no more than its share. If the timeout expires first, it exits with 1, and the\n" +
-			"drain stays.",
+			"the cluster gets no more than its share. After a complete drain, its Gateways in DNS must also\n" +
+			"have had no clients for one TTL. If the timeout expires first, it exits with 1, and the drain stays.",
 		Example: "  fleetgate cluster drain prod-eu --dry-run\n  fleetgate cluster drain prod-eu --percent 50\n" +
 			"  fleetgate cluster drain prod-eu --wait\n  fleetgate cluster drain prod-eu --undo",
 		Args: cobra.ExactArgs(1)}
@@ -49,7 +50,9 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	fs.IntVar(&f.percent, "percent", 100, "share of the cluster's requests that the others take, from 1 to 100")
 	fs.BoolVar(&f.undo, "undo", false, "end the drain")
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
-	fs.DurationVar(&f.timeout, "timeout", 2*time.Minute, "how long --wait waits")
+	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")
+	fs.UintVar(&f.tolerate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")
+	fs.BoolVar(&f.allowUncounted, "allow-uncounted", false, "let --wait end without the counters of all proxies")
 	addFormat(cmd, &f.format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -59,6 +62,8 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 			return usageError{fmt.Errorf("--percent %d: want 1 to 100, or --undo to end the drain", f.percent)}
 		case f.timeout <= 0:
 			return usageError{fmt.Errorf("--timeout %s: want a positive duration", f.timeout)}
+		case !f.wait && (f.tolerate > 0 || f.allowUncounted):
+			return usageError{errors.New("--tolerate and --allow-uncounted say when a wait ends: add --wait")}
 		case f.undo:
 			f.percent = 0
 		}
@@ -79,7 +84,7 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 		}
 	}
 	if f.wait && !a.dryRun {
-		report.Wait, err = a.awaitDrain(ctx, result, f.timeout)
+		report.Wait, err = a.awaitDrain(ctx, result, f)
 	}
 	if isData(f.format) {
 		return errors.Join(printList(a.out, f.format, report, nil, ""), err)
@@ -88,32 +93,13 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 }
 
 // requestDrain sends a request, or only tries it. Unlike change, it returns the answer of a dry run.
-func (a *replicaClient) requestDrain(ctx context.Context, q api.ClusterDrainRequest) (out api.DrainResult, err error) {
+func (a *replicaClient) requestDrain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainResult, error) {
 	const page = "/v1/clusters/drain"
 	if !a.dryRun {
-		err = a.post(ctx, page, q, &out)
-		return out, err
+		return decodeAnswer[api.DrainResult](a.change(ctx, page, q))
 	}
-	var tried api.DryRun
-	if err := a.post(ctx, api.DryRunPath(page), q, &tried); err != nil {
-		return out, fmt.Errorf("dry run: %w", err)
-	}
-	if err := json.Unmarshal(tried.Answer, &out); err != nil {
-		return out, fmt.Errorf("reading the answer: %w", err)
-	}
-	return out, nil
-}
-
-// post sends the group a request, and decodes its answer.
-func (a *replicaClient) post(ctx context.Context, page string, request, answer any) error {
-	body, err := a.client().Change(ctx, page, request)
-	if err != nil {
-		return a.explain(err)
-	}
-	if err := json.Unmarshal(body, answer); err != nil {
-		return fmt.Errorf("reading the answer: %w", err)
-	}
-	return nil
+	tried, err := a.try(ctx, page, q)
+	return decodeAnswer[api.DrainResult](tried.Answer, err)
 }
 
 // describeDrain returns what a drain does, and what it cannot move.

@@ -7,35 +7,66 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
+// A drainChange edits sample number n of a complete drain, in which nothing arrives at the cluster.
+type drainChange func(n uint64, p *api.DrainProgress)
+
+// endOfWait returns the number of the sample with which a wait ends, or -1.
+func endOfWait(j drainJudge, change drainChange) int {
+	for n := range uint64(30) {
+		p := api.DrainProgress{Percent: 100, Proxies: api.Count{Good: 2, Total: 2}, Counting: 2,
+			Shares: map[int]api.DrainShare{0: {Requests: 1000 * n}}}
+		change(n, &p)
+		if j.next(drainSample{p, time.Unix(2*int64(n), 0)}).Reached {
+			return int(n)
+		}
+	}
+	return -1
+}
+
 func TestWhenADrainHasTakenEffect(t *testing.T) {
 	type progress = api.DrainProgress
+	gets := func(percent int, of1000 uint64) drainChange {
+		return func(n uint64, p *progress) {
+			p.Shares[percent] = api.DrainShare{Requests: 1000 * n, Arrived: of1000 * n}
+		}
+	}
+	clients := func(percent int, each, until, published uint64) drainChange {
+		return func(n uint64, p *progress) {
+			p.Percent, p.DNS = percent, &api.DrainDNS{TTLSeconds: 10, Served: each * min(n, until)}
+			if n < published {
+				p.DNS.Pending = "not written"
+			}
+		}
+	}
 	for name, c := range map[string]struct {
-		change func(before, now *progress)
-		want   bool
+		change          drainChange
+		strict, lenient int // the latter with --tolerate 1 --allow-uncounted
 	}{
-		"nothing arrives":        {func(_, _ *progress) {}, true},
-		"one request arrives":    {func(_, now *progress) { now.Arrived++ }, false},
-		"about its share":        {func(b, now *progress) { b.Percent, now.Percent, now.Arrived = 50, 50, 620 }, true},
-		"more than its share":    {func(b, now *progress) { b.Percent, now.Percent, now.Arrived = 50, 50, 800 }, false},
-		"a proxy lags":           {func(_, now *progress) { now.Proxies.Good-- }, false},
-		"a proxy lagged":         {func(before, _ *progress) { before.Proxies.Good-- }, false},
-		"the first answer":       {func(before, _ *progress) { *before = progress{} }, false},
-		"a new leader":           {func(_, now *progress) { now.Proxies, now.Early = api.Count{}, true }, false},
-		"counters have gone":     {func(_, now *progress) { now.Requests = 5 }, false},
-		"an agent did not reply": {func(_, now *progress) { now.Counting-- }, false},
-		"nobody imports":         {func(_, now *progress) { now.Proxies = api.Count{} }, true},
-		"the end of the drain":   {func(_, now *progress) { now.Percent, now.Arrived = 0, 1000 }, true},
+		"nothing arrives":       {gets(0, 0), 1, 1},
+		"one request arrives":   {gets(0, 1), -1, 1},
+		"about its share":       {gets(25, 270), 1, 1},
+		"too much at one fleet": {gets(25, 400), -1, -1},
+		"a proxy lags":          {func(_ uint64, p *progress) { p.Proxies.Good-- }, -1, -1},
+		"a new leader":          {func(n uint64, p *progress) { p.Early = n == 1 }, 3, 3},
+		"counters go":           {func(n uint64, p *progress) { p.Shares[0] = api.DrainShare{Requests: 99 - n} }, -1, -1},
+		"an agent is silent":    {func(_ uint64, p *progress) { p.Counting-- }, -1, 1},
+		"there is no proxy":     {func(_ uint64, p *progress) { *p = progress{Percent: 100} }, -1, 1},
+		"clients leave":         {clients(100, 50, 7, 0), 12, 12},
+		"silence before DNS":    {clients(100, 0, 0, 9), 14, 14},
+		"a probe stays":         {clients(100, 1, 99, 0), -1, 6},
+		"a partial drain":       {clients(50, 50, 99, 0), 1, 1},
+		"the end of the drain":  {clients(0, 50, 99, 4), 4, 4},
 	} {
-		before := progress{Percent: 100, Proxies: api.Count{Good: 2, Total: 2}, Counting: 2, Requests: 100, Arrived: 100}
-		now := before
-		now.Requests += 1000
-		c.change(&before, &now)
-		if got := judgeDrain(before, now); got.Reached != c.want {
-			t.Errorf("%s: %+v", name, got)
+		strict := endOfWait(drainJudge{}, c.change)
+		lenient := endOfWait(drainJudge{tolerate: 1, allowUncounted: true}, c.change)
+		if strict != c.strict || lenient != c.lenient {
+			t.Errorf("%s: the waits end with the samples %d and %d, want %d and %d", name, strict, lenient, c.strict,
+				c.lenient)
 		}
 	}
 }
@@ -64,6 +95,7 @@ func TestDrainCommand(t *testing.T) {
 	}{
 		{"", exitFine, "eu is drained by 100%\nIt keeps the requests to these Services"},
 		{"--dry-run --wait", exitFine, "  shop/db\nOnly its Gateways serve these hostnames:\n  a.example\n"},
+		{"--tolerate 3", exitUsage, "add --wait"},
 		{"--percent 0", exitUsage, "want 1 to 100"},
 		{"--percent 5 --undo", exitUsage, "leave out either"},
 	} {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -21,21 +20,23 @@ type drainWaited struct {
 	Counting int    `json:"counting"`
 	Requests uint64 `json:"requests"`
 	Arrived  uint64 `json:"arrived"`
-	Message  string `json:"message"`
+	// Served is what the cluster's own Gateways in DNS served in that interval.
+	Served  uint64 `json:"served"`
+	Message string `json:"message"`
 }
 
 // awaitDrain waits until a drain has taken effect, and prints each step.
-func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult,
-	timeout time.Duration) (*drainWaited, error) {
+func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f drainFlags) (*drainWaited, error) {
 	state := &drainWaited{Message: "the leader has not answered"}
-	var before api.DrainProgress
+	judge := drainJudge{tolerate: float64(f.tolerate), allowUncounted: f.allowUncounted}
 	var next time.Time
-	err := poll(ctx, timeout, func(ctx context.Context) (bool, error) {
+	err := poll(ctx, f.timeout, func(ctx context.Context) (bool, error) {
 		if time.Now().Before(next) {
 			return false, nil
 		}
-		var now api.DrainProgress
-		if err := a.post(ctx, "/v1/clusters/drain-progress", api.ClusterRequest{Cluster: r.Cluster}, &now); err != nil {
+		now, err := decodeAnswer[api.DrainProgress](a.change(ctx, "/v1/clusters/drain-progress",
+			api.ClusterRequest{Cluster: r.Cluster}))
+		if err != nil {
 			return false, err
 		}
 		if now.Percent != r.Percent {
@@ -43,45 +44,15 @@ func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult,
 				errFindings, r.Cluster, now.Percent)
 		}
 		last := state.Message
-		if *state = judgeDrain(before, now); state.Message != last {
+		if *state = judge.next(drainSample{now, time.Now()}); state.Message != last {
 			_, _ = fmt.Fprintln(a.err, state.Message)
 		}
-		before, next = now, time.Now().Add(drainInterval)
+		next = time.Now().Add(drainInterval)
 		return state.Reached, nil
 	})
 	if errors.Is(err, errNotYet) {
-		err = withHint(fmt.Errorf("%w after %s: %s", err, timeout, state.Message),
-			"the change stays; see fleetgate proxy list, and whether the pods of the other clusters can be reached")
+		err = withHint(fmt.Errorf("%w after %s: %s", err, f.timeout, state.Message),
+			"the change stays; see \"If the wait does not end\" in drain.md")
 	}
 	return state, err
-}
-
-func acknowledged(p api.DrainProgress) bool { return !p.Early && p.Proxies.Good >= p.Proxies.Total }
-
-// judgeDrain decides from two answers whether a drain has taken effect. Requests count only if all proxies had
-// acknowledged the drain at both times, and if no counters have come or gone in between.
-func judgeDrain(before, now api.DrainProgress) drainWaited {
-	out := drainWaited{Proxies: now.Proxies, Counting: now.Counting,
-		Message: fmt.Sprintf("%d of %d proxies have acknowledged it", now.Proxies.Good, now.Proxies.Total)}
-	switch {
-	case !acknowledged(now):
-		return out
-	case now.Percent == 0 || now.Proxies.Total == 0:
-		out.Reached = true
-		return out
-	case !acknowledged(before) || before.Percent != now.Percent || before.Counting != now.Counting ||
-		now.Requests < before.Requests || now.Arrived < before.Arrived:
-		return out
-	}
-	out.Requests, out.Arrived = now.Requests-before.Requests, now.Arrived-before.Arrived
-	share := float64(100-now.Percent) / 100
-	expected := share * float64(out.Requests)
-	out.Reached = float64(out.Arrived) <= expected+3*math.Sqrt(expected*(1-share)) // Envoy chooses at random
-	if now.Counting > 0 {
-		out.Message += fmt.Sprintf("; the cluster got %d of their last %d requests", out.Arrived, out.Requests)
-	}
-	if silent := now.Proxies.Total - now.Counting; silent > 0 {
-		out.Message += fmt.Sprintf("; the requests of %d cannot be counted", silent)
-	}
-	return out
 }

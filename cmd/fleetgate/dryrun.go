@@ -30,7 +30,8 @@ func withDryRun(dryRun *bool, cmd *cobra.Command) *cobra.Command {
 }
 
 // inquiries are the pages that take a POST, but change nothing.
-var inquiries = []string{"/v1/clusters/check", "/v1/clusters/losses", "/v1/rollback/preview"}
+var inquiries = []string{"/v1/clusters/check", "/v1/clusters/losses", "/v1/rollback/preview",
+	"/v1/clusters/drain-progress"}
 
 // change posts a request to the group. In a dry run, it prints what an action would do, and returns errTried.
 func (a *replicaClient) change(ctx context.Context, page string, request any) ([]byte, error) {
@@ -38,18 +39,34 @@ func (a *replicaClient) change(ctx context.Context, page string, request any) ([
 		body, err := a.client().Change(ctx, page, request)
 		return body, a.explain(err)
 	}
-	body, err := a.client().Change(ctx, api.DryRunPath(page), request)
+	tried, err := a.try(ctx, page, request)
 	if err != nil {
-		return nil, fmt.Errorf("dry run: %w", a.explain(err))
-	}
-	var tried api.DryRun
-	if err := json.Unmarshal(body, &tried); err != nil {
-		return nil, fmt.Errorf("reading the answer: %w", err)
+		return nil, err
 	}
 	var answer api.ClusterAnswer
 	_ = json.Unmarshal(tried.Answer, &answer) // other answers have no notes
 	a.printNotes(answer.Notes)
 	return nil, a.tried(tried.Action)
+}
+
+// try sends a request as a dry run.
+func (a *replicaClient) try(ctx context.Context, page string, request any) (api.DryRun, error) {
+	body, err := a.client().Change(ctx, api.DryRunPath(page), request)
+	if err != nil {
+		err = fmt.Errorf("dry run: %w", a.explain(err))
+	}
+	return decodeAnswer[api.DryRun](body, err)
+}
+
+// decodeAnswer decodes the answer to a request, unless the request has failed.
+func decodeAnswer[T any](body []byte, failed error) (answer T, _ error) {
+	if failed != nil {
+		return answer, failed
+	}
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return answer, fmt.Errorf("reading the answer: %w", err)
+	}
+	return answer, nil
 }
 
 // tried ends a dry run whose checks have passed.

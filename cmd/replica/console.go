@@ -54,6 +54,13 @@ func (r *replica) surveySource() survey.Source {
 
 // meterOf returns the Meter that asks the agents of all replicas for their counters.
 func meterOf(r *replica) rates.Meter {
-	return rates.Meter{Graph: r.survey.Graph, Own: rates.Agents{Ask: r.xds.AskAgents}, Member: r.membership.Require,
+	edges := func(ctx context.Context, fleet string, question []byte) [][]byte {
+		if _, err := r.membership.Require(); err != nil || r.feed == nil { // feed is set before the replica joins
+			return nil
+		}
+		return r.feed.AskAgents(ctx, fleet, question)
+	}
+	own := rates.Agents{Ask: r.xds.AskAgents, AskEdges: edges}
+	return rates.Meter{Graph: r.survey.Graph, Own: own, Member: r.membership.Require,
 		Replicas: r.operator.ReplicaIDs, Log: r.log}
 }

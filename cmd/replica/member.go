@@ -158,7 +158,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) 
 	meter.Own.Handle(m)
 	acks := r.statuses.State.Progress
 	drains.Calls{Store: r.db, Pipeline: r.pipe, Set: r.registry.Drain, Converged: acks.Converged,
-		HasReports: func() bool { return acks.HasReports(s.Leader) }, Sent: meter.Sent}.Handle(m)
+		HasReports: func() bool { return acks.HasReports(s.Leader) }, Totals: meter.Totals, DNS: r.dns.Progress}.Handle(m)
 	m.Handle(admin.ViewCall, r.views.Answer)
 	m.HandleAction(admin.LogLevelCall, admin.ForPeers(r.logLevel.Apply))
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 )
@@ -146,4 +147,36 @@ func unreadyPods(n int) string {
 		pods = append(pods, fmt.Sprintf("{addresses: [127.0.1.%d], conditions: {ready: false}}", i+1))
 	}
 	return strings.Join(pods, ", ")
+}
+
+// TestPartialDrainAvoidsDeadPods: the cluster that takes the requests lists five pods as ready, of which four are dead.
+// Once Envoy has ejected them, it does not panic and try them again, which a route without retries would show.
+func TestPartialDrainAvoidsDeadPods(t *testing.T) {
+	long(t)
+	s := startTwoSites(t)
+	s.allVote()
+	pods := endpoint("shop", s.west.port)
+	for i := range 4 {
+		pods += strings.Replace(endpoint("shop", freeport.Take(t)), "shop-1", fmt.Sprint("dead-", i), 1)
+	}
+	saveIn(t, s.westDir, "endpoints.yaml", pods)
+	s.save("route.yaml", object("HTTPRoute", "once", `parentRefs: [{name: gw, sectionName: http}]
+rules:
+- retry: {attempts: 0}
+  backendRefs: [{group: multicluster.x-k8s.io, kind: ServiceImport, name: shop, port: 8080}]`))
+	s.says("is live", "wait", "httproute/once")
+	s.drain(filepath.Base(s.dir), "--percent=50")
+	answers, begin := &tally{from: map[string]int{}}, time.Now()
+	connection := &http.Client{Transport: &http.Transport{}, Timeout: sayWithin}
+	defer connection.CloseIdleConnections()
+	for range 1000 {
+		answers.ask(connection, s.eastURL, 0)
+	}
+	// Two failures eject a pod for at least 5 s, and a few more may come before that takes effect. A panic loses 130.
+	most := 60 + 16*int(time.Since(begin)/(5*time.Second))
+	from, lost := answers.take()
+	t.Logf("the answers are %v, and %d requests are lost", from, len(lost))
+	if len(lost) > most || from["west"] == 0 {
+		t.Errorf("want answers from west, and at most %d lost requests", most)
+	}
 }

@@ -174,6 +174,10 @@ func TestEastWestGateways(t *testing.T) {
 	step("its pod ends", 0, "north")
 	west.begin()
 	step("it is scaled up", 0, "north", "west")
+	r.says("the cluster got 0 of their last", "cluster", "drain", "west", "--wait", "--timeout", "20s")
+	step("it is drained", 0, "north")
+	r.says("no longer drained", "cluster", "drain", "west", "--undo")
+	step("it is taken back", 0, "north", "west")
 	web := fmt.Sprintf("127.0.0.1:%d", r.port)
 	for _, l := range []line{
 		{"HTTP/2", talkHTTP2, place{address: web, host: "web.example"}},

@@ -6,6 +6,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // SetDrains replaces the drains of all member clusters, and returns the effects. They change only the endpoints of
@@ -54,6 +55,26 @@ func (s *State) Importers(cluster string) []string {
 	return slices.Sorted(maps.Keys(fleets))
 }
 
+// SharesOf returns the percentage of a fleet's requests that a drained cluster should get at most, for the Envoy
+// cluster of each import.
+func (s *State) SharesOf(cluster, fleet string) map[string]int {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	in, namespace, name := record.SplitName(fleet)
+	f := s.fleets[record.Key{Cluster: in, Namespace: namespace, Kind: record.KindGateway, Name: name}]
+	if f == nil {
+		return nil
+	}
+	out := map[string]int{}
+	for k := range f.imports {
+		if b := liveAs[record.Backend](s.entries[k].forFleet(fleet)); b != nil && b.Import != nil {
+			unused := resource.Resource{Parts: []map[string]string{{}}}
+			out[b.Name] = envoy.ShareOf(cluster, s.importMembers(k, b.Import, fleet, s.endpoints(fleet), &unused))
+		}
+	}
+	return out
+}
+
 // OnlyIn returns what a drain of a cluster cannot move, sorted: the hostnames that no other cluster serves, and the
 // exported Services, as NAMESPACE/NAME, with a port for which no other cluster has a ready pod. Clusters that are
 // completely drained do not count as others.
@@ -84,7 +105,9 @@ func (s *State) hostsOf(wanted func(route record.Key) bool) map[string]bool {
 		}
 		for _, a := range r.attachments {
 			for _, b := range a.bindings {
-				out[domain(anyHost(b.domain))] = true
+				if !b.claims {
+					out[domain(anyHost(b.domain))] = true
+				}
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package envoy
 import (
 	"slices"
 
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -57,6 +58,21 @@ func tiersOf(all []ImportMember) []tier {
 	}
 	return out
 }
+
+// ShareOf returns the percentage of an import's requests that a drained cluster gets at most, while all endpoints are
+// healthy. That is the share of its whole tier, within which the balancer prefers whichever pods answer faster.
+func ShareOf(cluster string, members []ImportMember) int {
+	for _, t := range tiersOf(members) {
+		if slices.ContainsFunc(t.members, func(m ImportMember) bool { return m.Cluster == cluster }) {
+			return t.percent
+		}
+	}
+	return 100
+}
+
+// AllowTiers prepares an ImportCluster for tiers. With their low factor, a few ejections bring the sum of all
+// priorities below 100. By default, a priority that has lost half of its endpoints would then use these again.
+func AllowTiers(c *clusterv3.Cluster) { avoidUnhealthy(c) }
 
 // divide returns the tiers in which some members get a percentage of the requests, and others get the rest.
 func divide(some, others []ImportMember, percent int) []tier {

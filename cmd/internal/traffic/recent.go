@@ -25,7 +25,7 @@ const (
 // Question is what a replica asks an agent, in JSON. Like Answer, it may only gain optional fields.
 type Question struct {
 	Keys []Key `json:"keys"`
-	// SentTo names a member cluster. The question then asks for Answer.Sent, and for nothing else.
+	// SentTo names a member cluster. The question then asks for Answer.Totals, and for nothing else.
 	SentTo string `json:"sentTo,omitempty"`
 }
 
@@ -33,7 +33,7 @@ type Question struct {
 type Answer struct {
 	Seconds float64       `json:"seconds"`          // 0 = nothing is known
 	Counts  map[Key]Count `json:"counts,omitempty"` // of the keys of the question that had any
-	Sent    *Sent         `json:"sent,omitempty"`   // nil = not asked for, or unknown
+	Totals  *Totals       `json:"totals,omitempty"` // nil = not asked for, or unknown
 }
 
 // Recent counts the responses of an Envoy while somebody asks for them. It reads Envoy's counters only after a
@@ -65,7 +65,7 @@ func NewRecent(transport http.RoundTripper, admin string) *Recent {
 // Answer answers a question. It knows nothing until the second reading.
 func (r *Recent) Answer(q Question) Answer {
 	if q.SentTo != "" {
-		return r.sent(q.SentTo)
+		return r.totals(q.SentTo)
 	}
 	if done := r.refresh(); done != nil {
 		select {
@@ -89,15 +89,19 @@ func (r *Recent) Answer(q Question) Answer {
 	return Answer{Seconds: r.lastAt.Sub(r.spans[0].from).Seconds(), Counts: out}
 }
 
-// sent reads what Envoy has sent to a member cluster.
-func (r *Recent) sent(member string) Answer {
+// totals reads the counters for the drain of a member cluster.
+func (r *Recent) totals(member string) Answer {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
 	sent, err := readSent(ctx, r.client, r.admin, member)
 	if err != nil {
 		return Answer{}
 	}
-	return Answer{Sent: &sent}
+	served, err := readServed(ctx, r.client, r.admin)
+	if err != nil {
+		return Answer{}
+	}
+	return Answer{Totals: &Totals{Sent: sent, Served: served}}
 }
 
 // refresh begins a reading if one is due. It returns the channel of that reading, or nil.

@@ -5,20 +5,52 @@ package traffic
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 )
 
-// Sent counts the requests of an Envoy to the imported Services that have endpoints both in one member cluster and in
-// another. Envoy counts them for each endpoint, and forgets those of an endpoint that is gone.
-type Sent struct {
-	Requests uint64 `json:"requests"`
-	Arrived  uint64 `json:"arrived"` // those that went to that member cluster
+// Totals holds the counters that show how far the drain of a member cluster has come.
+type Totals struct {
+	// Sent has the imported Services with endpoints both in that member cluster and in another, by Envoy cluster.
+	Sent map[string]Sent `json:"sent,omitempty"`
+	// Served counts the responses to clients, and their TCP and UDP sessions. It leaves out the statuses 4xx, which
+	// probes and scanners get if they ask for an address instead of a hostname.
+	Served uint64 `json:"served,omitempty"`
 }
 
-// Add adds the requests of another Envoy, or of another Service.
-func (s *Sent) Add(other Sent) {
-	s.Requests, s.Arrived = s.Requests+other.Requests, s.Arrived+other.Arrived
+// Add adds the counters of another Envoy.
+func (t *Totals) Add(other Totals) {
+	t.Served += other.Served
+	for name, s := range other.Sent {
+		if t.Sent == nil {
+			t.Sent = map[string]Sent{}
+		}
+		t.Sent[name] = Sent{t.Sent[name].Requests + s.Requests, t.Sent[name].Arrived + s.Arrived}
+	}
+}
+
+// Sent counts the requests to an imported Service. Envoy counts them for each endpoint, and forgets those of an
+// endpoint that is gone.
+type Sent struct {
+	Requests uint64 `json:"requests"`
+	Arrived  uint64 `json:"arrived"` // those that went to the drained cluster
+}
+
+// servedStats is the filter for Envoy that selects the counters of Totals.Served.
+const servedStats = `^http\.HTTPS?_\d+\.downstream_rq_[1235]xx$|^tcp\.stream\.downstream_cx_total$|` +
+	`^udp\.datagrams\.downstream_sess_total$`
+
+// readServed returns Totals.Served of an Envoy.
+func readServed(ctx context.Context, client *http.Client, admin string) (served uint64, err error) {
+	page := admin + "/stats?usedonly&type=Counters&filter=" + url.QueryEscape(servedStats)
+	err = readLines(ctx, client, page, func(line string) error {
+		_, text, _ := strings.Cut(line, ": ")
+		n, err := strconv.ParseUint(text, 10, 64)
+		served += n
+		return err
+	})
+	return served, err
 }
 
 // importedEndpoint is what Envoy's page /clusters says about an endpoint of a ServiceImport.
@@ -29,7 +61,7 @@ type importedEndpoint struct {
 
 // readSent returns what an Envoy has sent to a member cluster. The lines of the page have the form
 // CLUSTER::ADDRESS::FIELD::VALUE, where the address may contain "::" too.
-func readSent(ctx context.Context, client *http.Client, admin, member string) (Sent, error) {
+func readSent(ctx context.Context, client *http.Client, admin, member string) (map[string]Sent, error) {
 	imports := map[string]map[string]importedEndpoint{} // by Envoy cluster and address
 	err := readLines(ctx, client, admin+"/clusters?filter=ServiceImport", func(line string) (err error) {
 		cluster, rest, _ := strings.Cut(line, "::")
@@ -48,9 +80,11 @@ func readSent(ctx context.Context, client *http.Client, admin, member string) (S
 		}
 		return err
 	})
-	var out Sent
-	for _, endpoints := range imports {
-		out.Add(sentTo(member, endpoints))
+	out := map[string]Sent{}
+	for cluster, endpoints := range imports {
+		if sent := sentTo(member, endpoints); sent.Requests > 0 {
+			out[cluster] = sent
+		}
 	}
 	return out, err
 }

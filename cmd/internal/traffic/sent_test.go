@@ -4,6 +4,7 @@ package traffic
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -25,11 +26,12 @@ func TestOnlySharedServicesCountAsSent(t *testing.T) {
 		}
 	}))
 	r := NewRecent(http.DefaultTransport, admin.URL)
-	if got, err := readSent(t.Context(), r.client, r.admin, "east"); err != nil || got != (Sent{10, 3}) {
+	want := map[string]Sent{"c/shop/ServiceImport:cart/80/auto": {10, 3}}
+	if got, err := readSent(t.Context(), r.client, r.admin, "east"); err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %+v, %v, want 3 of 10 requests", got, err)
 	}
 	admin.Close()
-	if got := r.Answer(Question{SentTo: "east"}); got.Sent != nil {
-		t.Errorf("without an Envoy, the answer is %+v", got.Sent)
+	if got := r.Answer(Question{SentTo: "east"}); got.Totals != nil {
+		t.Errorf("without an Envoy, the answer is %+v", got.Totals)
 	}
 }

@@ -29,7 +29,7 @@ type sum struct {
 	Proxies int                      `json:"proxies"`
 	Seconds float64                  `json:"seconds"` // the longest time over which one has measured
 	Rates   map[traffic.Key]api.Rate `json:"rates"`   // without the keys that had no requests
-	Sent    traffic.Sent             `json:"sent,omitzero"`
+	Totals  traffic.Totals           `json:"totals,omitzero"`
 }
 
 func (s *sum) add(other sum) {
@@ -37,7 +37,7 @@ func (s *sum) add(other sum) {
 		s.Rates = map[traffic.Key]api.Rate{}
 	}
 	s.Proxies, s.Seconds = s.Proxies+other.Proxies, max(s.Seconds, other.Seconds)
-	s.Sent.Add(other.Sent)
+	s.Totals.Add(other.Totals)
 	for k, r := range other.Rates {
 		s.Rates[k] = api.Rate{Requests: s.Rates[k].Requests + r.Requests, Errors: s.Rates[k].Errors + r.Errors}
 	}
@@ -47,6 +47,8 @@ func (s *sum) add(other sum) {
 type Agents struct {
 	// Ask returns the answers of a fleet's agents, as xds.Server.AskAgents does.
 	Ask func(ctx context.Context, fleet string, question []byte) [][]byte
+	// AskEdges does the same for the agents at the edge replicas that this replica feeds. It may be nil.
+	AskEdges func(ctx context.Context, fleet string, question []byte) [][]byte
 }
 
 // Handle answers the calls of other replicas.
@@ -59,9 +61,13 @@ func (a Agents) sum(ctx context.Context, q request) (total sum, _ error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
-	for _, answer := range a.Ask(ctx, q.Fleet, question) {
+	answers := a.Ask(ctx, q.Fleet, question)
+	if a.AskEdges != nil { // A fleet has agents in both places only while it moves.
+		answers = append(answers, a.AskEdges(ctx, q.Fleet, question)...)
+	}
+	for _, answer := range answers {
 		if q.SentTo != "" {
-			total.add(sentOf(answer))
+			total.add(totalsOf(answer))
 		} else {
 			total.add(ratesOf(answer, q.Keys))
 		}

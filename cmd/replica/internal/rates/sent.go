@@ -9,25 +9,30 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 )
 
-// Sent returns the sum of what the proxies of some fleets have sent to a member cluster, and how many have answered.
-func (m Meter) Sent(ctx context.Context, fleets []string, cluster string) (sent traffic.Sent, proxies int) {
+// Totals is the sum of the counters of some proxies.
+type Totals struct {
+	traffic.Totals
+	Proxies int
+}
+
+// Totals returns the counters of each fleet for the drain of a member cluster.
+func (m Meter) Totals(ctx context.Context, fleets []string, cluster string) (out []Totals) {
 	requests := make([]request, len(fleets))
 	for i, fleet := range fleets {
 		requests[i] = request{Fleet: fleet, SentTo: cluster}
 	}
-	var total sum
 	for _, fleet := range m.ask(ctx, requests) {
-		total.add(fleet)
+		out = append(out, Totals{fleet.Totals, fleet.Proxies})
 	}
-	return total.Sent, total.Proxies
+	return out
 }
 
-// sentOf returns the requests to a member cluster in the answer of an agent. It counts no proxy if there are none, as
-// with an agent of an earlier release.
-func sentOf(body []byte) sum {
+// totalsOf returns the counters in the answer of an agent. It counts no proxy if there are none, as with an agent of an
+// earlier release.
+func totalsOf(body []byte) sum {
 	var answer traffic.Answer
-	if json.Unmarshal(body, &answer) != nil || answer.Sent == nil {
+	if json.Unmarshal(body, &answer) != nil || answer.Totals == nil {
 		return sum{}
 	}
-	return sum{Proxies: 1, Sent: *answer.Sent}
+	return sum{Proxies: 1, Totals: *answer.Totals}
 }
