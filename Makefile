@@ -11,6 +11,7 @@ VALKEY := $(CACHE)/valkey-9.1.0/bin/valkey-server
 LIMITS := $(CACHE)/ratelimit-3fb70258/ratelimit
 PROM   := $(CACHE)/prometheus-2.34.0/prometheus
 RULES  := $(or $(shell command -v promtool),$(CACHE)/promtool-2.42.0/promtool)
+KNOT   := $(or $(shell command -v knotd),$(CACHE)/knot-3.2.6/knotd)
 # Code that is newer than this commit must pass the linter.
 BASE   := 7663c32
 SYFT   := $(CACHE)/syft-1.44.0/syft
@@ -75,8 +76,11 @@ lab: $(GO) $(SUM) $(ENVOY) ## All other tests: whole installations from install 
 oldest: $(GO) $(ENVOY) $(KUBE) ## The first lab on the oldest supported Kubernetes and Gateway API, which it fetches
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 30m -run '^TestMeasureOldestVersions$$' ./loadtest/promises/lab
 
-measure: build tools ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
-	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 90m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
+maintenance: $(GO) $(ENVOY) $(KUBE) $(KNOT) ## Drain, stop and take back one of three clusters, with external-dns and Knot DNS: half an hour
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -v -timeout 90m -run '^TestMeasureClusterMaintenance$$' ./loadtest/promises/lab
+
+measure: build tools $(KNOT) ## Measure the promises (kills, cold start, propagation, swaps, kept connections, new routes, writes; a million random objects), print a table, and fuzz
+	FLEETGATE_MEASURE=1 $(GO) test -count=1 -p 1 -parallel 1 -timeout 150m -v -run '^TestMeasure' ./translate/assemble ./cluster/group ./cluster/member/kube ./cmd/internal/policytest ./loadtest/...
 	FLEETGATE_MEASURE=1 $(GO) test -count=1 -timeout 24h ./cluster/sim -sim.owners -sim.seeds $(or $(SEEDS),10000)
 	$(FUZZ)
 
@@ -142,6 +146,9 @@ $(PROM):
 $(CACHE)/promtool-2.42.0/promtool:
 	@$(PYTHON) deploy/fetch.py promtool $(@D)
 
+$(CACHE)/knot-3.2.6/knotd:
+	@$(PYTHON) deploy/fetch.py knot $(@D)
+
 $(LIMITS): | $(GO)
 	@echo "build: envoyproxy/ratelimit (once)"
 	@GOBIN=$(@D) $(GO) install github.com/envoyproxy/ratelimit/src/service_cmd@v1.4.1-0.20260122083618-3fb702589d36 && mv $(@D)/service_cmd $@
@@ -159,4 +166,4 @@ $(GEN): | $(GO)
 $(SUM): | $(GO)
 	@GOBIN=$(CACHE)/bin $(GO) install gotest.tools/gotestsum@v1.13.0 && mv $(CACHE)/bin/gotestsum $@
 
-.PHONY: chromium help run build kube image release lint check test tools fuzz lab oldest measure study bench conformance docs generate fmt clean
+.PHONY: chromium help run build kube image release lint check test tools fuzz lab oldest maintenance measure study bench conformance docs generate fmt clean

@@ -9,6 +9,7 @@
     python3 deploy/fetch.py valkey DIRECTORY               Valkey, in which tests count requests for global rate limits
     python3 deploy/fetch.py prometheus DIRECTORY           Prometheus, which scrapes replicas and Envoys in tests
     python3 deploy/fetch.py promtool DIRECTORY             promtool, which tests the alert rules; needs Debian 12
+    python3 deploy/fetch.py knot DIRECTORY                 Knot DNS, which external-dns updates; needs Debian 12
 
 Wheels are pinned in deploy/tools.txt, packages of conda-forge here. The latter stay available after a newer one is out.
 """
@@ -37,6 +38,18 @@ PROMETHEUS = ("prometheus ==2.34.0 ha8f183a_0", "8fa3d0b91d722c2e98ce9f74f497f9e
 OPENSSL = ("openssl ==3.6.5 h781a0a9_0", "9c1533f1cf784f0e250919c0c9762d0b0e6bc727a79290ffb7cea1ceca1d038c")
 # conda-forge has no promtool. Debian's package has it, but its server cannot discover the pods of Kubernetes.
 PROMTOOL = ("prometheus:amd64=2.42.0+ds-5+deb12u1", "81d59a24fce84f7fbe97a45a4f2914b6a5881b5cd1db2a6a0e129e515e1a5f55")
+# Knot DNS, and the libraries that a minimal Debian lacks.
+KNOT = [
+    ("knot:amd64=3.2.6-1", "b7a5996b6c5d0def4804e47967b30091f7139cadc23a17dece7c2c6bca3e5c2a"),
+    ("libknot13:amd64=3.2.6-1", "63c3f14a9e94c49a8f249bb2d0ec88be7cb0dad1385dd4b10a7b53e1e1a48d34"),
+    ("libdnssec9:amd64=3.2.6-1", "f5b90b443940909d7de958f621e0b01336d2ae972fc982b99ce78ab9faab6fd7"),
+    ("libzscanner4:amd64=3.2.6-1", "0b2db4d7de2c13e20dae81ac97e1aeb2c5f843aa0b4eab6c124fd6b06629bca5"),
+    ("liblmdb0:amd64=0.9.24-1", "126d5d9d645dbe4e60c63c55160f3db31372bc7f6351d8b4480a51b40c551ff6"),
+    ("liburcu8:amd64=0.13.2-1", "8647049698200fb5e20a130a09059b51878bb98643a120c7b0c6cbfd3f9b42dd"),
+    ("libxdp1:amd64=1.3.1-1", "a0fd2ace12a996a217f8bb7f3ddcd4e982c2d890b864d40add05fac1739e96a4"),
+    ("libbpf1:amd64=1:1.1.2-0+deb12u1", "5e7505ef77ebc84ad0203411e4afdeb8a98f40fb7f78f013aa4dd8710e49f8ed"),
+    ("libelf1:amd64=0.188-2.1", "619add379c606b3ac6c1a175853b918e6939598a83d8ebadf3bdfd50d10b3c8c"),
+]
 
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 LOADERS = {"amd64": "lib64/ld-linux-x86-64.so.2", "arm64": "lib/ld-linux-aarch64.so.1"}
@@ -83,21 +96,26 @@ async def extract(spec: str, sha256: str, subdir: str, files: dict[str, pathlib.
             write(files[path], content)
 
 
-def from_debian(package: tuple[str, str], member: str, to: pathlib.Path) -> None:
-    """Extract one file of a package. apt keeps its lists in a temporary directory, so it needs no privileges."""
-    spec, sha256 = package
+def from_debian(packages: list[tuple[str, str]], patterns: list[str], to: pathlib.Path) -> None:
+    """Extract matching files into a directory. apt keeps its lists in a temporary one, so it needs no privileges."""
+    specs = [spec for spec, _ in packages]
     with tempfile.TemporaryDirectory() as directory:
         apt = ["apt-get", "-qq", "-o", f"Dir::State::Lists={directory}", "-o", f"Dir::Cache={directory}",
                "-o", "APT::Sandbox::User=root"]
         try:
             subprocess.run([*apt, "update"], check=False)  # a source that fails matters only if it has the package
-            subprocess.run([*apt, "download", spec], cwd=directory, check=True)
+            subprocess.run([*apt, "download", *specs], cwd=directory, check=True)
         except (FileNotFoundError, subprocess.CalledProcessError) as error:
-            sys.exit(f"cannot fetch Debian's {spec} ({error}): install {to.name} on PATH instead")
-        [archive] = pathlib.Path(directory).glob("*.deb")
-        verify(archive, sha256)
-        subprocess.run(["dpkg-deb", "--extract", archive, archive.with_name("files")], check=True)
-        write(to, (archive.with_name("files") / member).read_bytes())
+            program = pathlib.Path(patterns[-1]).name
+            sys.exit(f"cannot fetch Debian's {specs[0]} ({error}): install {program} on PATH instead")
+        files = pathlib.Path(directory) / "files"
+        for spec, sha256 in packages:
+            [archive] = pathlib.Path(directory).glob(spec.split(":")[0] + "_*.deb")
+            verify(archive, sha256)
+            subprocess.run(["dpkg-deb", "--extract", archive, files], check=True)
+        for pattern in patterns:
+            for file in files.glob(pattern):
+                write(to / file.name, file.read_bytes())
 
 
 def verify(archive: pathlib.Path, sha256: str) -> None:
@@ -138,7 +156,9 @@ elif sys.argv[1] == "kubernetes":
 elif sys.argv[1] == "prometheus":
     from_conda_forge(PROMETHEUS, "linux-64", {"bin/prometheus": pathlib.Path(sys.argv[2]) / "prometheus"})
 elif sys.argv[1] == "promtool":
-    from_debian(PROMTOOL, "usr/bin/promtool", pathlib.Path(sys.argv[2]) / "promtool")
+    from_debian([PROMTOOL], ["usr/bin/promtool"], pathlib.Path(sys.argv[2]))
+elif sys.argv[1] == "knot":
+    from_debian(KNOT, ["**/lib*.so.*", "usr/sbin/knotd"], pathlib.Path(sys.argv[2]))
 elif sys.argv[1] == "valkey":
     for package, paths in (OPENSSL, ["lib/libssl.so.3", "lib/libcrypto.so.3"]), (VALKEY, ["bin/valkey-server"]):
         from_conda_forge(package, "linux-64", {path: pathlib.Path(sys.argv[2]) / path for path in paths})

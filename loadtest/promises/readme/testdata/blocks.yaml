@@ -84,6 +84,12 @@ deploy/docs/laptop.md:
 deploy/docs/local-kubernetes.md:
   "# Try it on Kubernetes, without Docker": TestFirstLab
 
+deploy/docs/maintenance.md:
+  "## Check what would be lost": TestMeasureClusterMaintenance
+  "## Drain it": TestMeasureClusterMaintenance
+  "## Upgrade it": TestMeasureClusterMaintenance
+  "## Take it back": TestMeasureClusterMaintenance
+
 deploy/docs/metrics.md:
   "## Scrape the replicas": TestPagesFromInstallToUninstall
 
