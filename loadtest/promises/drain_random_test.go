@@ -101,7 +101,7 @@ func (s twoSites) keepsItsShare(one, other *drainedSite) {
 func (s twoSites) changeSite(r *rand.Rand, one, other *drainedSite) {
 	switch choice := r.IntN(5); {
 	case choice < 3:
-		one.percent = []int{0, 30, 70, 100, 100}[r.IntN(5)]
+		one.percent = []int{30, 0, 100, 70, 100, 50}[r.IntN(6)]
 	case one.empty:
 		one.empty, one.percent = false, one.percent%100 // Requests must show that the pod is back.
 	case choice == 3 && !other.empty:

@@ -172,7 +172,8 @@ rules:
 	for range 1000 {
 		answers.ask(connection, s.eastURL, 0)
 	}
-	// Two failures eject a pod for at least 5 s, and a few more may come before that takes effect. A panic loses 130.
+	// Two failures eject a pod for at least 5 s, and a few more may come before that takes effect. In a panic, the dead
+	// pods would get four fifths of the sixth that goes west: 133 requests.
 	most := 60 + 16*int(time.Since(begin)/(5*time.Second))
 	from, lost := answers.take()
 	t.Logf("the answers are %v, and %d requests are lost", from, len(lost))
