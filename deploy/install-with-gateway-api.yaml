@@ -1280,6 +1280,124 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
+              global:
+                description: |-
+                  global applies the policy to Gateways of all member clusters, in addition to their own policies. It counts only
+                  in the namespace of the installation, in the home cluster. An invalid edit leaves the last valid version in force.
+                properties:
+                  clusterSelector:
+                    description: |-
+                      clusterSelector selects member clusters by their labels. Each has its name in the label fleetgate.io/cluster.
+                      Without it, all are selected.
+                    properties:
+                      matchExpressions:
+                        description: matchExpressions is a list of label selector
+                          requirements. The requirements are ANDed.
+                        items:
+                          description: |-
+                            A label selector requirement is a selector that contains values, a key, and an operator that
+                            relates the key and values.
+                          properties:
+                            key:
+                              description: key is the label key that the selector
+                                applies to.
+                              type: string
+                            operator:
+                              description: |-
+                                operator represents a key's relationship to a set of values.
+                                Valid operators are In, NotIn, Exists and DoesNotExist.
+                              type: string
+                            values:
+                              description: |-
+                                values is an array of string values. If the operator is In or NotIn,
+                                the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                the values array must be empty. This array is replaced during a strategic
+                                merge patch.
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - key
+                          - operator
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      matchLabels:
+                        additionalProperties:
+                          type: string
+                        description: |-
+                          matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                          map is equivalent to an element of matchExpressions, whose key field is "key", the
+                          operator is "In", and the values array contains only "value". The requirements are ANDed.
+                        type: object
+                    type: object
+                    x-kubernetes-map-type: atomic
+                  emergency:
+                    description: emergency sends each version to all clusters at once,
+                      and not in the order of rollouts.
+                    type: boolean
+                  gatewaySelector:
+                    description: gatewaySelector selects Gateways by their labels,
+                      which their owners can change. Without it, all are selected.
+                    properties:
+                      matchExpressions:
+                        description: matchExpressions is a list of label selector
+                          requirements. The requirements are ANDed.
+                        items:
+                          description: |-
+                            A label selector requirement is a selector that contains values, a key, and an operator that
+                            relates the key and values.
+                          properties:
+                            key:
+                              description: key is the label key that the selector
+                                applies to.
+                              type: string
+                            operator:
+                              description: |-
+                                operator represents a key's relationship to a set of values.
+                                Valid operators are In, NotIn, Exists and DoesNotExist.
+                              type: string
+                            values:
+                              description: |-
+                                values is an array of string values. If the operator is In or NotIn,
+                                the values array must be non-empty. If the operator is Exists or DoesNotExist,
+                                the values array must be empty. This array is replaced during a strategic
+                                merge patch.
+                              items:
+                                type: string
+                              type: array
+                              x-kubernetes-list-type: atomic
+                          required:
+                          - key
+                          - operator
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      matchLabels:
+                        additionalProperties:
+                          type: string
+                        description: |-
+                          matchLabels is a map of {key,value} pairs. A single {key,value} in the matchLabels
+                          map is equivalent to an element of matchExpressions, whose key field is "key", the
+                          operator is "In", and the values array contains only "value". The requirements are ANDed.
+                        type: object
+                    type: object
+                    x-kubernetes-map-type: atomic
+                  soakSeconds:
+                    description: |-
+                      soakSeconds is how long the Envoys of a cluster must run a new version before the next cluster gets it. The
+                      default is 10.
+                    format: int32
+                    maximum: 3600
+                    minimum: 0
+                    type: integer
+                  until:
+                    description: until is the time at which the policy ends, such
+                      as 2030-01-31T18:00:00Z.
+                    format: date-time
+                    type: string
+                type: object
               mode:
                 description: |-
                   mode is Enforce by default. With Report, the policy only counts and logs the requests that it would refuse. It
@@ -1947,6 +2065,14 @@ spec:
               rule: '!has(self.mode) || self.mode != ''Report'' || !(has(self.public)
                 && self.public) && (!has(self.authentication) || !has(self.authentication.oidc)
                 && !has(self.authentication.forward))'
+            - message: 'a global policy has only addresses, rules and rateLimits:
+                remove targetRefs, authentication and public'
+              rule: '!has(self.global) || !has(self.targetRefs) && !has(self.authentication)
+                && !(has(self.public) && self.public)'
+            - message: 'the rules of a global policy must say what happens to all
+                other requests: end them with {action: Allow} or {action: Deny}'
+              rule: '!has(self.global) || !has(self.rules) || self.rules.exists(r,
+                !has(r.match))'
           status:
             description: |-
               PolicyStatus defines the common attributes that all Policies should include within

@@ -181,7 +181,7 @@ func (o served) judge(v api.View, t Target) (Outcome, string) {
 	}
 	say := ""
 	for _, conditions := range o.parts {
-		got, why := judgeConditions(conditions, o.programmed, o.newest)
+		got, why := judgeConditions(conditions, o.kind, o.programmed, o.newest)
 		if got != Reached {
 			return got, why
 		}
@@ -198,11 +198,14 @@ func (o served) judge(v api.View, t Target) (Outcome, string) {
 	return Reached, say
 }
 
-// final are the reasons for which a generation will not be programmed, however long one waits.
-var final = []string{"Rejected", "RolledBack", "Stopped", "Expired", "NotAllowed"}
+// isFinal reports whether a reason means that a generation will not be programmed, however long one waits.
+func isFinal(kind, reason string) bool {
+	return reason == "Rejected" || reason == "RolledBack" ||
+		kind == "AccessPolicy" && slices.Contains([]string{"Stopped", "Expired", "NotAllowed"}, reason)
+}
 
 // judgeConditions considers only conditions of the current generation.
-func judgeConditions(conditions []api.Condition, programmed string, generation int64) (Outcome, string) {
+func judgeConditions(conditions []api.Condition, kind, programmed string, generation int64) (Outcome, string) {
 	c := api.FindCondition(conditions, programmed)
 	for _, each := range conditions {
 		if each.ObservedGeneration < generation {
@@ -211,7 +214,7 @@ func judgeConditions(conditions []api.Condition, programmed string, generation i
 		}
 	}
 	if bad := api.Cause(conditions); bad != nil {
-		if slices.Contains(final, c.Reason) && c.Status != "True" {
+		if isFinal(kind, c.Reason) && c.Status != "True" {
 			return Impossible, c.Reason + ": " + c.Message
 		}
 		return Pending, bad.Reason + ": " + bad.Message

@@ -62,7 +62,7 @@ func (s *scaling) Run(ctx context.Context, b *study.Bench) error {
 }
 
 func (s *scaling) measure(ctx context.Context, b *study.Bench, proxies int) (err error) {
-	installed, err := install(ctx, b, scale{s.Replicas, s.Clusters, s.Routes, s.Namespaces, s.ScopedRoutes})
+	installed, err := install(ctx, b, scale{s.Replicas, s.Clusters, s.Routes, s.Namespaces, s.ScopedRoutes, nil})
 	if err != nil {
 		return err
 	}

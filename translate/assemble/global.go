@@ -64,7 +64,7 @@ func (s *State) unlabelled(gateway record.Key) Selectable {
 
 func (s *State) selectable(g *gateway) Selectable {
 	out := s.unlabelled(g.key)
-	out.Labels = [2]map[string]string{g.record.Labels, g.record.Labels}
+	out.Labels, out.labelled = [2]map[string]string{g.record.Labels, g.record.Labels}, true
 	if newest := s.entries[g.key].cur; newest.err == nil {
 		out.Labels[0] = newest.value.(*record.Gateway).Labels
 	}

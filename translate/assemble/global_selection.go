@@ -14,13 +14,14 @@ type Selectable struct {
 	Cluster, Fleet string
 	ClusterLabels  map[string]string
 	// Labels are those of its newest version, and of the one that is served. A selector needs to match only one.
-	Labels [2]map[string]string
+	Labels   [2]map[string]string
+	labelled bool // false = Labels are unknown, so any selector matches
 }
 
 // IsSelectedBy reports whether a version applies to the Gateway. p may be nil.
 func (g Selectable) IsSelectedBy(p *record.GlobalPolicy) bool {
 	return p != nil && SelectsCluster(p, g.Cluster, g.ClusterLabels) &&
-		(selectsLabels(p.Gateways, g.Labels[0]) || selectsLabels(p.Gateways, g.Labels[1]))
+		(!g.labelled || selectsLabels(p.Gateways, g.Labels[0]) || selectsLabels(p.Gateways, g.Labels[1]))
 }
 
 // SelectsCluster is like IsSelectedBy, for a cluster with some labels.

@@ -208,7 +208,7 @@ func TestRejectedGlobalPolicyBlamesNoTenant(t *testing.T) {
 	r.commit(r.compiler.Apply(r.parse(everywhere("block", denying("/new")))))
 	blocks("/new")
 	r.until("the rejection is over", func() bool { return !rejectsOnlyThat() })
-	r.remove("HTTPRoute", "tenant")
+	r.apply(strings.Replace(tenantWithHTTPS("tenant", "a"), "rules: [{", "rules: [{matches: [{path: {value: /a}}], ", 1))
 	r.becomesBy(&http.Transport{TLSClientConfig: clientOf("tenant")}, "404", "GET tenant.example/new")
 }
 

@@ -50,17 +50,22 @@ func (h *host) candidate(fleet string, g *gateway, c claim) candidate {
 	return out
 }
 
-// evaluate decides what a hostname should have, and queues it if its object differs.
-func (t *table) evaluate(h *host) {
-	t.decisions++
-	claims := h.claims()
-	t.index(h, claims)
-	var all []candidate
+// candidates returns the Gateways that may publish a hostname, sorted.
+func (t *table) candidates(h *host, claims map[string]claim) (all []candidate) {
 	for _, fleet := range slices.Sorted(maps.Keys(claims)) {
 		if t.allows(clusterOf(fleet), h.name) {
 			all = append(all, h.candidate(fleet, t.gateways[fleet], claims[fleet]))
 		}
 	}
+	return all
+}
+
+// evaluate decides what a hostname should have, and queues it if its object differs.
+func (t *table) evaluate(h *host) {
+	t.decisions++
+	claims := h.claims()
+	t.index(h, claims)
+	all := t.candidates(h, claims)
 	chosen := decide(all, t.weighted)
 	switch {
 	case len(chosen) > 0:
@@ -70,6 +75,7 @@ func (t *table) evaluate(h *host) {
 	default:
 		h.want = nil
 	}
+	h.noteRecent(chosen)
 	differs := !same(h.want, h.object)
 	if !differs {
 		h.published = chosen
@@ -79,6 +85,24 @@ func (t *table) evaluate(h *host) {
 	if len(h.routes) == 0 && h.object == nil && !differs {
 		t.index(h, nil)
 		delete(t.hosts, endpoint.Name(h.name))
+	}
+}
+
+// noteRecent updates host.recent with the fleets that the next write has.
+func (h *host) noteRecent(chosen map[string][]string) {
+	switch {
+	case h.object != nil && h.object.Read:
+		h.recent = slices.AppendSeq([]string{}, maps.Keys(h.object.Gateways))
+	case h.recent != nil:
+	case h.object == nil && len(h.published) == 0:
+		h.recent = []string{}
+	default:
+		return
+	}
+	for fleet := range chosen {
+		if !slices.Contains(h.recent, fleet) {
+			h.recent = append(h.recent, fleet)
+		}
 	}
 }
 

@@ -78,13 +78,13 @@ type Progress struct {
 	Known   bool // Known means that the numbers are valid: the leader has read the objects, and the drain.
 	Waiting int  // Waiting counts those whose objects are still to be written.
 	Kept    int  // Kept counts those that keep an address of the completely drained cluster, for want of another.
-	Missing int  // Missing counts those that get its address once its Envoys are ready.
+	Missing int  // Missing counts those that get its address once its Envoys and its load balancer are ready.
 	Unread  int  // Unread counts those that are written, and that external-dns has not read.
 	TTL     time.Duration
 	Problem string // Problem is that of Summary.
 
 	Fleets    []string // Fleets lists the Gateways of the cluster that have such hostnames, sorted.
-	OnlyHosts []string // OnlyHosts lists those in which no other cluster has an address or stands by, sorted.
+	OnlyHosts []string // OnlyHosts lists those whose clients no other cluster can take, or not all, sorted.
 }
 
 // Progress returns the progress of a member cluster.
@@ -121,9 +121,11 @@ func (p *Publisher) Progress(cluster string) Progress {
 
 // count adds a hostname of some fleets to the progress of their cluster.
 func (t *table) count(out *Progress, h *host, fleets []string) {
-	if t.pending[h] {
+	switch {
+	case h.recent != nil && !slices.ContainsFunc(fleets, func(f string) bool { return slices.Contains(h.recent, f) }):
+	case t.pending[h]:
 		out.Waiting++
-	} else if t.unread[h] {
+	case t.unread[h]:
 		out.Unread++
 	}
 	if h.want != nil && slices.ContainsFunc(fleets, func(f string) bool {
@@ -131,10 +133,10 @@ func (t *table) count(out *Progress, h *host, fleets []string) {
 	}) {
 		out.Kept++
 	}
-	if h.dependsOn(fleets) {
+	if h.dependsOn(fleets) || t.survivesDrain(h, fleets) {
 		out.OnlyHosts = append(out.OnlyHosts, h.name)
 	}
-	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == unready }) {
+	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == unready || h.verdicts[f] == noAddress }) {
 		out.Missing++
 	}
 }
@@ -147,4 +149,14 @@ func (h *host) dependsOn(fleets []string) bool {
 		}
 	}
 	return len(h.published) > 0
+}
+
+// survivesDrain reports whether a hostname would keep an address of some fleets if they were drained completely.
+func (t *table) survivesDrain(h *host, fleets []string) bool {
+	all := t.candidates(h, h.claims())
+	for i, c := range all {
+		all[i].drained = c.drained || slices.Contains(fleets, c.fleet)
+	}
+	chosen := decide(all, t.weighted)
+	return slices.ContainsFunc(fleets, func(f string) bool { return chosen[f] != nil })
 }

@@ -75,6 +75,10 @@ func (s replicaSource) fleet(name string) (out fleetState) {
 	opened := s.Registry.Get(k.Cluster) != nil
 	// At a lower level, as after the restore of an old backup, no record says that its Gateway takes part.
 	out.complete = s.Pipeline.IsFleetComplete(name) && s.Store.Level() >= format.Draining
+	served, _ := s.Pipeline.Assembled().InEffect(name, k)
+	if g, ok := served.Value.(*record.Gateway); ok && g.Level < format.Draining { // It is not compiled again yet.
+		out.complete = false
+	}
 	out.member = stored || opened || s.Pipeline.IsComplete(k.Cluster)
 	out.down = cluster.Removing || pods.Provisioned && len(pods.Proxies) == 0
 	out.drained, out.drainIndex = cluster.Drained, cluster.DrainIndex

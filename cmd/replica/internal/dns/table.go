@@ -47,6 +47,8 @@ type host struct {
 	attempt      *write             // attempt is the last write if it has failed. It may still have arrived.
 	verdicts     map[string]verdict // verdicts is keyed by fleet.
 	gateways     []*gateway         // gateways lists those whose indexes have this hostname.
+	// recent lists the fleets of all versions from the last one that external-dns has read, nil = they are unknown.
+	recent []string
 }
 
 // use is how a route has a hostname.

@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // gateway is a Gateway with what its proxies have reported.
@@ -21,8 +22,8 @@ type gateway struct {
 	proxies     []xds.Report
 	provisioned bool // Fleetgate runs its Envoys, and so knows them all
 	skipped     bool // its cluster is paused or completely drained, so no rollout waits for it
-	// changedSince means that another policy has changed it later. All share one resource, so that one is blamed first.
-	changedSince bool
+	// excused means that another policy is blamed first for a rejection of the resource that all share.
+	excused bool
 }
 
 // isGuardedBy reports whether a version, which may be nil, selects the Gateway and asks anything of its listeners.
@@ -51,12 +52,26 @@ func (g gateway) rejection() string {
 	return ""
 }
 
-// current returns the number of proxies that run what they are served. An ACKed index passes over rejections, and a
-// rejected listener or RouteConfiguration may be the one with the policy.
+func mayCarryPolicies(r xds.Rejection) bool {
+	return r.Name == envoy.GlobalFilter || r.Type == resource.URLs[resource.Listener] ||
+		r.Type == resource.URLs[resource.Route]
+}
+
+// lag says why not all proxies are current.
+func (g gateway) lag() string {
+	for _, p := range g.proxies {
+		if at := slices.IndexFunc(p.Rejected, mayCarryPolicies); at >= 0 {
+			return fmt.Sprintf("Envoy %s rejects %s, which may carry it", p.Name(), p.Rejected[at].Name)
+		}
+	}
+	return fmt.Sprintf("%d of %d Envoys have not acknowledged it", g.acks.Counted-g.current(), g.acks.Counted)
+}
+
+// current returns the number of proxies that run what they are served. An ACKed index passes over rejections.
 func (g gateway) current() int {
 	n := g.acks.Acked
 	for _, p := range g.proxies {
-		if len(p.Rejected) > 0 {
+		if slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
 			n--
 		}
 	}

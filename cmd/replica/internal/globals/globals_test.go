@@ -7,6 +7,8 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 const fleetA, fleetB = "a/default/gw", "b/default/gw"
@@ -76,6 +78,29 @@ func TestARejectedNeighbourDoesNotUndoAnUnfinishedBlock(t *testing.T) {
 	w.settle(fleetB)
 	w.blocks("/one", "a b")
 	w.blocks("/bad", "")
+}
+
+func TestARejectedNeighbourDoesNotUndoALaterEmergency(t *testing.T) {
+	w := newWorld(t, "a")
+	w.save(home, "z", blocking("/bad", ""))
+	w.settle(fleetA)
+	w.save(home, "p", blocking("/one", "emergency: true"))
+	w.settle(fleetA)
+	w.answer(fleetA, false)
+	w.settle()
+	w.blocks("/one", "a")
+	w.blocks("/bad", "")
+}
+
+func TestARejectedListenerHoldsTheRollout(t *testing.T) {
+	w := newWorld(t, "a", "b")
+	w.save(home, "p", blocking("/one", ""))
+	w.settle(fleetA)
+	w.answer(fleetA, true)
+	w.proxies[fleetA].Rejected = []xds.Rejection{{Type: resource.URLs[resource.Listener], Name: "a/default/gw/22"}}
+	w.settle()
+	w.blocks("/one", "a")
+	w.says("p", pending, "rejects a/default/gw/22")
 }
 
 func TestUnrelatedCrashesTakeNothingBack(t *testing.T) {

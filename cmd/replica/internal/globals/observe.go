@@ -49,7 +49,7 @@ func (c *Controller) observe(home Home, name string) policy {
 		entry, _ := c.Store.Cluster(cluster)
 		return !assemble.SelectsCluster(&r.Newest, cluster, entry.Labels)
 	})
-	p.noteLaterChanges(state)
+	p.excuse(state)
 	return p
 }
 
@@ -85,16 +85,24 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 	return out
 }
 
-// noteLaterChanges sets gateway.changedSince, if there is a rejection to blame a policy for.
-func (p *policy) noteLaterChanges(state *assemble.State) {
+// excuse sets gateway.excused, if there is a rejection to blame a policy for. Emergencies are blamed last, and
+// otherwise the policy that has changed last is blamed first.
+func (p *policy) excuse(state *assemble.State) {
 	if !slices.ContainsFunc(p.gateways, func(g gateway) bool { return g.rejection() != "" }) {
 		return
 	}
 	for _, name := range state.GlobalNames() {
 		other, index, _ := state.GlobalRollout(name)
+		if other == nil {
+			continue
+		}
+		first := index > p.index
+		if urgent := p.rollout.Newest.Emergency; urgent != other.Newest.Emergency {
+			first = urgent
+		}
 		for i, g := range p.gateways {
-			if other != nil && index > p.index && isTrying(other, g) {
-				p.gateways[i].changedSince = true
+			if first && isTrying(other, g) {
+				p.gateways[i].excused = true
 			}
 		}
 	}

@@ -98,7 +98,7 @@ func failures(r *record.GlobalRollout, all []gateway, now time.Time) map[string]
 	recent := now.Before(time.Unix(r.Since, 0).Add(r.Newest.Soak + lateCrashes))
 	for _, g := range all {
 		why, trying := r.Failed[g.Fleet], isTrying(r, g)
-		if trying && !g.changedSince {
+		if trying && !g.excused {
 			why = g.rejection()
 		}
 		if trying && (recent && slices.Contains(r.Reached, g.Cluster) || !halted && turnOf(r) == g.Cluster) {
@@ -125,8 +125,7 @@ func isSettled(r *record.GlobalRollout, all []gateway) bool {
 	return !isStopped(r, all) && !slices.ContainsFunc(all, func(g gateway) bool {
 		concerned := turn == g.Cluster && g.isGuardedBy(&r.Newest) || cmp.Or(turn, g.Cluster) == g.Cluster && changes(r, g)
 		return concerned && !g.skipped && !g.Outdated &&
-			(g.acks.Early || g.acks.Acked < g.acks.Counted || g.rejection() != "" ||
-				g.hasLost(r.Crashes))
+			(g.acks.Early || g.current() < g.acks.Counted || g.hasLost(r.Crashes))
 	})
 }
 

@@ -129,8 +129,7 @@ func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 	case g.acks.Counted == 0 && !g.provisioned:
 		return 0, &verdict{pending, "none of its Envoys is connected"}
 	case g.current() < g.acks.Counted:
-		return g.current(), &verdict{pending, fmt.Sprintf("%d of %d Envoys have not acknowledged it",
-			g.acks.Counted-g.current(), g.acks.Counted)}
+		return g.current(), &verdict{pending, g.lag()}
 	case r.Newest.Attached.Guard.Quota && g.HTTP && !g.CountsGlobally:
 		return 0, &verdict{record.ReasonNotEnforced, "each Envoy counts on its own, for lack of a rate limit service"}
 	case g.Datagrams && r.Newest.Attached.Guard.Addresses != nil:

@@ -47,7 +47,7 @@ func together(events []store.Event) int {
 	changes, endpoints := 0, map[store.Key]bool{}
 	for i, e := range events {
 		// A global policy may change any fleet, and span.indexOf could not tell which.
-		if slices.ContainsFunc(e.Changes, func(c store.Change) bool { return c.Key.Cluster == "" }) {
+		if slices.ContainsFunc(e.Changes, isGlobal) {
 			return max(i, 1)
 		}
 		if i > 0 && (e.Reset || changes >= maxStep) || repeatsEndpoints(e, endpoints) && i > 0 {
@@ -169,4 +169,8 @@ func (s span) indexOf(f assemble.FleetDelta) uint64 {
 		index = max(index, min(r.Index, s.last))
 	}
 	return index
+}
+
+func isGlobal(c store.Change) bool {
+	return c.Key.Kind == record.KindGlobal || c.Key.Kind == record.KindCluster
 }

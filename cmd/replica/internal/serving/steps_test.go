@@ -49,6 +49,7 @@ func TestWaitingEventsAreOneStep(t *testing.T) {
 }
 
 func TestEventsThatEndAStep(t *testing.T) {
+	global := store.Key{Kind: record.KindGlobal}
 	endpoints := func(name string) store.Event {
 		return store.Event{Put: &store.PutCommand{Ops: []store.Op{{Key: store.Key{Kind: record.KindEndpoints, Name: name}}}}}
 	}
@@ -63,6 +64,7 @@ func TestEventsThatEndAStep(t *testing.T) {
 		"a removed cluster":        {[]store.Event{{}, {Removed: "c"}, {}}, 2},
 		"another table":            {[]store.Event{{}, {TableMoved: true}, {}}, 2},
 		"the same endpoints again": {[]store.Event{endpoints("a"), {}, endpoints("a")}, 2},
+		"a global policy":          {[]store.Event{{Changes: []store.Change{{Key: global}}}, {}}, 1},
 		"many changes":             {[]store.Event{{}, {Changes: make([]store.Change, maxStep)}, {}}, 2},
 	} {
 		if got := together(c.events); got != c.want {

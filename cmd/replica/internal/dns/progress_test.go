@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dns
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
+)
+
+func TestTheLastAddressOfAFamilyIsNamed(t *testing.T) {
+	w := newWorld(t, ipA+" 2001:db8::1", ipB).everywhere(www)
+	if a, b := w.Progress("prod-a"), w.Progress("prod-b"); !slices.Equal(a.OnlyHosts, []string{www}) ||
+		b.OnlyHosts != nil {
+		t.Errorf("%+v, %+v", a, b)
+	}
+}
+
+func TestADrainWaitsOnlyForItsOwnRecords(t *testing.T) {
+	w := newWorld(t, ipA, ipB).everywhere(www)
+	w.drain("prod-b", 100)
+	w.expect(www, ipA)
+	w.elect()
+	w.everywhere(www, "new.example.com").expect("new.example.com", ipA)
+	if got := w.Progress("prod-b"); got.Unread != 1 {
+		t.Errorf("before external-dns has read the drain: %+v", got)
+	}
+	read := *w.stored[endpoint.Name(www)]
+	read.Read = true
+	w.store(www, &read)
+	w.expect(www, ipA)
+	if got := w.Progress("prod-b"); got.Unread != 0 {
+		t.Errorf("afterwards: %+v", got)
+	}
+	w.sites["prod-b"].addresses = nil
+	w.drain("prod-b", 0)
+	w.expect(www, ipA)
+	if got := w.Progress("prod-b"); got.Missing != 2 {
+		t.Errorf("back without a load balancer: %+v", got)
+	}
+}
