@@ -63,7 +63,9 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 		return nil, err
 	}
 	if in.SoakSeconds != nil {
-		out.Soak = min(max(time.Duration(*in.SoakSeconds)*time.Second, 0), maxSoak)
+		if out.Soak = time.Duration(*in.SoakSeconds) * time.Second; out.Soak < 0 || out.Soak > maxSoak {
+			return nil, fmt.Errorf("global.soakSeconds must be from 0 to %.0f", maxSoak.Seconds())
+		}
 	}
 	if in.Until != nil {
 		out.Until = max(in.Until.Unix(), 1)

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	cmdclient "github.com/fleetgate/fleetgate/cmd/client"
 )
 
 func globalBlock(path, global string) string {
@@ -52,6 +55,11 @@ func TestGlobalPolicy(t *testing.T) {
 	says("enforced in 2 of 2 clusters, by 4 of 4 Envoys\"")
 	s.answerPath("one", 403, 403)
 	s.says("Gateway default/gw (global)", "explain", s.westURL+"one", "--cluster", "west")
+	losses, err := (&cmdclient.Client{Servers: s.adminAddresses()}).Change(t.Context(), "/v1/clusters/losses",
+		api.LossesRequest{Cluster: home})
+	if !strings.Contains(string(losses), api.Lifted) {
+		t.Errorf("removing the home cluster does not name the policy: %s, %v", losses, err)
+	}
 	saveIn(t, s.westDir, "block.yaml", globalBlock("member", "emergency: true"))
 	says("so this one has no effect")
 

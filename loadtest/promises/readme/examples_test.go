@@ -77,6 +77,7 @@ func unsafePolicies(example string) (out []string) {
 			Metadata struct{ Name string }
 			Spec     struct {
 				Public     bool
+				Global     any
 				TargetRefs []struct{ Kind string }
 			}
 		}
@@ -87,6 +88,7 @@ func unsafePolicies(example string) (out []string) {
 		case err != nil:
 			out = append(out, "an AccessPolicy cannot be read: "+err.Error())
 		case p.Spec.Public: // it only makes an exception
+		case p.Spec.Global != nil: // no rule can name it
 		case (len(targets) == 0 || slices.ContainsFunc(targets, hasRules)) && !named.MatchString(example):
 			out = append(out, "show a rule that names the AccessPolicy "+p.Metadata.Name+" with ExtensionRef")
 		case len(slices.DeleteFunc(targets, hasRules)) > 0 && !strings.Contains(text, openIfMissing):
