@@ -22,6 +22,7 @@ const (
 	ChangeRejected  = "Rejected"
 	ChangeNoProxies = "NoProxies"   // its Gateways had none
 	ChangeNotSent   = "NothingSent" // it left the configuration of all proxies as it was
+	ChangeGlobal    = "Global"      // it is one of a global policy, whose status follows its rollout
 	ChangeUnknown   = "Unknown"
 )
 
@@ -55,6 +56,8 @@ func (l *Liveness) String() string {
 		return "no proxies"
 	case ChangeNotSent:
 		return "nothing sent"
+	case ChangeGlobal:
+		return "global rollout"
 	}
 	return "<unknown>"
 }

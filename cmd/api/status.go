@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/effects"
+	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -251,7 +252,9 @@ func (s *summary) gateways(v View) {
 }
 
 // severity returns the severity of a problem of a Gateway. Proxies that lag are harmless only if some are current.
-func (g Gateway) severity(c Condition) string { return errorIf(c.Reason != "Pending" || g.Acked == 0) }
+func (g Gateway) severity(c Condition) string {
+	return errorIf(c.Type != record.ConditionDNS && (c.Reason != "Pending" || g.Acked == 0))
+}
 
 // anyFails reports whether a condition of a listener says why it is not served.
 func anyFails(listeners []Listener) bool {
@@ -265,7 +268,7 @@ func anyFails(listeners []Listener) bool {
 // to another one, or to those of the listeners.
 func (g Gateway) problems() (out []Condition) {
 	for _, c := range g.Conditions {
-		if (c.Type == "Accepted" || c.Type == "ResolvedRefs") && c.Status == "False" &&
+		if (c.Type == "Accepted" || c.Type == "ResolvedRefs" || c.Type == record.ConditionDNS) && c.Status == "False" &&
 			!strings.HasPrefix(c.Reason, "ListenersNot") {
 			out = append(out, c)
 		}

@@ -18,7 +18,7 @@ func newClusterLabel(a *replicaClient) *cobra.Command {
 		Example: "  fleetgate cluster label prod-eu env=prod region=eu\n  fleetgate cluster label prod-eu region-"}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		q := api.ClusterLabelRequest{Cluster: args[0], Set: map[string]string{}}
-		for _, arg := range args[1:] {
+		for arg := range strings.SplitSeq(strings.Join(args[1:], ","), ",") {
 			if name, value, sets := strings.Cut(arg, "="); sets {
 				q.Set[name] = value
 			} else if name, removes := strings.CutSuffix(arg, "-"); removes {
@@ -27,10 +27,12 @@ func newClusterLabel(a *replicaClient) *cobra.Command {
 				return usageError{fmt.Errorf("%q: write KEY=VALUE to set a label, or KEY- to remove it", arg)}
 			}
 		}
-		if _, err := a.changeCluster(cmd.Context(), "label", q); err != nil {
+		answer, err := a.changeCluster(cmd.Context(), "label", q)
+		if err != nil {
 			return err
 		}
-		_, err := fmt.Fprintf(a.out, "%s is labelled\n", args[0])
+		a.printNotes(answer.Notes)
+		_, err = fmt.Fprintf(a.out, "%s is labelled\n", args[0])
 		return err
 	}
 	return withDryRun(&a.dryRun, cmd)

@@ -217,6 +217,9 @@ func judgeConditions(conditions []api.Condition, kind, programmed string, genera
 		if isFinal(kind, c.Reason) && c.Status != "True" {
 			return Impossible, c.Reason + ": " + c.Message
 		}
+		if kind == "AccessPolicy" && bad.Type != c.Type && strings.Contains(c.Message, " stays: ") { // It is global.
+			return Pending, bad.Reason + ": " + bad.Message + "; " + c.Message
+		}
 		return Pending, bad.Reason + ": " + bad.Message
 	}
 	if accepted := api.FindCondition(conditions, "Accepted"); c.Status == "" && accepted.Message != "" {

@@ -77,11 +77,14 @@ func TestGlobalPolicy(t *testing.T) {
 
 	s.save("block.yaml", globalBlock("three", "emergency: true, clusterSelector: {matchLabels: {env: prod}}"))
 	says("applies to no Gateway")
+	s.says("west gains the global policy block", "cluster", "label", "west", "env=prod,region=eu", "--dry-run")
+	s.says("global rollout", "history", "accesspolicy/block", "-n", "fleetgate-system")
 	s.says("west is labelled", "cluster", "label", "west", "env=prod")
 	s.answerPath("three", 200, 403)
 	s.save("block.yaml", globalBlock("four", "gatewaySelector: {matchExpressions: [{key: a, operator: Is}]}"))
 	says("this version is invalid, so generation 3 stays: enforced in 1 of 1 clusters")
 	s.answerPath("three", 200, 403)
+	s.says("generation 3 stays", "wait", "accesspolicy/block", "-n", "fleetgate-system", "--cluster", home, "--timeout=1s")
 	s.answerPath("member", 200, 200)
 	if err := os.Remove(filepath.Join(s.dir, "block.yaml")); err != nil {
 		t.Fatal(err)

@@ -138,7 +138,8 @@ function liveness(live) {
     case "Rejected":
       return [p.badge("bad", "rejected"), h("p.message", live.reason)];
     default: {
-      const text = { NoProxies: "no proxies", NothingSent: "nothing to send" }[live.state] ?? "live time unknown";
+      const texts = { NoProxies: "no proxies", NothingSent: "nothing to send", Global: "global rollout" };
+      const text = texts[live.state] ?? "live time unknown";
       return element("span.muted.nowrap", { title: live.reason }, text);
     }
   }

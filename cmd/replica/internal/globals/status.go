@@ -146,6 +146,9 @@ func (p policy) progress() verdict {
 		c.lapses = append(c.lapses, verdict{pending, "cluster " + cluster + " has not been read yet"})
 	}
 	reason, parts := "", []string{c.summary(&r.Newest)}
+	if len(c.clusters) == 0 {
+		parts[0] = "this version applies to no Gateway, so the earlier one is being withdrawn"
+	}
 	if len(c.lapses) > 0 {
 		var each []string
 		for _, l := range c.lapses {

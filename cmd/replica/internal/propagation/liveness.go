@@ -3,6 +3,7 @@ package propagation
 import (
 	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/status"
@@ -55,6 +56,8 @@ func (t *Tracker) lookUp(c Change) (*entry, api.Liveness) {
 	case e == nil:
 		return nil, Unknown("the leader knows only the changes since it took over, at " +
 			t.began.UTC().Format(time.RFC3339))
+	case slices.Contains(e.globals, c.Key):
+		return nil, api.Liveness{State: api.ChangeGlobal}
 	}
 	if reason, rejected := e.rejected[c.Key]; rejected {
 		return nil, api.Liveness{State: api.ChangeRejected, Reason: reason}

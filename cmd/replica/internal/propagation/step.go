@@ -17,6 +17,7 @@ type entry struct {
 	received, proposed time.Time // by the clock of the shard's owner; zero = unknown
 	batch              *batch
 	rejected           map[record.Key]string // records that were pinned, with the reason
+	globals            []record.Key          // its global policies, which reach proxies through later entries
 }
 
 // batch holds the entries of one member cluster that were assembled together. They reach each fleet as one update, and
@@ -77,10 +78,24 @@ func isContent(c store.Change) bool {
 		(c.Was != nil || c.Record == nil || c.Record.Modified == c.Index)
 }
 
+// isGlobal reports whether a record, which may be nil, is that of a global policy.
+func isGlobal(r *store.Record) bool {
+	if r == nil || r.Key.Kind != record.KindPolicy {
+		return false
+	}
+	var p struct{ Global *struct{} }
+	return record.Unmarshal(r.Cur.Payload, &p) == nil && p.Global != nil
+}
+
 func (b *batch) add(e store.Event) *entry {
 	out := &entry{index: e.Index, batch: b}
 	if p := e.Put; p != nil && p.Proposed != 0 {
 		out.received, out.proposed = time.UnixMicro(p.Received), time.UnixMicro(p.Proposed)
+	}
+	for _, c := range e.Changes {
+		if isGlobal(c.Record) || isGlobal(c.Was) {
+			out.globals = append(out.globals, c.Key)
+		}
 	}
 	b.entries = append(b.entries, out)
 	return out

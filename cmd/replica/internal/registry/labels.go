@@ -10,6 +10,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -33,11 +34,29 @@ func (r *Registry) Label(ctx context.Context, q api.ClusterLabelRequest) (answer
 	if maps.Equal(next, entry.Labels) {
 		return answer, nil
 	}
-	entry.Name = q.Cluster
+	entry.Name, answer.Notes = q.Cluster, r.effectsOfLabels(q.Cluster, entry.Labels, next)
 	if err := r.setLabels(&entry, next); err != nil {
 		return answer, err
 	}
 	return answer, r.storeCluster(ctx, entry)
+}
+
+// effectsOfLabels names the global policies that a cluster gains and loses with other labels.
+func (r *Registry) effectsOfLabels(cluster string, before, after labels.Set) (out []string) {
+	state := r.pipe.Assembled()
+	for _, name := range state.GlobalNames() {
+		rollout, _, _ := state.GlobalRollout(name)
+		has := func(all labels.Set) bool {
+			return rollout != nil && assemble.RolloutWithin(rollout, cluster, all) != nil
+		}
+		switch had, gets := has(before), has(after); {
+		case had && !gets:
+			out = append(out, "with these labels, "+cluster+" loses the global policy "+name)
+		case gets && !had:
+			out = append(out, "with these labels, "+cluster+" gains the global policy "+name)
+		}
+	}
+	return out
 }
 
 // setLabels replaces the labels in the entry of a cluster, if they are valid.
