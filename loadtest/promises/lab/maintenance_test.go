@@ -97,10 +97,13 @@ func (m *maintenance) reports() {
 	}
 }
 
+// follows runs a section of the page. Like its reader, it repeats `status` until that finds nothing.
 func (m *maintenance) follows(heading string, of bench, shows map[string]string) {
 	m.Helper()
+	status := "timeout 4m sh -c 'until fleetgate --context " + m.c.Name + " status; do sleep 1; done'"
 	m.followsSection(section{page: "maintenance.md", heading: heading, shows: shows,
-		replace: []string{"home", m.c.Name, "prod-eu", of.c.Name, "--wait", "--wait " + patience}})
+		replace: []string{"fleetgate --context home status", status, "home", m.c.Name, "prod-eu", of.c.Name,
+			"--wait", "--wait " + patience}})
 }
 
 // has returns an error unless the zone has exactly the addresses of some clusters for a hostname.

@@ -57,6 +57,9 @@ func (v *visitors) browse(ctx context.Context, pause time.Duration) {
 }
 
 func (v *visitors) get(address string) {
+	v.mu.Lock()
+	v.reached[address]++
+	v.mu.Unlock()
 	ctx, cancel := context.WithTimeout(v.Context(), 30*time.Second)
 	defer cancel()
 	wrong := ""
@@ -66,9 +69,6 @@ func (v *visitors) get(address string) {
 		wrong = fmt.Sprintf("%s: %.200s", r.Status, body)
 	}
 	v.note(address, wrong)
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.reached[address]++
 }
 
 // at returns how many requests have gone to an address.
