@@ -52,7 +52,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
 	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")
 	fs.UintVar(&f.tolerate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")
-	fs.BoolVar(&f.allowUncounted, "allow-uncounted", false, "let --wait end without the counters of all proxies")
+	fs.BoolVar(&f.allowUncounted, "allow-uncounted", false, "let --wait ignore proxies that report no counters")
 	addFormat(cmd, &f.format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {

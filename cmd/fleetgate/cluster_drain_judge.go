@@ -31,15 +31,17 @@ func (j *drainJudge) next(now drainSample) drainWaited {
 		Message: fmt.Sprintf("%d of %d proxies have acknowledged it", now.Proxies.Good, now.Proxies.Total)}
 	before := j.last
 	j.last = drainSample{}
-	if now.Early || now.Proxies.Good < now.Proxies.Total {
-		return out
+	needed := now.Proxies.Total
+	if j.allowUncounted { // The proxies of a cluster that is down neither count nor acknowledge.
+		needed = now.Counting
 	}
-	out.Reached = true
+	acknowledged := !now.Early && now.Proxies.Good >= needed
+	out.Reached = acknowledged
 	if now.DNS != nil && now.DNS.Pending != "" {
 		j.quiet = drainSample{}
 		out.require(false, "DNS: %s", escape.Line(now.DNS.Pending))
 	}
-	if now.Percent == 0 || !j.judgeCounting(&out, now) {
+	if !acknowledged || now.Percent == 0 || !j.judgeCounting(&out, now) {
 		return out
 	}
 	j.last = now

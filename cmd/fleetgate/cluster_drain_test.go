@@ -55,6 +55,7 @@ func TestWhenADrainHasTakenEffect(t *testing.T) {
 		"a new leader":          {func(n uint64, p *progress) { p.Early = n == 1 }, 3, 3},
 		"counters go":           {func(n uint64, p *progress) { p.Shares[0] = api.DrainShare{Requests: 99 - n} }, -1, -1},
 		"an agent is silent":    {func(_ uint64, p *progress) { p.Counting-- }, -1, 1},
+		"a cluster is down":     {func(_ uint64, p *progress) { p.Proxies.Total++ }, -1, 1},
 		"there is no proxy":     {func(_ uint64, p *progress) { *p = progress{Percent: 100} }, -1, 1},
 		"clients leave":         {clients(100, 50, 7, 0), 12, 12},
 		"silence before DNS":    {clients(100, 0, 0, 9), 14, 14},

@@ -174,7 +174,7 @@ func TestEastWestGateways(t *testing.T) {
 	step("its pod ends", 0, "north")
 	west.begin()
 	step("it is scaled up", 0, "north", "west")
-	r.says("the cluster got 0 of their last", "cluster", "drain", "west", "--wait", "--timeout", "20s")
+	r.says("the cluster got 0 of their last", "cluster", "drain", "west", "--wait", "--timeout", soon.String())
 	step("it is drained", 0, "north")
 	r.says("no longer drained", "cluster", "drain", "west", "--undo")
 	step("it is taken back", 0, "north", "west")

@@ -122,6 +122,9 @@ func (s *State) readyPorts(export record.Key) map[[2]string][]record.Key {
 			if p.Backend == nil {
 				continue
 			}
+			if b := liveAs[record.Backend](s.entries[*p.Backend]); b == nil || !reaches(&record.Import{Stream: true}, b) {
+				continue // No kind of import uses these pods.
+			}
 			v := liveAs[record.Endpoints](s.entries[endpointsKey(*p.Backend)])
 			if port := [2]string{p.Name, p.Protocol}; v != nil && !v.Terminating && envoy.HasEndpoints(v.Bytes) {
 				out[port] = append(out[port], e.key)

@@ -27,6 +27,8 @@ type Question struct {
 	Keys []Key `json:"keys"`
 	// SentTo names a member cluster. The question then asks for Answer.Totals, and for nothing else.
 	SentTo string `json:"sentTo,omitempty"`
+	// Elsewhere means that the Envoy runs in another cluster than that, so nobody needs Totals.Served.
+	Elsewhere bool `json:"elsewhere,omitempty"`
 }
 
 // Answer has the responses of one Envoy in the last seconds.
@@ -65,7 +67,7 @@ func NewRecent(transport http.RoundTripper, admin string) *Recent {
 // Answer answers a question. It knows nothing until the second reading.
 func (r *Recent) Answer(q Question) Answer {
 	if q.SentTo != "" {
-		return r.totals(q.SentTo)
+		return r.totals(q)
 	}
 	if done := r.refresh(); done != nil {
 		select {
@@ -90,14 +92,14 @@ func (r *Recent) Answer(q Question) Answer {
 }
 
 // totals reads the counters for the drain of a member cluster.
-func (r *Recent) totals(member string) Answer {
+func (r *Recent) totals(q Question) Answer {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
 	defer cancel()
-	sent, err := readSent(ctx, r.client, r.admin, member)
-	if err != nil {
-		return Answer{}
+	sent, err := readSent(ctx, r.client, r.admin, q.SentTo)
+	var served uint64
+	if err == nil && !q.Elsewhere {
+		served, err = readServed(ctx, r.client, r.admin)
 	}
-	served, err := readServed(ctx, r.client, r.admin)
 	if err != nil {
 		return Answer{}
 	}

@@ -63,9 +63,6 @@ func (m *maintenance) installsWithDNS() {
 	for _, b := range m.all() {
 		b.kubectl("apply", "-f", examples+"class.yaml")
 		b.hurries()
-		if !measuring {
-			b.kubectl("patch", "envoyfleet/lab", "--type=merge", "-p", `{"spec": {"replicas": 1}}`)
-		}
 		b.wait("gc/fleetgate", "condition=Accepted")
 	}
 }

@@ -47,6 +47,10 @@ func (m *maintenance) upgrades(how string, disturb func()) {
 	m.step("check"+how, 0, func() {
 		disturb()
 		m.allWell(3)
+		m.until("the leader has read the DNSEndpoints", func() bool {
+			_, err := m.replica("fleetgate-0", "cluster", "drain", m.upgraded.c.Name, "--dry-run")
+			return err == nil
+		})
 		m.follows("## Check what would be lost", m.upgraded, map[string]string{"--dry-run": ":\n  " + adminHost + "\n"})
 	})
 	m.step("drain"+how, 1, func() { m.drains(m.upgraded, disturb) })

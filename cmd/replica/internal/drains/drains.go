@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -52,8 +53,13 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 		return out, err
 	}
 	out.OnlyHosts, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
+	records := c.DNS(q.Cluster)
+	if records.Enabled && !records.Known && group.IsDryRun(ctx) {
+		return out, fmt.Errorf("cannot tell which hostnames only %s has in DNS (%s): try again", q.Cluster,
+			pending(records, q.Percent))
+	}
 	// The route of another cluster does not help if DNS sends nobody there.
-	out.OnlyHosts = union(out.OnlyHosts, c.DNS(q.Cluster).OnlyHosts)
+	out.OnlyHosts = union(out.OnlyHosts, records.OnlyHosts)
 	return out, nil
 }
 
@@ -79,6 +85,9 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 		addSent(&out, totals, state.SharesOf(q.Cluster, fleets[i]))
 		if slices.Contains(records.Fleets, fleets[i]) {
 			out.DNS.Served += totals.Served
+			if fleet, _ := c.Store.Fleet(fleets[i]); !fleet.Provisioned && proxies.Counted == 0 {
+				out.Proxies.Total++ // Envoys that others run may serve without being connected.
+			}
 		}
 	}
 	return out, nil

@@ -5,6 +5,7 @@ package rates
 import (
 	"context"
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -55,7 +56,8 @@ type Agents struct {
 func (a Agents) Handle(m call.Mux) { sumCall.Handle(m, a.sum) }
 
 func (a Agents) sum(ctx context.Context, q request) (total sum, _ error) {
-	question, err := json.Marshal(traffic.Question{Keys: q.Keys, SentTo: q.SentTo})
+	elsewhere := q.SentTo != "" && !strings.HasPrefix(q.Fleet, q.SentTo+"/")
+	question, err := json.Marshal(traffic.Question{Keys: q.Keys, SentTo: q.SentTo, Elsewhere: elsewhere})
 	if err != nil {
 		return total, err
 	}
