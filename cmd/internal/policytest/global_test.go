@@ -139,8 +139,8 @@ func TestGlobalPolicyOfStreams(t *testing.T) {
 }
 
 // TestGlobalPolicyAmongChangingTenants makes random changes of tenants and of policies together. The connection manager
-// of a tenant is an Extension itself, and outlives its filter chain. Envoy survives that, no tenant ever serves a blocked
-// request, and no connection closes.
+// of a tenant is an Extension itself, and outlives its filter chain. Envoy survives that, no tenant ever serves
+// a blocked request, and no connection closes.
 func TestGlobalPolicyAmongChangingTenants(t *testing.T) {
 	t.Parallel()
 	certificate, secret := selfSigned(t, "a")

@@ -77,7 +77,8 @@ var table = []change{
 	{format.CORSOfAnswers, "CORS applies to rules with RequestRedirect or directResponse: preflights get 200, and " +
 		"the allowed origins can read the answer. Remove the filter first if they must not.", limited("CORS")},
 	{format.IgnoredUpgrades, "A listener without a policy for upgrades serves requests that offer SPDY, DERP or " +
-		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end.", mayIgnoreUpgrades},
+		"Tailscale, in place of 403. Its connections then drain once. Choose a time at which WebSockets may end.",
+		mayIgnoreUpgrades},
 	{format.Overflowing, "If fewer than half of the pods of an imported Service are ready in the Gateway's cluster, " +
 		"other clusters take a part of its requests, and not only once none is ready. Check that the Envoys can " +
 		"reach the pods of these clusters first.", importsService},
