@@ -83,6 +83,9 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 			return err
 		}
 	}
+	if f.percent > 0 {
+		a.warnOfOtherDrains(ctx, cluster)
+	}
 	if f.wait && !a.dryRun {
 		report.Wait, err = a.awaitDrain(ctx, result, f)
 	}
@@ -90,6 +93,20 @@ func (a *replicaClient) drainCluster(ctx context.Context, cluster string, f drai
 		return errors.Join(printList(a.out, f.format, report, nil, ""), err)
 	}
 	return err
+}
+
+// warnOfOtherDrains names the other clusters that are drained. They get requests back that no third one can take.
+func (a *replicaClient) warnOfOtherDrains(ctx context.Context, cluster string) {
+	v, err := a.view(ctx, api.Query{Only: api.NoObjects})
+	if err != nil {
+		_, _ = fmt.Fprintf(a.err, "warning: cannot tell whether other clusters are drained: %v\n", err)
+	}
+	for _, c := range v.Clusters {
+		if c.Name != cluster && c.Drain != nil {
+			_, _ = fmt.Fprintf(a.err, "warning: %s is drained by %d%% too, and gets back what no third cluster can take\n",
+				escape.Line(c.Name), c.Drain.Percent)
+		}
+	}
 }
 
 // requestDrain sends a request, or only tries it. Unlike change, it returns the answer of a dry run.
@@ -112,7 +129,8 @@ func describeDrain(r api.DrainResult, dryRun bool) string {
 		return fmt.Sprintf("%s %s no longer drained%s", escape.Line(r.Cluster), is, end)
 	}
 	return fmt.Sprintf("%s %s drained by %d%%%s", escape.Line(r.Cluster), is, r.Percent, end) +
-		namedList("It keeps the requests to these Services, which have ready pods nowhere else:", r.OnlyServices) +
+		namedList("It keeps the requests to these Services, which no other cluster in service can take:",
+			r.OnlyServices) +
 		namedList("Only its Gateways serve these hostnames:", r.OnlyHosts)
 }
 

@@ -98,6 +98,9 @@ func (j *drainJudge) judgeShares(out *drainWaited, before, now drainSample) {
 	for percent, s := range now.Shares {
 		requests, arrived := s.Requests-before.Shares[percent].Requests, s.Arrived-before.Shares[percent].Arrived
 		out.Requests, out.Arrived = out.Requests+requests, out.Arrived+arrived
+		if percent == 100 { // The other clusters are drained too, and give the requests back. That is no success.
+			percent -= now.Percent
+		}
 		share := float64(percent) / 100
 		expected := share * float64(requests)
 		excess += max(0, float64(arrived)-expected-3*math.Sqrt(expected*(1-share))) // Envoy chooses at random

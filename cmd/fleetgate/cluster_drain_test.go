@@ -51,6 +51,7 @@ func TestWhenADrainHasTakenEffect(t *testing.T) {
 		"one request arrives":   {gets(0, 1), -1, 1},
 		"about its share":       {gets(25, 270), 1, 1},
 		"too much at one fleet": {gets(25, 400), -1, -1},
+		"all are drained":       {gets(100, 1000), -1, -1},
 		"a proxy lags":          {func(_ uint64, p *progress) { p.Proxies.Good-- }, -1, -1},
 		"a new leader":          {func(n uint64, p *progress) { p.Early = n == 1 }, 3, 3},
 		"counters go":           {func(n uint64, p *progress) { p.Shares[0] = api.DrainShare{Requests: 99 - n} }, -1, -1},
@@ -74,10 +75,11 @@ func TestWhenADrainHasTakenEffect(t *testing.T) {
 
 func TestDrainCommand(t *testing.T) {
 	const result = `{"cluster": "eu", "percent": 100, "onlyHosts": ["a.example"], "onlyServices": ["shop/db"]}`
+	const others = `[{"name": "us", "drain": {"percent": 100}}]`
 	mux := http.NewServeMux()
 	for route, body := range map[string]string{
 		"GET /livez":                       "ok",
-		"GET /v1/view":                     fmt.Sprintf(`{"apiVersion": %q, "leader": "a"}`, api.Version),
+		"GET /v1/view":                     fmt.Sprintf(`{"apiVersion": %q, "leader": "a", "clusters": %s}`, api.Version, others),
 		"POST /v1/clusters/drain":          result,
 		"POST /v1/dry-run/clusters/drain":  `{"kind": "DryRun", "answer": ` + result + "}",
 		"POST /v1/clusters/drain-progress": `{"percent": 100, "proxies": {"good": 1, "total": 2}}`,
@@ -97,6 +99,8 @@ func TestDrainCommand(t *testing.T) {
 		{"", exitFine, "eu is drained by 100%\nIt keeps the requests to these Services"},
 		{"--dry-run --wait", exitFine, "  shop/db\nOnly its Gateways serve these hostnames:\n  a.example\n"},
 		{"--tolerate 3", exitUsage, "add --wait"},
+		{"--dry-run", exitFine, "warning: us is drained by 100% too"},
+		{"--wait --timeout 300ms", exitFailed, "only in this cluster are not counted"},
 		{"--percent 0", exitUsage, "want 1 to 100"},
 		{"--percent 5 --undo", exitUsage, "leave out either"},
 	} {

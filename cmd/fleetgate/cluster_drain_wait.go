@@ -29,6 +29,9 @@ type drainWaited struct {
 func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f drainFlags) (*drainWaited, error) {
 	state := &drainWaited{Message: "the leader has not answered"}
 	judge := drainJudge{tolerate: float64(f.tolerate), allowUncounted: f.allowUncounted}
+	if len(r.OnlyServices) > 0 {
+		_, _ = fmt.Fprintln(a.err, "requests to Services that have pods only in this cluster are not counted")
+	}
 	var next time.Time
 	err := poll(ctx, f.timeout, func(ctx context.Context) (bool, error) {
 		if time.Now().Before(next) {

@@ -117,7 +117,7 @@ func TestDrain(t *testing.T) {
 	saveIn(t, s.westDir, "endpoints.yaml", "")
 	s.eastGets(s.eastURL, 100, 100)
 	s.eastGets(s.westURL, 100, 100)
-	s.says("nowhere else:\n  default/shop", "cluster", "drain", own, "--dry-run")
+	s.says("can take:\n  default/shop", "cluster", "drain", own, "--dry-run")
 	saveIn(t, s.westDir, "endpoints.yaml", endpoint("shop", s.west.port))
 	s.eastGets(s.eastURL, 0, 0)
 
