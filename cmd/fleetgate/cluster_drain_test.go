@@ -75,11 +75,11 @@ func TestWhenADrainHasTakenEffect(t *testing.T) {
 
 func TestDrainCommand(t *testing.T) {
 	const result = `{"cluster": "eu", "percent": 100, "onlyHosts": ["a.example"], "onlyServices": ["shop/db"]}`
-	const others = `[{"name": "us", "drain": {"percent": 100}}]`
+	const view = `{"apiVersion": %q, "leader": "a", "clusters": [{"name": "us", "drain": {"percent": 100}}]}`
 	mux := http.NewServeMux()
 	for route, body := range map[string]string{
 		"GET /livez":                       "ok",
-		"GET /v1/view":                     fmt.Sprintf(`{"apiVersion": %q, "leader": "a", "clusters": %s}`, api.Version, others),
+		"GET /v1/view":                     fmt.Sprintf(view, api.Version),
 		"POST /v1/clusters/drain":          result,
 		"POST /v1/dry-run/clusters/drain":  `{"kind": "DryRun", "answer": ` + result + "}",
 		"POST /v1/clusters/drain-progress": `{"percent": 100, "proxies": {"good": 1, "total": 2}}`,

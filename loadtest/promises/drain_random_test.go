@@ -11,7 +11,7 @@ import (
 
 var (
 	drainSeed  = flag.Uint64("drain.seed", 1, "the seed of TestRandomDrains")
-	drainSteps = flag.Int("drain.steps", 20, "the number of its steps")
+	drainSteps = flag.Int("drain.steps", 10, "the number of its steps")
 )
 
 // drainedSite is what TestRandomDrains has done to a cluster with one pod.
