@@ -15,7 +15,7 @@ func TestMessagesOfReleases(t *testing.T) {
 	}
 	for _, kind := range []record.Kind{record.KindClass, record.KindGateway, record.KindNamespace, record.KindRoute,
 		record.KindBackend, record.KindEndpoints, record.KindSecret, record.KindListenerSet, record.KindTrust,
-		record.KindPolicy, record.KindExport} {
+		record.KindPolicy, record.KindExport, record.KindGlobal, record.KindCluster} {
 		v, _ := record.Decode(kind, nil)
 		fixtures.Stored(t, "payload-"+string(kind), v, record.Marshal)
 	}
