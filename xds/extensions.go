@@ -96,8 +96,17 @@ func (f *fleet) inlineFilter(filter *listenerv3.Filter) bool {
 	return true
 }
 
-// stamped returns an entry with random text for its first resource.Stamp, and shares all other bytes. Envoy 1.40 ACKs
-// an Extension that equals the one it has just rejected, so after reconnecting it would count as running that.
+// globalEntry returns an entry of resource.GlobalExtension that differs from the last one which the client has got, on
+// any stream. Envoy 1.40 ACKs an Extension that equals the one it has just rejected, and would count as running that.
+func (s *stream) globalEntry(it *item) mem.BufferSlice {
+	last := s.lastGlobal
+	if s.lastGlobal = it.version; last == "" || last == it.version {
+		return stamped(it.entry)
+	}
+	return it.entry
+}
+
+// stamped returns an entry with random text for its first resource.Stamp, and shares all other bytes.
 func stamped(entry mem.BufferSlice) mem.BufferSlice {
 	for i, b := range entry {
 		if before, after, ok := bytes.Cut(b.ReadOnlyData(), []byte(resource.Stamp)); ok {

@@ -96,6 +96,8 @@ type stream struct {
 
 	agent   agentLink
 	agentOf *stream // set if the client is an agent: the stream of its proxy (agent.go)
+
+	lastGlobal string // the version of resource.GlobalExtension that was sent last
 }
 
 type overdueKey struct {

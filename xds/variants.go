@@ -36,7 +36,7 @@ func (s *stream) entry(t resource.Type, it *item) mem.BufferSlice {
 		return s.nearby(it)
 	}
 	if t == resource.Extension && it.name == resource.GlobalExtension {
-		return stamped(it.entry)
+		return s.globalEntry(it)
 	}
 	if t != resource.Listener {
 		return it.entry

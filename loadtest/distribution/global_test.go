@@ -81,6 +81,7 @@ func (s blockStep) measure(ctx context.Context, i *installation, clusters int, t
 		}
 		took, cpu = append(took, last.took), append(cpu, last.cpu)
 	}
+	s.t.Logf("%d clusters: the first change takes %v, the slowest other one %v", clusters, took[0], slices.Max(took[1:]))
 	slices.Sort(took[1:])
 	slices.Sort(cpu[1:])
 	return spread{took[1+s.changes/2], cpu[1+s.changes/2], last.bytes}, nil

@@ -196,7 +196,9 @@ func TestRejectedGlobalPolicyBlamesNoTenant(t *testing.T) {
 		return len(r.report.Rejected) == 1 && r.report.Rejected[0].Version == bad.Version
 	}
 	r.until("Envoy rejects the Extension", rejectsOnlyThat)
-	bad.Version = "again"
+	r.server.Apply([]xds.Update{{Fleet: r.fleet(), Index: r.index,
+		Resources: []resource.Resource{{Type: bad.Type, Name: bad.Name}}}})
+	r.until("the server has forgotten that", func() bool { return !rejectsOnlyThat() })
 	r.server.Apply([]xds.Update{{Fleet: r.fleet(), Index: r.index, Resources: []resource.Resource{bad}}})
 	r.until("Envoy rejects it again", rejectsOnlyThat)
 	blocks := func(path string) {
