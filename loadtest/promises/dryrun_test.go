@@ -46,6 +46,7 @@ func (s *serving) operated() string {
 		Paused       bool
 		Registration any
 		Drain        any
+		Labels       map[string]string
 	}
 	var view struct {
 		Leader   string
@@ -120,6 +121,7 @@ func TestDryRunsChangeNothing(t *testing.T) {
 			east.Kubeconfig(apiserver.AdminToken)), false},
 		{"/v1/clusters/pause", `"cluster": "east"`, false},
 		{"/v1/clusters/drain", `"cluster": "east", "percent": 50`, false},
+		{"/v1/clusters/label", `"cluster": "east", "set": {"env": "prod"}`, false},
 		{"/v1/clusters/resume", `"cluster": "east"`, false},
 		{"/v1/clusters/edge", `"cluster": "east", "workload": {"storageClass": "fast"}`, false},
 		{"/v1/clusters/voter", `"cluster": "east", "remove": true`, false},
