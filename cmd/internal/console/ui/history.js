@@ -138,6 +138,7 @@ function liveness(live) {
     case "Rejected":
       return [p.badge("bad", "rejected"), h("p.message", live.reason)];
     default: {
+      /** @type {Record<string, string>} */
       const texts = { NoProxies: "no proxies", NothingSent: "nothing to send", Global: "global rollout" };
       const text = texts[live.state] ?? "live time unknown";
       return element("span.muted.nowrap", { title: live.reason }, text);
