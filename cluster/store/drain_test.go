@@ -69,3 +69,22 @@ func TestDrainOutlastsSnapshotsAndBackups(t *testing.T) {
 		t.Errorf("the event of a removal is %+v", e)
 	}
 }
+
+// The pods and addresses in a backup would otherwise reach statuses and DNS.
+func TestABackupForgetsProvisionedFleets(t *testing.T) {
+	s := open(t)
+	do(t, s, Command{Fleet: &Fleet{Name: "east/ns/run", Provisioned: true, Addresses: []string{"192.0.2.1"}}})
+	do(t, s, Command{Fleet: &Fleet{Name: "east/ns/listed", Proxies: []string{"vm"}}})
+	dir := filepath.Dir(s.path)
+	if err := errors.Join(s.Close(), MarkOutdated(dir)); err != nil {
+		t.Fatal(err)
+	}
+	restored, err := Open(dir, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer restored.Close()
+	if got := restored.Fleets(); len(got) != 1 || got[0].Name != "east/ns/listed" {
+		t.Errorf("after a restore, the fleets are %+v", got)
+	}
+}

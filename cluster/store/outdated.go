@@ -26,14 +26,16 @@ func (c Cluster) Reclaims(origin string) bool {
 //
 // No cluster is complete any more (Shard.Complete), so proxies keep their listeners, routes and clusters until their
 // member cluster has been read again. Endpoints and secrets are served even before that, so their records are deleted,
-// with those of the backends that would be served without endpoints. The first sweep compiles them again.
+// with those of the backends that would be served without endpoints. The first sweep compiles them again. The
+// states of provisioned fleets are deleted too: their pods and addresses are unknown until the leader has seen them.
 func MarkOutdated(dir string) error {
 	h, err := openFile(filepath.Join(dir, FileName))
 	if err != nil {
 		return err
 	}
 	err = rewriteFile(h.db, func(tx *bolt.Tx) error {
-		return errors.Join(releaseShards(tx), dropPerishable(tx), detachClusters(tx))
+		return errors.Join(releaseShards(tx), dropPerishable(tx), detachClusters(tx),
+			changeAll(tx, bucketFleets, func(f *Fleet) bool { return !f.Provisioned }))
 	})
 	if err := errors.Join(err, h.db.Close()); err != nil {
 		return fmt.Errorf("preparing the store of a backup: %w", err)

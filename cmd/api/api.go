@@ -161,6 +161,8 @@ type Policy struct {
 	Generation int64    `json:"generation"`
 	Ancestors  []Parent `json:"ancestors"`
 	Where      string   `json:"where,omitempty"` // file:line
+	// Global means that it is an AccessPolicy for all clusters, or that its last good version is one.
+	Global bool `json:"global,omitempty"`
 	// Failure is why an AccessPolicy admits nobody, although its conditions are fine; nil = no cause is known.
 	Failure *Finding `json:"failure,omitempty"`
 	MemberState

@@ -34,6 +34,8 @@ type DrainResult struct {
 	// NAMESPACE/NAME, that have ready pods in no other. Clusters that are completely drained do not count as others.
 	OnlyHosts    []string `json:"onlyHosts,omitempty"`
 	OnlyServices []string `json:"onlyServices,omitempty"`
+	// Unknown says why those lists may be incomplete, such as a cluster that has not been read.
+	Unknown []string `json:"unknown,omitempty"`
 }
 
 // DrainProgress is the response to POST /v1/clusters/drain-progress.
@@ -42,6 +44,10 @@ type DrainProgress struct {
 	// Proxies are those of all clusters that import a Service of this one, and those of its Gateways in DNS. The good
 	// ones have acknowledged Percent.
 	Proxies Count `json:"proxies"`
+	// Lagging is the number of those proxies that are connected, and have not acknowledged it.
+	Lagging int `json:"lagging,omitempty"`
+	// Unknown says why the cluster may get requests that this answer leaves out.
+	Unknown []string `json:"unknown,omitempty"`
 	// Early means that the leader has not heard from all replicas yet, so Proxies may lack some.
 	Early bool `json:"early,omitempty"`
 	// Counting is the number of those proxies whose counters are in this answer.

@@ -100,3 +100,12 @@ func TestStatusNamesAReplicaThatIsNotReadyYet(t *testing.T) {
 		t.Errorf("findings %q, notices %q", s.Findings, s.Notices)
 	}
 }
+
+func TestStatusNamesAnInvalidDNSAnnotation(t *testing.T) {
+	v := View{Leader: "a", Gateways: []Gateway{{Cluster: "east", Namespace: "shop", Name: "edge", Programmed: "True",
+		Conditions: []Condition{{Type: "fleetgate.io/DNS", Status: "False", Reason: "InvalidAnnotation",
+			Message: "write true or false"}}}}}
+	if got := Summarize(v).Findings; len(got) != 1 || !strings.Contains(got[0], "write true or false") {
+		t.Errorf("the findings are %q", got)
+	}
+}

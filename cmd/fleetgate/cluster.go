@@ -45,7 +45,8 @@ func memberClusters() listing[api.MemberCluster] {
 
 // clusterTable shows the state of each cluster in one word, and since when it has been in that state.
 func clusterTable(items []api.MemberCluster, now time.Time) *table.Table {
-	t := &table.Table{Head: []string{"NAME", "STATE", "SINCE", "WHY"}, WideHead: []string{"SERVER", "CREDENTIALS"}}
+	t := &table.Table{Head: []string{"NAME", "STATE", "SINCE", "WHY"},
+		WideHead: []string{"SERVER", "CREDENTIALS", "LABELS"}}
 	for _, c := range items {
 		state, since, why := clusterState(c)
 		if c.Rollout != nil {
@@ -58,7 +59,8 @@ func clusterTable(items []api.MemberCluster, now time.Time) *table.Table {
 		if c.Registration != nil {
 			server = c.Registration.Server
 		}
-		t.Add([]string{c.Name, state, table.Age(now, since), orNone(why)}, orNone(server), credentials(c, now))
+		t.Add([]string{c.Name, state, table.Age(now, since), orNone(why)}, orNone(server), credentials(c, now),
+			orNone(labels.Set(c.Labels).String()))
 	}
 	return t
 }

@@ -52,7 +52,7 @@ func newClusterDrain(a *replicaClient) *cobra.Command {
 	fs.BoolVar(&f.wait, "wait", false, "wait until the change has taken effect")
 	fs.DurationVar(&f.timeout, "timeout", 10*time.Minute, "how long --wait waits")
 	fs.UintVar(&f.tolerate, "tolerate", 0, "requests a second that --wait lets remain, such as health probes")
-	fs.BoolVar(&f.allowUncounted, "allow-uncounted", false, "let --wait ignore proxies that report no counters")
+	fs.BoolVar(&f.allowUncounted, "allow-uncounted", false, "let --wait ignore the requests that cannot be counted")
 	addFormat(cmd, &f.format, "json, yaml")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
@@ -131,7 +131,8 @@ func describeDrain(r api.DrainResult, dryRun bool) string {
 	return fmt.Sprintf("%s %s drained by %d%%%s", escape.Line(r.Cluster), is, r.Percent, end) +
 		namedList("It keeps the requests to these Services, which no other cluster in service can take:",
 			r.OnlyServices) +
-		namedList("Only its Gateways serve these hostnames:", r.OnlyHosts)
+		namedList("Only its Gateways serve these hostnames:", r.OnlyHosts) +
+		namedList("It may be the only place for more, because:", r.Unknown)
 }
 
 // namedList returns a heading with the first names below it, or nothing if there are none.

@@ -35,8 +35,11 @@ func (j *drainJudge) next(now drainSample) drainWaited {
 	if j.allowUncounted { // The proxies of a cluster that is down neither count nor acknowledge.
 		needed = now.Counting
 	}
-	acknowledged := !now.Early && now.Proxies.Good >= needed
+	acknowledged := !now.Early && now.Lagging == 0 && now.Proxies.Good >= needed
 	out.Reached = acknowledged
+	for _, why := range now.Unknown {
+		out.require(j.allowUncounted || now.Percent == 0, "%s", escape.Line(why))
+	}
 	if now.DNS != nil && now.DNS.Pending != "" {
 		j.quiet = drainSample{}
 		out.require(false, "DNS: %s", escape.Line(now.DNS.Pending))

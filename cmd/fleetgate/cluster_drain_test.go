@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -57,6 +58,8 @@ func TestWhenADrainHasTakenEffect(t *testing.T) {
 		"counters go":           {func(n uint64, p *progress) { p.Shares[0] = api.DrainShare{Requests: 99 - n} }, -1, -1},
 		"an agent is silent":    {func(_ uint64, p *progress) { p.Counting-- }, -1, 1},
 		"a cluster is down":     {func(_ uint64, p *progress) { p.Proxies.Total++ }, -1, 1},
+		"an own Envoy lags":     {func(_ uint64, p *progress) { p.Proxies.Total, p.Lagging = 3, 1 }, -1, -1},
+		"a cluster is unread":   {func(_ uint64, p *progress) { p.Unknown = []string{"unread"} }, -1, 1},
 		"there is no proxy":     {func(_ uint64, p *progress) { *p = progress{Percent: 100} }, -1, 1},
 		"clients leave":         {clients(100, 50, 7, 0), 12, 12},
 		"silence before DNS":    {clients(100, 0, 0, 9), 14, 14},
@@ -73,8 +76,47 @@ func TestWhenADrainHasTakenEffect(t *testing.T) {
 	}
 }
 
+// A wait must not end while a client may have the address, whatever happens to counters, proxies, records and the
+// leader in between. The test knows the true requests, and the judge only what a leader would report.
+func TestRandomWaitsEndOnlyAfterAQuietTTL(t *testing.T) {
+	const ttl, seeds = 10, 2000
+	ended := 0
+	for seed := range uint64(seeds) {
+		random, judge := rand.New(rand.NewPCG(seed, 0)), drainJudge{}
+		sometimes := func() bool { return random.IntN(25) == 0 }
+		var served [2]uint64 // by proxy
+		disturbed := int64(0)
+		for at := int64(0); at < 120; at += 2 + random.Int64N(3) {
+			p := api.DrainProgress{Percent: 100, Proxies: api.Count{Good: 2, Total: 2}, Early: sometimes(),
+				DNS: &api.DrainDNS{TTLSeconds: ttl}}
+			if sometimes() {
+				p.DNS.Pending, disturbed = "not written", at
+			}
+			for i := range served {
+				if sometimes() {
+					served[i], disturbed = served[i]+1+random.Uint64N(3), at
+				}
+				if !sometimes() {
+					p.Counting, p.DNS.Served = p.Counting+1, p.DNS.Served+served[i]
+				}
+			}
+			if !judge.next(drainSample{p, time.Unix(at, 0)}).Reached {
+				continue
+			}
+			if ended++; at-disturbed < ttl || p.Early || p.Counting < 2 {
+				t.Fatalf("seed %d: the wait ends at %d s with %+v, after a disturbance at %d s", seed, at, p, disturbed)
+			}
+			break
+		}
+	}
+	if ended < seeds*9/10 {
+		t.Errorf("only %d of %d waits have ended", ended, seeds)
+	}
+}
+
 func TestDrainCommand(t *testing.T) {
-	const result = `{"cluster": "eu", "percent": 100, "onlyHosts": ["a.example"], "onlyServices": ["shop/db"]}`
+	const result = `{"cluster": "eu", "percent": 100, "onlyHosts": ["a.example"], "onlyServices": ["shop/db"],
+		"unknown": ["unread"]}`
 	const view = `{"apiVersion": %q, "leader": "a", "clusters": [{"name": "us", "drain": {"percent": 100}}]}`
 	mux := http.NewServeMux()
 	for route, body := range map[string]string{
@@ -98,6 +140,7 @@ func TestDrainCommand(t *testing.T) {
 	}{
 		{"", exitFine, "eu is drained by 100%\nIt keeps the requests to these Services"},
 		{"--dry-run --wait", exitFine, "  shop/db\nOnly its Gateways serve these hostnames:\n  a.example\n"},
+		{"--dry-run", exitFine, "It may be the only place for more, because:\n  unread\n"},
 		{"--tolerate 3", exitUsage, "add --wait"},
 		{"--dry-run", exitFine, "warning: us is drained by 100% too"},
 		{"--wait --timeout 300ms", exitFailed, "only in this cluster are not counted"},

@@ -11,7 +11,7 @@ func servedPolicies(v api.View) (out []served) {
 		o := served{cluster: p.Cluster, kind: p.Kind, namespace: p.Namespace, name: p.Name, where: p.Where,
 			gone:   p.Gone,
 			newest: max(p.Newest, p.Generation), spec: p.SpecHash, programmed: "Programmed", unread: p.Unread,
-			failure: p.Failure}
+			failure: p.Failure, global: p.Global}
 		for _, a := range p.Ancestors {
 			if a.Controller == "" {
 				o.parts = append(o.parts, a.Conditions)

@@ -135,6 +135,7 @@ type served struct {
 	listeners                      []api.Listener
 	proxies                        *api.Count // see api.Route
 	failure                        *api.Finding
+	global                         bool // see api.Policy
 }
 
 func servedObjects(v api.View) []served {
@@ -142,16 +143,16 @@ func servedObjects(v api.View) []served {
 	for _, g := range v.Gateways {
 		out = append(out, served{g.Cluster, "Gateway", g.Namespace, g.Name, g.Where, g.Gone,
 			max(g.Newest, g.Generation), g.SpecHash, [][]api.Condition{g.Conditions}, "Programmed", g.Unread, "",
-			g.Listeners, nil, g.Failure})
+			g.Listeners, nil, g.Failure, false})
 	}
 	for _, l := range v.ListenerSets {
 		out = append(out, served{l.Cluster, "ListenerSet", l.Namespace, l.Name, l.Where, l.Gone,
 			max(l.Newest, l.Generation), l.SpecHash, [][]api.Condition{l.Conditions}, "Programmed", l.Unread, "",
-			l.Listeners, nil, l.Failure})
+			l.Listeners, nil, l.Failure, false})
 	}
 	for _, r := range v.Routes {
 		o := served{r.Cluster, r.Kind, r.Namespace, r.Name, r.Where, r.Gone, max(r.Newest, r.Generation), r.SpecHash,
-			nil, api.ConditionProgrammed, r.Unread, "", nil, r.Proxies, r.Failure}
+			nil, api.ConditionProgrammed, r.Unread, "", nil, r.Proxies, r.Failure, false}
 		if r.Gone && r.Generation == 0 { // with a generation, its deletion is about to end the rollback
 			o.restored = r.RolledBack
 		}
@@ -181,7 +182,7 @@ func (o served) judge(v api.View, t Target) (Outcome, string) {
 	}
 	say := ""
 	for _, conditions := range o.parts {
-		got, why := judgeConditions(conditions, o.kind, o.programmed, o.newest)
+		got, why := o.judgeConditions(conditions)
 		if got != Reached {
 			return got, why
 		}
@@ -205,8 +206,8 @@ func isFinal(kind, reason string) bool {
 }
 
 // judgeConditions considers only conditions of the current generation.
-func judgeConditions(conditions []api.Condition, kind, programmed string, generation int64) (Outcome, string) {
-	c := api.FindCondition(conditions, programmed)
+func (o served) judgeConditions(conditions []api.Condition) (Outcome, string) {
+	c, generation := api.FindCondition(conditions, o.programmed), o.newest
 	for _, each := range conditions {
 		if each.ObservedGeneration < generation {
 			return Pending, fmt.Sprintf("generation %d has no status yet: condition %s is for %d", generation, each.Type,
@@ -214,10 +215,10 @@ func judgeConditions(conditions []api.Condition, kind, programmed string, genera
 		}
 	}
 	if bad := api.Cause(conditions); bad != nil {
-		if isFinal(kind, c.Reason) && c.Status != "True" {
+		if isFinal(o.kind, c.Reason) && c.Status != "True" {
 			return Impossible, c.Reason + ": " + c.Message
 		}
-		if kind == "AccessPolicy" && bad.Type != c.Type && strings.Contains(c.Message, " stays: ") { // It is global.
+		if o.global && bad.Type != c.Type { // The message says which version stays in force.
 			return Pending, bad.Reason + ": " + bad.Message + "; " + c.Message
 		}
 		return Pending, bad.Reason + ": " + bad.Message

@@ -82,3 +82,16 @@ func TestJudgeBelievesThePresentOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInvalidGlobalPolicyNamesTheVersionInForce(t *testing.T) {
+	conditions := []api.Condition{{Type: "Accepted", Status: "False", Reason: "Invalid", Message: "a mistake"},
+		{Type: "Programmed", Status: "False", Reason: "Invalid", Message: "generation 1 is enforced"}}
+	for _, global := range []bool{false, true} {
+		v := api.View{Leader: "a", Policies: []api.Policy{{Kind: "AccessPolicy", Global: global,
+			Ancestors: []api.Parent{{Conditions: conditions}}}}}
+		got, why := servedPolicies(v)[0].judge(v, Target{})
+		if got != Pending || !strings.Contains(why, "a mistake") || strings.Contains(why, "generation 1") != global {
+			t.Errorf("global is %t: %v, %s", global, got, why)
+		}
+	}
+}

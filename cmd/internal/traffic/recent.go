@@ -27,7 +27,7 @@ type Question struct {
 	Keys []Key `json:"keys"`
 	// SentTo names a member cluster. The question then asks for Answer.Totals, and for nothing else.
 	SentTo string `json:"sentTo,omitempty"`
-	// Elsewhere means that the Envoy runs in another cluster than that, so nobody needs Totals.Served.
+	// Elsewhere means that the Envoy runs outside that cluster, so the answer may leave Totals.Served out.
 	Elsewhere bool `json:"elsewhere,omitempty"`
 }
 

@@ -37,3 +37,21 @@ func (a *Acks) running(fleet string, listed []string) (index uint64, heard bool)
 	}
 	return index, true
 }
+
+// Lagging returns how many proxies of a fleet are connected now, and have not ACKed everything up to an index.
+func (p *Progress) Lagging(fleet string, index uint64) int {
+	state, _ := p.Store.Fleet(fleet)
+	return p.Acks.lagging(fleet, p.Pipeline.Due(fleet, index), countedProxies(state))
+}
+
+func (a *Acks) lagging(fleet string, index uint64, listed []string) (n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	since := a.now().Add(-heardWithin)
+	for _, r := range a.counted(a.proxies[fleet], listed) {
+		if r.Connected && r.at.After(since) && r.Acked < index {
+			n++
+		}
+	}
+	return n
+}

@@ -36,7 +36,7 @@ var (
 		"hostname, or ask the operator of Fleetgate to change --dns-domains"}
 )
 
-// harmless lists the verdicts that are nobody's mistake. Of several hostnames, the last in this list decides.
+// harmless lists the verdicts that need no repair. Of several hostnames, the last in this list decides.
 var harmless = []verdict{published, standby, drained, unwritten, unready, undecided}
 
 func (v verdict) severity() int {

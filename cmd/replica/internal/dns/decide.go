@@ -64,7 +64,7 @@ func decide(all []candidate, weighted bool) map[string][]string {
 	if len(out) > 0 || !slices.ContainsFunc(all, func(c candidate) bool { return c.routed }) {
 		return out
 	}
-	for _, c := range all { // Somebody still has the hostname, so its last addresses stay.
+	for _, c := range all { // A route still has the hostname, so its last addresses stay.
 		if len(c.published) > 0 {
 			out[c.fleet] = c.published
 		}

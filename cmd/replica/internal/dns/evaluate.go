@@ -88,7 +88,7 @@ func (t *table) evaluate(h *host) {
 	}
 }
 
-// noteRecent updates host.recent with the fleets that the next write has.
+// noteRecent updates host.recent with the fleets that the object and the next write have.
 func (h *host) noteRecent(chosen map[string][]string) {
 	switch {
 	case h.object != nil && h.object.Read:
@@ -99,11 +99,12 @@ func (h *host) noteRecent(chosen map[string][]string) {
 	default:
 		return
 	}
-	for fleet := range chosen {
-		if !slices.Contains(h.recent, fleet) {
-			h.recent = append(h.recent, fleet)
-		}
+	h.recent = slices.AppendSeq(h.recent, maps.Keys(chosen))
+	if h.object != nil { // A write whose answer was lost may have arrived after external-dns read the version before.
+		h.recent = slices.AppendSeq(h.recent, maps.Keys(h.object.Gateways))
 	}
+	slices.Sort(h.recent)
+	h.recent = slices.Compact(h.recent)
 }
 
 // index links a hostname to the Gateways that it depends on.

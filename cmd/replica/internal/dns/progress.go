@@ -3,6 +3,7 @@
 package dns
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -78,10 +79,13 @@ type Progress struct {
 	Known   bool // Known means that the numbers are valid: the leader has read the objects, and the drain.
 	Waiting int  // Waiting counts those whose objects are still to be written.
 	Kept    int  // Kept counts those that keep an address of the completely drained cluster, for want of another.
-	Missing int  // Missing counts those that get its address once its Envoys and its load balancer are ready.
+	Missing int  // Missing counts those that get its address once its Envoys are ready.
 	Unread  int  // Unread counts those that are written, and that external-dns has not read.
-	TTL     time.Duration
-	Problem string // Problem is that of Summary.
+	// Unlisted counts the objects with its address that the leader leaves as they are, since it lacks their domain.
+	Unlisted    int
+	Unaddressed string // Unaddressed is the first of its Gateways that has hostnames, but no usable address.
+	TTL         time.Duration
+	Problem     string // Problem is that of Summary.
 
 	Fleets    []string // Fleets lists the Gateways of the cluster that have such hostnames, sorted.
 	OnlyHosts []string // OnlyHosts lists those whose clients no other cluster can take, or not all, sorted.
@@ -114,6 +118,11 @@ func (p *Publisher) Progress(cluster string) Progress {
 	for h, fleets := range hosts {
 		t.count(&out, h, fleets)
 	}
+	for _, fleets := range t.unlisted {
+		if slices.ContainsFunc(fleets, func(f string) bool { return clusterOf(f) == cluster }) {
+			out.Unlisted++
+		}
+	}
 	slices.Sort(out.Fleets)
 	slices.Sort(out.OnlyHosts)
 	return out
@@ -136,8 +145,13 @@ func (t *table) count(out *Progress, h *host, fleets []string) {
 	if h.dependsOn(fleets) || t.survivesDrain(h, fleets) {
 		out.OnlyHosts = append(out.OnlyHosts, h.name)
 	}
-	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == unready || h.verdicts[f] == noAddress }) {
+	if slices.ContainsFunc(fleets, func(f string) bool { return h.verdicts[f] == unready }) {
 		out.Missing++
+	}
+	for _, f := range fleets {
+		if h.verdicts[f] == noAddress {
+			out.Unaddressed = min(cmp.Or(out.Unaddressed, f), f)
+		}
 	}
 }
 

@@ -25,8 +25,9 @@ type table struct {
 	inbox  *inbox
 	now    time.Time // now is when the current round began.
 
-	listed       bool             // listed means that the objects have been read. Nothing is decided before.
-	hosts        map[string]*host // hosts is keyed by the name of the object.
+	listed       bool                // listed means that the objects have been read. Nothing is decided before.
+	hosts        map[string]*host    // hosts is keyed by the name of the object.
+	unlisted     map[string][]string // unlisted has the fleets in each object that is outside of the domains.
 	routes       map[record.Key][]*host
 	gateways     map[string]*gateway   // gateways is keyed by fleet.
 	certificates map[record.Key]string // certificates has the results of source.recertified.
@@ -76,7 +77,7 @@ func newTable(s *Settings, from source, in *inbox) *table {
 	in.touch(from.objects())
 	return &table{Settings: s, source: from, inbox: in, hosts: map[string]*host{}, routes: map[record.Key][]*host{},
 		gateways: map[string]*gateway{}, certificates: map[record.Key]string{}, dirty: map[*host]bool{},
-		backlog: newBacklog()}
+		unlisted: map[string][]string{}, backlog: newBacklog()}
 }
 
 // refresh reads what has changed, and decides the hostnames that this concerns. Gateways are read before routes, so
@@ -152,6 +153,7 @@ func (t *table) host(hostname string) *host {
 
 func (t *table) readObjects(c changes) {
 	if c.listed {
+		clear(t.unlisted)
 		for name := range t.hosts {
 			if c.objects[name] == nil {
 				c.objects[name] = nil
@@ -164,10 +166,16 @@ func (t *table) readObjects(c changes) {
 	t.listed = t.listed || c.listed
 }
 
-// readObject ignores objects outside of the domains, which a leader with other settings may have written, and copies.
+// readObject ignores copies, and only notes objects outside of the domains, which a leader with other settings may have
+// written.
 func (t *table) readObject(name string, o *endpoint.Object) {
 	h := t.hosts[name]
-	if h == nil && (o == nil || endpoint.Name(o.Hostname) != name || t.domainOf(o.Hostname) == "") {
+	if h == nil && (o == nil || endpoint.Name(o.Hostname) != name) {
+		delete(t.unlisted, name)
+		return
+	}
+	if h == nil && t.domainOf(o.Hostname) == "" {
+		t.unlisted[name] = slices.Collect(maps.Keys(o.Gateways))
 		return
 	}
 	if h == nil {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/status"
@@ -33,6 +34,8 @@ type Calls struct {
 	Set func(ctx context.Context, cluster string, percent int) error
 	// Converged returns how many proxies of a fleet have ACKed everything up to an index.
 	Converged func(fleet string, index uint64, part record.Key) status.Convergence
+	// Lagging returns how many are connected, and have not.
+	Lagging func(fleet string, index uint64) int
 	// HasReports reports whether every live replica has reported its proxies.
 	HasReports func() bool
 	// Totals returns the counters of each fleet, as rates.Meter.Totals does.
@@ -52,13 +55,17 @@ func (c Calls) drain(ctx context.Context, q api.ClusterDrainRequest) (api.DrainR
 	if err := c.Set(ctx, q.Cluster, q.Percent); err != nil || q.Percent == 0 {
 		return out, err
 	}
-	out.OnlyHosts, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
 	records := c.DNS(q.Cluster)
+	out.Unknown = c.unknown(q.Cluster, records)
+	out.OnlyHosts, out.OnlyServices = c.Pipeline.Assembled().OnlyIn(q.Cluster)
 	if records.Enabled && !records.Known && group.IsDryRun(ctx) {
-		return out, fmt.Errorf("cannot tell which hostnames only %s has in DNS (%s): try again", q.Cluster,
-			pending(records, q.Percent))
+		if records.Problem == "" {
+			return out, fmt.Errorf("cannot tell which hostnames only %s has in DNS (%s): try again", q.Cluster,
+				pending(records, q.Percent))
+		}
+		out.Unknown = append(out.Unknown, "the leader cannot read the DNSEndpoints, so "+records.Problem)
 	}
-	// The route of another cluster does not help if DNS sends nobody there.
+	// The route of another cluster counts only if DNS has that cluster's address.
 	out.OnlyHosts = union(out.OnlyHosts, records.OnlyHosts)
 	return out, nil
 }
@@ -70,6 +77,7 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 		return out, err
 	}
 	state, records := c.Pipeline.Assembled(), c.DNS(q.Cluster)
+	out.Unknown = c.unknown(q.Cluster, records)
 	if len(records.Fleets) > 0 || records.Enabled && !records.Known {
 		out.DNS = &api.DrainDNS{Pending: pending(records, entry.Drained), Kept: records.Kept,
 			TTLSeconds: int(records.TTL.Seconds())}
@@ -79,6 +87,7 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 		proxies := c.Converged(fleets[i], entry.DrainIndex, record.Key{})
 		out.Proxies.Good += proxies.Acked
 		out.Proxies.Total += proxies.Counted
+		out.Lagging += c.Lagging(fleets[i], entry.DrainIndex)
 		out.Early = out.Early || proxies.Early
 		// A pod that is leaving one fleet must not stand in for a silent proxy of another.
 		out.Counting += min(totals.Proxies, proxies.Counted)
@@ -91,6 +100,31 @@ func (c Calls) progress(ctx context.Context, q api.ClusterRequest) (api.DrainPro
 		}
 	}
 	return out, nil
+}
+
+// unknown returns why the leader may not see all that sends requests to a cluster. Callers must read the assembled
+// state afterwards, so that it has all records of the clusters that are not named.
+func (c Calls) unknown(cluster string, records dns.Progress) (out []string) {
+	if unread := serving.Unread(c.Store, c.Pipeline.IsComplete); len(unread) > 0 {
+		out = append(out, "these clusters have not been read: "+strings.Join(unread, ", "))
+	}
+	switch {
+	case records.Unlisted > 0:
+		out = append(out, fmt.Sprintf("the leader's --dns-domains lacks %d hostnames that have its address",
+			records.Unlisted))
+	case !records.Enabled && c.asksForDNS(cluster):
+		out = append(out, "its Gateways take part in DNS, but the leader has no --dns-domains")
+	}
+	return out
+}
+
+// asksForDNS reports whether a Gateway of a cluster takes part in DNS.
+func (c Calls) asksForDNS(cluster string) bool {
+	return slices.ContainsFunc(c.Pipeline.Gateways(), func(k record.Key) bool {
+		served, _ := c.Pipeline.Assembled().InEffect(record.FleetName(k.Cluster, k.Namespace, k.Name), k)
+		g, ok := served.Value.(*record.Gateway)
+		return ok && g.DNS && k.Cluster == cluster
+	})
 }
 
 func union(a, b []string) []string {
@@ -118,6 +152,8 @@ func pending(p dns.Progress, percent int) string {
 		return fmt.Sprintf("the leader has yet to write %d of its hostnames", p.Waiting)
 	case p.Missing > 0 && percent == 0:
 		return fmt.Sprintf("its Envoys are not ready for %d of its hostnames", p.Missing)
+	case p.Unaddressed != "" && percent == 0:
+		return "Gateway " + p.Unaddressed + " has no address that may be published"
 	case p.Unread > 0:
 		return fmt.Sprintf("external-dns has yet to read %d of its hostnames", p.Unread)
 	}

@@ -3,9 +3,19 @@
 package drains
 
 import (
+	"context"
+	"strings"
 	"testing"
 
+	"github.com/fleetgate/fleetgate/cluster/status"
+	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/rates"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/servingtest"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 func TestWhichRecordsHoldUpAWait(t *testing.T) {
@@ -17,6 +27,7 @@ func TestWhichRecordsHoldUpAWait(t *testing.T) {
 		"not written":                  {dns.Progress{Known: true, Waiting: 1}, true, true},
 		"not read":                     {dns.Progress{Known: true, Unread: 1}, true, true},
 		"its Envoys are not ready":     {dns.Progress{Known: true, Missing: 1}, false, true},
+		"no load balancer":             {dns.Progress{Known: true, Unaddressed: "a/ns/gw"}, false, true},
 		"a last address":               {dns.Progress{Known: true, Kept: 1}, false, false},
 		"a problem of another cluster": {dns.Progress{Known: true, Problem: "refused"}, false, false},
 	} {
@@ -24,5 +35,43 @@ func TestWhichRecordsHoldUpAWait(t *testing.T) {
 		if (drain != "") != c.drain || (undo != "") != c.undo {
 			t.Errorf("%s: a drain waits for %q, and its end for %q", name, drain, undo)
 		}
+	}
+}
+
+func TestUnknownIsNotAbsent(t *testing.T) {
+	c, records := replicatest.NewCommitted(t), dns.Progress{}
+	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
+	calls := Calls{Store: c.DB, Pipeline: servingtest.Pipeline(t, c, nil), HasReports: func() bool { return true },
+		Set:       func(context.Context, string, int) error { return nil },
+		Converged: func(string, uint64, record.Key) status.Convergence { return status.Convergence{} },
+		Lagging:   func(string, uint64) int { return 0 },
+		DNS:       func(string) dns.Progress { return records },
+		Totals: func(_ context.Context, fleets []string, _ string) []rates.Totals {
+			return make([]rates.Totals, len(fleets))
+		}}
+	expect := func(cluster, want string) api.DrainProgress {
+		t.Helper()
+		if err := calls.Pipeline.Await(t.Context(), c.DB.Applied()); err != nil {
+			t.Fatal(err)
+		}
+		result, badResult := calls.drain(t.Context(), api.ClusterDrainRequest{Cluster: cluster, Percent: 100})
+		progress, badProgress := calls.progress(t.Context(), api.ClusterRequest{Cluster: cluster})
+		if badResult != nil || badProgress != nil || strings.Join(result.Unknown, "; ") != want ||
+			strings.Join(progress.Unknown, "; ") != want {
+			t.Errorf("want %q, got %+v, %v and %+v, %v", want, result, badResult, progress, badProgress)
+		}
+		return progress
+	}
+	c.Put(strings.Replace(replicatest.GatewayWith("80"), "name: gw,",
+		`name: gw, annotations: {fleetgate.io/dns: "true"},`, 1))
+	expect("other", "these clusters have not been read: dev")
+	c.Swept()
+	expect("other", "")
+	expect("dev", "its Gateways take part in DNS, but the leader has no --dns-domains")
+	records = dns.Progress{Enabled: true, Known: true, Unlisted: 2}
+	expect("dev", "the leader's --dns-domains lacks 2 hostnames that have its address")
+	records = dns.Progress{Enabled: true, Known: true, Fleets: []string{"dev/default/gw"}}
+	if got := expect("dev", ""); got.Proxies != (api.Count{Total: 1}) {
+		t.Errorf("Envoys that others run may serve without a connection, but the proxies are %+v", got.Proxies)
 	}
 }

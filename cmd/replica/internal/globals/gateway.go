@@ -20,8 +20,9 @@ type gateway struct {
 	assemble.GlobalTarget
 	acks        status.Convergence // of all that it is served up to its Index
 	proxies     []xds.Report
-	provisioned bool // Fleetgate runs its Envoys, and so knows them all
-	skipped     bool // its cluster is paused or completely drained, so no rollout waits for it
+	pods        []string // the ready ones, if it is provisioned
+	provisioned bool     // Fleetgate runs its Envoys, and so knows them all
+	skipped     bool     // its cluster is paused or completely drained, so no rollout waits for it
 	// excused means that another policy is blamed first for a rejection of the resource that all share.
 	excused bool
 }
@@ -71,7 +72,8 @@ func (g gateway) lag() string {
 func (g gateway) current() int {
 	n := g.acks.Acked
 	for _, p := range g.proxies {
-		if slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
+		counted := !g.provisioned || slices.Contains(g.pods, p.Proxy)
+		if counted && slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
 			n--
 		}
 	}

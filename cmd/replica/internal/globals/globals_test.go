@@ -171,3 +171,25 @@ func TestStatusNamesWhatIsOpen(t *testing.T) {
 	w.step(0)
 	w.says(fmt.Sprint("more-", 100+maxPolicies-2), record.ReasonNotEnforced, "which is the limit")
 }
+
+func TestARejectionOfADeletedPodHoldsNothing(t *testing.T) {
+	rejected := []xds.Rejection{{Type: resource.URLs[resource.Listener]}}
+	g := gateway{provisioned: true, pods: []string{"ready"}, proxies: []xds.Report{{Proxy: "gone", Rejected: rejected}}}
+	g.acks.Counted, g.acks.Acked = 1, 1
+	if got := g.current(); got != 1 {
+		t.Errorf("beside a deleted pod, %d of 1 Envoys are current", got)
+	}
+	if g.proxies[0].Proxy = "ready"; g.current() != 0 {
+		t.Error("a ready pod that rejects a listener is current")
+	}
+}
+
+// The labels of a Gateway whose record cannot be read are unknown, so no selector proves that it needs no protection.
+func TestAWithheldGatewayIsNotProtected(t *testing.T) {
+	w := newWorld(t, "a")
+	w.serve(record.Key{Cluster: "b", Namespace: "default", Kind: record.KindGateway, Name: "gw"}, []byte("no CBOR"))
+	w.proxies[fleetB] = &proxy{Report: xds.Report{Fleet: fleetB, Proxy: "envoy", Connected: true}}
+	w.save(home, "p", blocking("/one", "emergency: true, gatewaySelector: {matchLabels: {exposure: public}}"))
+	w.settle(fleetB)
+	w.says("p", record.ReasonNotEnforced, "Gateway "+fleetB)
+}

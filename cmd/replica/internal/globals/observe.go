@@ -3,6 +3,7 @@ package globals
 import (
 	"slices"
 
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -32,7 +33,7 @@ type policy struct {
 }
 
 func (c *Controller) observe(home Home, name string) policy {
-	unread := c.unreadClusters() // A cluster that is complete now is so in the state, too.
+	unread := serving.Unread(c.Store, c.Pipeline.IsComplete) // A cluster that is complete now is so in the state, too.
 	state := c.Pipeline.Assembled()
 	r, index, targets := state.GlobalRollout(name)
 	p := policy{name: name, source: sourceIn(state, home.keyOf(name)), rollout: r, index: index,
@@ -53,26 +54,11 @@ func (c *Controller) observe(home Home, name string) policy {
 	return p
 }
 
-// unreadClusters returns the member clusters whose configuration is not complete, sorted.
-func (c *Controller) unreadClusters() (out []string) {
-	_, shards := c.Store.Table()
-	for _, s := range shards {
-		out = append(out, s.Cluster)
-	}
-	for _, entry := range c.Store.Clusters() {
-		if entry.Registered() {
-			out = append(out, entry.Name)
-		}
-	}
-	slices.Sort(out)
-	return slices.DeleteFunc(slices.Compact(out), c.Pipeline.IsComplete)
-}
-
 func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway) {
 	for _, target := range targets {
 		entry, _ := c.Store.Cluster(target.Cluster)
 		fleet, _ := c.Store.Fleet(target.Fleet)
-		out = append(out, gateway{GlobalTarget: target, provisioned: fleet.Provisioned,
+		out = append(out, gateway{GlobalTarget: target, provisioned: fleet.Provisioned, pods: fleet.Proxies,
 			acks: c.Converged(target.Fleet, target.Index, record.Key{}), skipped: entry.Paused || entry.Drained == 100})
 	}
 	proxies := map[string][]xds.Report{}

@@ -104,6 +104,21 @@ func (c *completeness) has(cluster string) bool {
 // IsComplete reports whether the configuration of a cluster is complete and served.
 func (p *Pipeline) IsComplete(cluster string) bool { return p.complete.has(cluster) }
 
+// Unread returns the member clusters of a store whose configuration is not complete, sorted.
+func Unread(db *store.Store, isComplete func(cluster string) bool) (out []string) {
+	_, shards := db.Table()
+	for _, s := range shards {
+		out = append(out, s.Cluster)
+	}
+	for _, entry := range db.Clusters() {
+		if entry.Registered() {
+			out = append(out, entry.Name)
+		}
+	}
+	slices.Sort(out)
+	return slices.DeleteFunc(slices.Compact(out), isComplete)
+}
+
 // Completed returns the channel that is closed once IsComplete holds.
 func (p *Pipeline) Completed(cluster string) <-chan struct{} { return p.complete.of(cluster) }
 

@@ -213,7 +213,7 @@ func (b statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 	}
 	return api.Policy{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
 		Created:    b.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
-		Generation: s.Object.Generation, Where: b.where(k.Cluster, s.Object),
+		Generation: s.Object.Generation, Where: b.where(k.Cluster, s.Object), Global: s.Global,
 		Ancestors: statusview.Ancestors(b.policyStatus(k, s), s.Object.Namespace, b.isOurs)}, true
 }
 
