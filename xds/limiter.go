@@ -16,26 +16,60 @@ const limiterBuckets = 50_000
 //go:embed limiter.lua
 var hashKeys string
 
-const typeExtensions = "type.googleapis.com/envoy.extensions."
+const (
+	typeExtensions   = "type.googleapis.com/envoy.extensions."
+	typeFilterConfig = "type.googleapis.com/envoy.config.route.v3.FilterConfig"
+)
 
-func limiterListener() object {
+func limiterListener(c BootstrapConfig) object {
 	const lua = "envoy.filters.http.lua"
 	filters := []any{object{"name": lua, "disabled": true, "typed_config": object{
-		"@type": typeExtensions + "filters.http.lua.v3.Lua", "default_source_code": object{"inline_string": hashKeys}}}}
+		"@type":               typeExtensions + "filters.http.lua.v3.Lua",
+		"default_source_code": object{"inline_string": resource.LuaSHA256 + hashKeys}}}}
 	for _, class := range resource.BucketClasses() {
 		filters = append(filters, bucketFilter(class))
 	}
 	filters = append(filters, object{"name": "envoy.filters.http.router",
 		"typed_config": object{"@type": typeExtensions + "filters.http.router.v3.Router"}})
 	admit := object{"status": 200}
-	routes := []any{
-		object{"direct_response": admit,
-			"match": object{"prefix": "", "headers": []any{object{"name": resource.LimiterHashed}}},
-			"typed_per_filter_config": object{lua: object{
-				"@type": "type.googleapis.com/envoy.config.route.v3.FilterConfig", "config": object{}}}},
-		object{"direct_response": admit, "match": object{"prefix": ""}},
+	var routes []any
+	if c.Agent != "" {
+		routes = refusals()
 	}
+	routes = append(routes,
+		object{"direct_response": admit,
+			"match":                   object{"prefix": "", "headers": []any{object{"name": resource.LimiterHashed}}},
+			"typed_per_filter_config": object{lua: object{"@type": typeFilterConfig, "config": object{}}}},
+		object{"direct_response": admit, "match": object{"prefix": ""}})
 	return ownListener(resource.Limiter, multiplexed, filters, routes)
+}
+
+// refusals returns the routes for resource.LimiterRefused. Each runs only the filter of its class, with a bucket that
+// holds nothing, so that the response and the statistics are those of any other refusal.
+func refusals() (routes []any) {
+	for _, class := range resource.BucketClasses() {
+		filters := object{}
+		for _, other := range resource.BucketClasses() {
+			filters[other.String()] = object{"@type": typeFilterConfig, "disabled": true}
+		}
+		filters[class.String()] = localLimit(class, object{"max_tokens": 0, "fill_interval": "86400s"})
+		named := object{"name": resource.LimiterRefused, "string_match": object{"exact": class.String()}}
+		routes = append(routes, object{"match": object{"prefix": "", "headers": []any{named}},
+			"direct_response": object{"status": 429}, "typed_per_filter_config": filters})
+	}
+	return routes
+}
+
+// localLimit returns the configuration of a class with only a default bucket.
+func localLimit(class resource.BucketClass, bucket object) object {
+	always := object{"default_value": object{"numerator": 100}}
+	return object{
+		"@type":       typeExtensions + "filters.http.local_ratelimit.v3.LocalRateLimit",
+		"stat_prefix": class.String(), "filter_enabled": always, "filter_enforced": always, "token_bucket": bucket,
+		// Envoy's own Retry-After is the time to the next token, not to the next request.
+		"response_headers_to_add": []any{object{"header": object{"key": "retry-after",
+			"value": "%REQ(" + class.WaitHeader() + ")%"}}},
+	}
 }
 
 // bucketFilter holds the buckets of one class. One filter for all classes would charge the longest period first.
@@ -50,18 +84,12 @@ func bucketFilter(class resource.BucketClass) object {
 			"actions": []any{object{"request_headers": object{"header_name": class.KeyHeader(i),
 				"descriptor_key": "key"}}}})
 	}
-	always := object{"default_value": object{"numerator": 100}}
-	return object{"name": class.String(), "typed_config": object{
-		"@type":       typeExtensions + "filters.http.local_ratelimit.v3.LocalRateLimit",
-		"stat_prefix": class.String(), "filter_enabled": always, "filter_enforced": always,
-		// A request that charges no bucket of the class takes one token from this one, which never runs out.
-		"token_bucket": bucket(time.Second), "always_consume_default_token_bucket": false,
-		"descriptors": []any{object{"entries": []any{object{"key": "key"}}, "token_bucket": bucket(class.Length)}},
-		"rate_limits": charges, "max_dynamic_descriptors": limiterBuckets,
-		// Envoy's own Retry-After is the time to the next token, not to the next request.
-		"response_headers_to_add": []any{object{"header": object{"key": "retry-after",
-			"value": "%REQ(" + class.WaitHeader() + ")%"}}},
-	}}
+	// A request that charges no bucket of the class takes one token from the default one, which never runs out.
+	config := localLimit(class, bucket(time.Second))
+	config["always_consume_default_token_bucket"] = false
+	config["descriptors"] = []any{object{"entries": []any{object{"key": "key"}}, "token_bucket": bucket(class.Length)}}
+	config["rate_limits"], config["max_dynamic_descriptors"] = charges, limiterBuckets
+	return object{"name": class.String(), "typed_config": config}
 }
 
 // limiterStats returns the patterns of the limiter's statistics that would count a client's request or connection

@@ -12,23 +12,23 @@ import (
 )
 
 // startAgent runs the agent of the Envoy in a directory, as the program in a pod does, and adds it to the Envoy's
-// bootstrap.
-func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (stop func(), _ error) {
+// bootstrap. It also returns the variables for that Envoy.
+func startAgent(ctx context.Context, dir string, c *xds.BootstrapConfig) (env []string, stop func(), _ error) {
 	log, err := os.OpenFile(filepath.Join(dir, "agent.log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	a, err := agent.Start(agent.Config{Dir: dir, Log: slog.New(slog.NewTextHandler(log, nil)), Loopback: true,
 		Admin: filepath.Join(dir, c.AdminPath)})
 	if err != nil {
-		return nil, errors.Join(err, log.Close())
+		return nil, nil, errors.Join(err, log.Close())
 	}
 	c.Agent, c.AgentCluster = a.Socket, agent.Cluster
 	own := *c // Envoy's paths are relative to its directory
 	own.CertFile, own.KeyFile = filepath.Join(dir, c.CertFile), filepath.Join(dir, c.KeyFile)
 	ctx, cancel := context.WithCancel(ctx)
 	go a.Follow(ctx, own)
-	return func() {
+	return a.Environment(), func() {
 		cancel()
 		_ = errors.Join(a.Close(), log.Close())
 	}, nil

@@ -172,7 +172,7 @@ func (f *fleets) prepare(ctx context.Context, one *fleet, id xds.Identity) (*sup
 		CertFile: "proxy.crt", KeyFile: "proxy.key", CAFile: f.certs.Proxies.CertFile(), ServerName: pki.ServerName,
 		RE2Program: f.re2Program,
 	}
-	stop, err := startAgent(ctx, dir, &c)
+	env, stop, err := startAgent(ctx, dir, &c)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (f *fleets) prepare(ctx context.Context, one *fleet, id xds.Identity) (*sup
 	}
 	p := &supervisor.Process{
 		Name: name, Path: f.envoy, Dir: dir, Stdout: "access.log", Stderr: "envoy.log",
-		Env: os.Environ(),
+		Env: append(os.Environ(), env...),
 		Args: append([]string{"-c", crashlog.BootstrapFile, "--disable-hot-restart", "--concurrency", "2",
 			"--log-level", "warning"}, podFlags(f.envoy)...),
 	}

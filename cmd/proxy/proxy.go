@@ -106,6 +106,7 @@ func (p *pod) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	child.Env = append(child.Env, checks.Environment()...)
 	if p.Admin {
 		admin, err := serveAdmin(socket)
 		if err != nil {

@@ -51,13 +51,19 @@ func Validate(t testing.TB, name string, bootstrap []byte) error {
 // text is empty.
 func Start(t testing.TB, bootstrap, text string, args ...string) {
 	t.Helper()
+	StartWith(t, nil, bootstrap, text, args...)
+}
+
+// StartWith is like Start, and adds variables to Envoy's environment.
+func StartWith(t testing.TB, env []string, bootstrap, text string, args ...string) {
+	t.Helper()
 	if !slices.Contains(args, "--concurrency") {
 		args = append(slices.Clip(args), "--concurrency", "1")
 	}
 	cmd := exec.Command(Path(t), append([]string{"--disable-hot-restart", "-l", "info", "-c",
 		write(t, "bootstrap.json", []byte(bootstrap))}, args...)...)
 	out := &output{text: []byte(text), found: make(chan struct{})}
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Stdout, cmd.Stderr, cmd.Env = out, out, append(os.Environ(), env...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

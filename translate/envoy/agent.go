@@ -23,6 +23,8 @@ type Question struct {
 	Check       string          `json:"check"`                 // the name of one of the agent's checkers
 	Credentials string          `json:"credentials,omitempty"` // the name of a secret in SDS
 	Settings    json.RawMessage `json:"settings,omitempty"`    // the type of the settings depends on Check
+	// Shortcut is the key in resource.ShortcutNamespace that may have a ticket for the answer, "" = none.
+	Shortcut string `json:"shortcut,omitempty"`
 }
 
 // AskAgent returns a filter that lets a request pass if the agent allows it. It pauses the request. Without an answer,

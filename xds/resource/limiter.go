@@ -21,6 +21,9 @@ const (
 	// LimiterHashed is the header that lists the headers whose keys the limiter replaces with their SHA-256. Such a key
 	// has the form ID:VALUE, and the response has its hash in the header ID.
 	LimiterHashed = "hashed"
+	// LimiterRefused is the header that names the class in which the shortcut has found a bucket empty. The limiter then
+	// charges nothing, and refuses the request as if one of its own buckets were.
+	LimiterRefused = "refused"
 )
 
 // Period is a period of rate limits.

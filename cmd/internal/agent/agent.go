@@ -49,6 +49,7 @@ type Agent struct {
 	server   *http.Server
 	tempDir  string          // holds Socket if Config.Dir cannot
 	recent   *traffic.Recent // nil without Config.Admin
+	shortcut *shortcut       // nil = this system cannot give Envoy one
 }
 
 // register lists what the agent serves.
@@ -69,6 +70,11 @@ func Start(c Config) (*Agent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("socket of the agent: %w", err)
 	}
+	if a.shortcut, err = openShortcut(filepath.Dir(a.Socket)); err != nil {
+		c.Log.Warn("passwords, API keys and rate limits will cost each request more", "err", err)
+	} else {
+		a.Credentials.tickets = tickets{a.shortcut.memory, map[uint16]holder{}}
+	}
 	if c.Admin != "" {
 		a.recent = traffic.NewRecent(adminTransport(c.Admin), "http://envoy")
 	}
@@ -83,7 +89,8 @@ func Start(c Config) (*Agent, error) {
 
 // Close stops the agent. Envoy then denies the requests that need it.
 func (a *Agent) Close() error {
-	return errors.Join(a.server.Close(), os.RemoveAll(a.tempDir))
+	a.Credentials.withTickets((*tickets).close)
+	return errors.Join(a.server.Close(), a.shortcut.close(), os.RemoveAll(a.tempDir))
 }
 
 // maxSocketPath is the length of the longest path of a Unix socket on macOS. Linux allows 107 bytes.

@@ -30,7 +30,7 @@ func checkAPIKey(_ context.Context, r *request) (*authv3.CheckResponse, error) {
 			continue
 		}
 		if client := keys.Client(found[0]); client != "" && len(found) == 1 {
-			return admit(settings, client, removal), nil
+			return r.admit(settings, client, removal), nil
 		}
 		break
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -82,7 +83,7 @@ func (b *basic) check(_ context.Context, r *request) (*authv3.CheckResponse, err
 		return deny(typev3.StatusCode_Unauthorized,
 			header("www-authenticate", `Basic realm="`+settings.Realm+`", charset="UTF-8"`)), nil
 	}
-	return admit(settings, user, &authv3.OkHttpResponse{HeadersToRemove: []string{"authorization"}}), nil
+	return r.admit(settings, user, &authv3.OkHttpResponse{HeadersToRemove: []string{"authorization"}}), nil
 }
 
 // verify reports whether a user has a password. It hashes the right password only once.
@@ -115,10 +116,13 @@ func (b *basic) verify(s *secret, user, password string) (bool, error) {
 }
 
 // admit allows the request of a user or client. removal strips the credentials from the request.
-func admit(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
+func (r *request) admit(s credential.Settings, name string, removal *authv3.OkHttpResponse) *authv3.CheckResponse {
 	changes := removal
 	if s.Forward {
 		changes = &authv3.OkHttpResponse{}
+	}
+	if r.grant != nil { // Its credentials are in a header.
+		r.grant(strings.Join(changes.HeadersToRemove, ""), name)
 	}
 	if s.Header != "" {
 		changes.Headers = append(changes.Headers, header(s.Header, name))

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // checker decides about a request. After an error, Envoy answers 503.
@@ -28,6 +29,8 @@ type request struct {
 	secret   *secret          // nil = the question names no credentials
 	metadata *corev3.Metadata // the namespaces of dynamic metadata that the filter sends
 	client   string           // the client's address
+	// grant lets Envoy repeat that the credentials admit a user, and which header it then removes. It may be nil.
+	grant func(removed, name string)
 }
 
 // headers returns the values of a header. The name is in lower case.
@@ -76,6 +79,12 @@ func (a *Agent) check(ctx context.Context, in *authv3.CheckRequest) (*authv3.Che
 	if q.Credentials != "" {
 		if r.secret, err = a.Credentials.await(ctx, q.Credentials); err != nil {
 			return nil, err
+		}
+		results := r.metadata.GetFilterMetadata()[resource.ShortcutNamespace].GetFields()
+		if ticket := results[q.Shortcut].GetStringValue(); ticket != "" {
+			r.grant = func(removed, name string) {
+				a.Credentials.withTickets(func(t *tickets) { t.grant(r.secret, ticket, removed, name) })
+			}
 		}
 	}
 	return check(ctx, r)

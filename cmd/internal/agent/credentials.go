@@ -24,6 +24,7 @@ type Credentials struct {
 	secrets map[string]*secret
 	added   chan struct{} // closed when a secret is set; nil = no request waits
 	deleted string        // the name that was deleted last
+	tickets tickets
 
 	awaiting atomic.Int32
 	missed   chan struct{} // see misses; guarded by mu
@@ -45,6 +46,9 @@ type secret struct {
 	data          []byte
 	deleted       bool      // guarded by Credentials.mu
 	verified      *sync.Map // see passwords.verified; all versions share it
+	// These are guarded by Credentials.mu too: see tickets.
+	slots   map[uint16]struct{}
+	revoked bool
 
 	once   sync.Once
 	parsed any
@@ -64,6 +68,7 @@ func (c *Credentials) Set(name, version string, data []byte) {
 	next := &secret{name: name, version: version, data: data, verified: &sync.Map{}}
 	if old := c.secrets[name]; old != nil {
 		next.verified = old.verified
+		c.tickets.revoke(old)
 	}
 	if c.secrets[name] = next; c.added != nil {
 		close(c.added)
@@ -85,8 +90,16 @@ func (c *Credentials) Delete(name string) {
 		defer c.mu.Unlock()
 		if c.secrets[name] == s {
 			delete(c.secrets, name)
+			c.tickets.revoke(s)
 		}
 	})
+}
+
+// withTickets calls a function that uses the tickets.
+func (c *Credentials) withTickets(use func(*tickets)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	use(&c.tickets)
 }
 
 // versions returns what to tell a replica after a reconnect. A replica makes sure that it is not behind only for a

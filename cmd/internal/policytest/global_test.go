@@ -99,7 +99,8 @@ func TestGlobalPolicyComesFirst(t *testing.T) {
 func TestGlobalPolicyCountsAcrossClusters(t *testing.T) {
 	t.Parallel()
 	address := fmt.Sprint("grpc://127.0.0.1:", startLimitService(t).port)
-	east, west := start(t, "", usingLimits(t, "east", "", address)), start(t, "", usingLimits(t, "west", "", address))
+	east := start(t, "", andAgent(usingLimits(t, "east", "", address))) // It must name counters as the limiter does.
+	west := start(t, "", usingLimits(t, "west", "", address))
 	name := ""
 	counted([]*rig{east, west}, func(attempt string) string {
 		name = attempt

@@ -191,7 +191,8 @@ func TestGlobalRateLimits(t *testing.T) {
 	t.Parallel()
 	service := startLimitService(t)
 	address := fmt.Sprint("grpc://127.0.0.1:", service.port)
-	east, west := start(t, "", usingLimits(t, "east", "", address)), start(t, "", usingLimits(t, "west", "", address))
+	east := start(t, "", andAgent(usingLimits(t, "east", "", address))) // It must name counters as the limiter does.
+	west := start(t, "", usingLimits(t, "west", "", address))
 	both, turns := []*rig{east, west}, []*rig{east, west, east, west}
 	inTurns := func(line string) string { return statuses(turns, line) }
 

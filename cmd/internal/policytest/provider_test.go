@@ -126,7 +126,7 @@ func providerAgent(ahead *atomic.Int64, started func(*agent.Agent)) options {
 			Loopback: true, Now: func() time.Time { return time.Unix(1<<30, ahead.Load()) }})
 		r.must(err)
 		r.t.Cleanup(func() { _ = a.Close(); log.check(r.t) })
-		c.Agent, c.AgentCluster = a.Socket, agent.Cluster
+		c.Agent, c.AgentCluster, r.env = a.Socket, agent.Cluster, a.Environment()
 		go a.Follow(r.t.Context(), *c)
 		if started != nil {
 			started(a)

@@ -65,17 +65,19 @@ func (r *rig) statusFrom(address, line string) int {
 }
 
 // The periods are so long that no bucket gains a request while the test runs.
-func TestRateLimitsOfRoutes(t *testing.T) {
-	t.Parallel()
+func TestRateLimitsOfRoutes(t *testing.T) { withAndWithoutAgent(t, rateLimitsOfRoutes) }
+
+func rateLimitsOfRoutes(t *testing.T, o options) {
 	r := start(t, route("free")+limited("all", "{requests: 3, per: Day}")+limited("one", "{requests: 1, per: Hour}")+
 		limited("address", "{requests: 1, per: Day, by: {type: Address}}")+
 		limited("header", "{requests: 2, per: Day, "+byUser+"}")+
 		limited("twice", "{requests: 2, per: Day}, {requests: 2, per: Day, scope: Proxy}")+
 		limited("fair", "{requests: 5, per: Day}, {requests: 4, per: Day, "+byUser+"}, "+
-			"{requests: 1, per: Hour, "+byUser+"}"))
+			"{requests: 1, per: Hour, "+byUser+"}"), o)
 
 	r.admits(3, 10, "GET all.example/")
-	r.answers("429|retry-after: 28800\n", "POST all.example/x", "all_day-cost0: 0", "all_day-key0: other", "hashed: x")
+	r.answers("429|retry-after: 28800\n", "POST all.example/x", "all_day-cost0: 0", "all_day-key0: other", "hashed: x",
+		"refused: none")
 	r.answers("200|!> all_|!limit-", "GET one.example/")
 	r.answers("429|retry-after: 3600\n", "PURGE one.example/")
 	r.admits(10, 10, "GET free.example/")
@@ -121,9 +123,11 @@ func TestRateLimitsOfRoutes(t *testing.T) {
 }
 
 // TestRateLimitOfAWholeProxy: all workers and listeners share a bucket, which neither route changes nor a drain refill.
-func TestRateLimitOfAWholeProxy(t *testing.T) {
-	t.Parallel()
+func TestRateLimitOfAWholeProxy(t *testing.T) { withAndWithoutAgent(t, rateLimitOfAWholeProxy) }
+
+func rateLimitOfAWholeProxy(t *testing.T, o options) {
 	const limit, rounds = 400, 20
+	o.flags = []string{"--concurrency", "3"}
 	second := &rig{t: t, port: freeport.Take(t)}
 	r := start(t, route("a")+policy("AccessPolicy", "edge", "Gateway/edge",
 		fmt.Sprintf("rateLimits: [{requests: %d, per: Day}]", limit))+fmt.Sprintf(`---
@@ -133,7 +137,7 @@ metadata: {name: edge}
 spec:
   gatewayClassName: envoy
   listeners: [{name: http, port: $PORT, protocol: HTTP}, {name: second, port: %d, protocol: HTTP}]
-`, second.port), options{flags: []string{"--concurrency", "3"}})
+`, second.port), o)
 	passed := 0
 	for i := range rounds {
 		if i == rounds/4 {
@@ -158,8 +162,9 @@ func (r *rig) adminPost(path string) {
 	}
 }
 
-func TestRateLimitsOfUsers(t *testing.T) {
-	t.Parallel()
+func TestRateLimitsOfUsers(t *testing.T) { withAndWithoutAgent(t, rateLimitsOfUsers) }
+
+func rateLimitsOfUsers(t *testing.T, o options) {
 	key := newTokenKey(t, "k", jose.ES256)
 	manifests := textMap("keys", keySet(key))
 	for name, by := range map[string]string{"sub": "Claim, name: sub", "nested": "Claim, name: org.id",
@@ -168,7 +173,7 @@ func TestRateLimitsOfUsers(t *testing.T) {
 			localJWT("claimHeaders: [{claim: sub, header: X-User}]")+
 				", rateLimits: [{requests: 2, per: Day, by: {type: "+by+"}}]")
 	}
-	r := start(t, manifests)
+	r := start(t, manifests, o)
 
 	// Strangers use up no bucket of users, but limits by address stand before the login.
 	for range 2 {
@@ -188,11 +193,13 @@ func TestRateLimitsOfUsers(t *testing.T) {
 	}
 	// A claim that is not a valid header value fails its own request only.
 	r.answers("503", "GET sub.example/", key.bearer(tokenClaims{"sub": "eve\r\nclient_day-cost0: 0"}))
+	r.answers("503", "GET nested.example/", key.bearer(tokenClaims{"org": tokenClaims{"id": "eve\n"}}))
 	r.admits(2, 4, "GET sub.example/", key.bearer(nil))
 }
 
-func TestRateLimitByNetwork(t *testing.T) {
-	t.Parallel()
+func TestRateLimitByNetwork(t *testing.T) { withAndWithoutAgent(t, rateLimitByNetwork) }
+
+func rateLimitByNetwork(t *testing.T, o options) {
 	r := start(t, limited("a", "{requests: 1, per: Day, by: {type: Address}}")+`---
 apiVersion: fleetgate.io/v1alpha1
 kind: EnvoyFleet
@@ -205,7 +212,7 @@ metadata: {name: envoy}
 spec:
   controllerName: `+controller+`
   parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: behind, namespace: shop}
-`)
+`, o)
 	for _, c := range [][2]string{{"200", "2001:db8:0:1::1"}, {"429", "2001:db8:0:1:ffff::2"},
 		{"200", "2001:db8:0:2::1"},
 		{"200", "192.0.2.2"}, {"200", "192.0.2.3"}, {"429", "198.51.100.1, 192.0.2.3"}} {
@@ -213,10 +220,11 @@ spec:
 	}
 }
 
-func TestRateLimitOnGRPCRoute(t *testing.T) {
-	t.Parallel()
+func TestRateLimitOnGRPCRoute(t *testing.T) { withAndWithoutAgent(t, rateLimitOnGRPCRoute) }
+
+func rateLimitOnGRPCRoute(t *testing.T, o options) {
 	r := start(t, strings.Replace(route("a"), "HTTPRoute", "GRPCRoute", 1)+
-		policy("AccessPolicy", "a", "GRPCRoute/a", "rateLimits: [{requests: 1, per: Day, "+byUser+"}]"))
+		policy("AccessPolicy", "a", "GRPCRoute/a", "rateLimits: [{requests: 1, per: Day, "+byUser+"}]"), o)
 	r.apply(tokenGRPCBackend(r))
 	user := 0
 	call := func() string { return tokenGRPCCall(r, "a.example", fmt.Sprint("x-user: ", user)) }

@@ -23,7 +23,7 @@ func loggingAgent(log *agentLog) options {
 			Loopback: true, Now: func() time.Time { return time.Unix(1<<30, 0) }})
 		r.must(err)
 		r.t.Cleanup(func() { _ = a.Close(); log.check(r.t) })
-		c.Agent, c.AgentCluster = a.Socket, agent.Cluster
+		c.Agent, c.AgentCluster, r.env = a.Socket, agent.Cluster, a.Environment()
 		go a.Follow(r.t.Context(), *c)
 	}}
 }

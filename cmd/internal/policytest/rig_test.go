@@ -51,9 +51,10 @@ type rig struct {
 	t        *testing.T
 	cluster  string
 	port     int
-	admin    int    // Envoy's admin port
-	pid      int    // of Envoy; 0 = not looked up yet
-	xds      string // the address of server
+	admin    int      // Envoy's admin port
+	pid      int      // of Envoy; 0 = not looked up yet
+	env      []string // for Envoy
+	xds      string   // the address of server
 	server   *xds.Server
 	compiler *translate.Compiler
 	state    *assemble.State
@@ -112,7 +113,7 @@ func start(t *testing.T, manifests string, with ...options) *rig {
 	if o.edit != nil {
 		text = o.edit(text)
 	}
-	realenvoy.Start(t, string(text), "starting workers",
+	realenvoy.StartWith(t, r.env, string(text), "starting workers",
 		append(o.flags, "--drain-time-s", "0", "--drain-strategy", "immediate")...)
 	r.acknowledged()
 	r.until("Envoy is ready", func() bool { return strings.HasPrefix(r.adminPage("/ready"), "LIVE") })

@@ -220,7 +220,8 @@ func TestGlobalRateLimitsForSomeRequests(t *testing.T) {
 	t.Parallel()
 	service := startLimitService(t)
 	address := fmt.Sprint("grpc://127.0.0.1:", service.port)
-	both := []*rig{start(t, "", usingLimits(t, "east", "", address)), start(t, "", usingLimits(t, "west", "", address))}
+	both := []*rig{start(t, "", andAgent(usingLimits(t, "east", "", address))),
+		start(t, "", usingLimits(t, "west", "", address))}
 	const logins = "{requests: 1, per: Day, match: {paths: [{exact: /login}]}}"
 	requests := func(line string) string {
 		return statuses(both, line) + statuses(both, line+"login") + statuses(both, line)

@@ -56,9 +56,13 @@ func (f flag) format() string { return "%DYNAMIC_METADATA(" + flagNamespace + ":
 
 // toFilterState returns the filter that copies the flag into the filter state of the same name.
 func (f flag) toFilterState() *setstatev3.Config {
-	text := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: f.format()}}
-	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{{FactoryKey: "envoy.string",
-		Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: string(f)},
+	return &setstatev3.Config{OnRequestHeaders: []*statev3.FilterStateValue{filterState(string(f), f.format())}}
+}
+
+// filterState returns the setting that gives a key of the filter state the result of a format.
+func filterState(key, format string) *statev3.FilterStateValue {
+	text := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: format}}
+	return &statev3.FilterStateValue{FactoryKey: "envoy.string", Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: key},
 		Value: &statev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
-			Format: &corev3.SubstitutionFormatString_TextFormatSource{TextFormatSource: text}}}}}}
+			Format: &corev3.SubstitutionFormatString_TextFormatSource{TextFormatSource: text}}}}
 }

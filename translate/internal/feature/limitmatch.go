@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strconv"
 
-	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
@@ -46,8 +45,9 @@ func selections(limits []limit) (each []*matcherv3.MetadataMatcher) {
 	return each
 }
 
-// selectRequests sets the flags of some limits, and spares the requests that none of them counts the question.
-func selectRequests(g *Guard, limits []limit, ask *authzv3.ExtAuthz) {
+// selectRequests sets the flags of some limits. It returns the condition that one of them counts a request, nil = one
+// counts all.
+func selectRequests(g *Guard, limits []limit) condition {
 	for _, l := range limits {
 		if l.when != nil {
 			g.run(g.choose(l.flag(), map[string]condition{free: not(l.when), strconv.Itoa(l.cost()): always()}))
@@ -57,9 +57,8 @@ func selectRequests(g *Guard, limits []limit, ask *authzv3.ExtAuthz) {
 	for _, m := range selections(limits) {
 		counted = append(counted, holds(m))
 	}
-	if len(counted) > 0 {
-		f := newFlag("limited")
-		g.run(f.set(map[string]condition{"no": not(oneOf(counted...)), "yes": always()}))
-		ask.FilterEnabledMetadata = f.matcher("yes")
+	if len(counted) == 0 {
+		return nil
 	}
+	return oneOf(counted...)
 }

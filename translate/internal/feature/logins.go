@@ -59,10 +59,18 @@ func (w *ways) only(c condition, of ...way) condition {
 	return oneOf(c, not(w.flag.is(w.values(of...)...)))
 }
 
-// gate switches the questions among some filters off for the requests of other ways.
+// taken returns the condition that a request takes the way whose filters are being added, nil = all do.
+func (w *ways) taken() condition {
+	if w.choices == nil {
+		return nil
+	}
+	return w.flag.is(w.values(w.adding)...)
+}
+
+// gate switches the questions among some filters off for the requests of other ways, unless they have a condition.
 func (w *ways) gate(filters []proto.Message) {
 	for _, f := range filters {
-		if ask, ok := f.(*authzv3.ExtAuthz); ok {
+		if ask, ok := f.(*authzv3.ExtAuthz); ok && ask.FilterEnabledMetadata == nil {
 			ask.FilterEnabledMetadata = w.flag.matcher(w.values(w.adding)...)
 		}
 	}

@@ -59,6 +59,10 @@ type limit struct {
 // cost returns the tokens that a request takes.
 func (l limit) cost() int { return resource.LimiterTokens / l.requests }
 
+// keyFormat returns the format that yields the name of a request's bucket. A header cannot end with a space, but a
+// claim can.
+func (l limit) keyFormat() string { return l.id + ":" + l.client + ";" }
+
 // wait returns the seconds in which an empty bucket gains the tokens for a request.
 func (l limit) wait() int { return (int(l.class.Length.Seconds()) + l.requests - 1) / l.requests }
 
@@ -98,7 +102,11 @@ func charge(g *Guard, limits []limit) {
 	if g.Reports {
 		expectRoom(g, ask)
 	}
-	selectRequests(g, limits, ask)
+	if counted := selectRequests(g, limits); g.takesShortcuts() {
+		countInWorker(g, limits, ask, counted)
+	} else {
+		g.askOnly(ask, counted)
+	}
 	g.await(ask)
 }
 
@@ -254,7 +262,7 @@ func charges(limits []limit) (out []*corev3.HeaderValue) {
 	for _, l := range limits {
 		i := used[l.class]
 		used[l.class]++
-		add(l.class.KeyHeader(i), l.id+":"+l.client+";") // a header cannot end with a space, but a claim can
+		add(l.class.KeyHeader(i), l.keyFormat())
 		add(l.class.CostHeader(i), l.costFormat())
 		if i == 0 { // the smallest limit of a class has the longest wait
 			add(l.class.WaitHeader(), strconv.Itoa(l.wait()))
