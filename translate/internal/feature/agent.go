@@ -3,6 +3,8 @@ package feature
 import (
 	"encoding/json"
 	"slices"
+	"strings"
+	"unicode"
 
 	"github.com/fleetgate/fleetgate/translate/credential"
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -18,7 +20,7 @@ func (g *Guard) askAgent(check, credentials string, settings credential.Settings
 	}
 	q := envoy.Question{Check: check, Credentials: credentials, Settings: text}
 	var s shortcut
-	if g.mayRemember(settings) {
+	if g.mayRemember(settings, headers) {
 		s = g.loginShortcut(q, settings, headers)
 		q.Shortcut = s.id
 	}
@@ -36,8 +38,9 @@ func (g *Guard) askAgent(check, credentials string, settings credential.Settings
 
 // mayRemember reports whether Envoy may remember whom the agent has admitted. A query or a cookie has other parts that
 // change from one request to the next. And the filters of further logins rely on being skipped after a question.
-func (g *Guard) mayRemember(s credential.Settings) bool {
-	return g.takesShortcuts() && len(loginsOf(g.Spec)) == 1 &&
+func (g *Guard) mayRemember(s credential.Settings, headers []string) bool {
+	names := s.Policy + s.Header + strings.Join(headers, "") // Only the schema keeps separators out of them.
+	return g.takesShortcuts() && len(loginsOf(g.Spec)) == 1 && !strings.ContainsFunc(names, unicode.IsSpace) &&
 		!slices.ContainsFunc(s.From, func(from credential.Source) bool { return from.Header == "" })
 }
 
