@@ -139,6 +139,8 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 			state := *published
 			state.Proxies = proxies(have)
 			p.publish(ctx, id, &state)
+		} else if decision == Keep && len(have) > 0 { // The group is new or restored, and the fleet is older.
+			p.publish(ctx, id, new(stateOf(g, have, have)))
 		}
 		return
 	case Forget:

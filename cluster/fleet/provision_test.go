@@ -275,6 +275,28 @@ func TestTheRowFollowsPodsOfAFleetThatIsKept(t *testing.T) {
 	}
 }
 
+// A restored group has no states, and would never learn that of a fleet whose parameters are invalid.
+func TestAKeptFleetGetsItsStateBack(t *testing.T) {
+	m, p := newMemory()
+	m.decision["n/g"] = Keep
+	if m.round(p); m.states["n/g"] != nil {
+		t.Errorf("a fleet that has never run has the state %+v", m.states["n/g"])
+	}
+	m.decision["n/g"] = Run
+	m.round(p)
+	m.pod("a", "True", nil)
+	m.objects["Service/g-envoy"]["status"] = map[string]any{
+		"loadBalancer": map[string]any{"ingress": []any{map[string]any{"ip": "192.0.2.1"}}}}
+	m.decision["n/g"] = Keep
+	delete(m.states, "n/g")
+	got := m.round(p)
+	state := m.states["n/g"]
+	if !slices.Equal(got, []string{"tell"}) || !slices.Equal(state.Proxies, []string{"a"}) ||
+		!slices.Equal(state.Addresses, []string{"192.0.2.1"}) {
+		t.Errorf("%q, state %+v", got, state)
+	}
+}
+
 func TestAddressesOfServicesWithoutALoadBalancer(t *testing.T) {
 	m, p := newMemory()
 	for kind, want := range map[string][]string{"NodePort": {"192.0.2.7", "198.51.100.1"},

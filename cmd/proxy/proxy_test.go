@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -158,9 +159,8 @@ stringData: {auth: "alice:{SHA}tiY7sUhYKUwI5L3866kDY+ENcrQ="}
 // configuration, loads a new authority without a restart, and drains.
 func TestProxyRun(t *testing.T) {
 	p := startFleetPod(t, time.Second)
-	updates := func() string {
-		resp, err := adminClient(filepath.Join(p.StateDir,
-			adminSocket)).Get("http://envoy/stats?filter=sds.fleetgate_trust.update_success")
+	stats := func(filter string) string {
+		resp, err := adminClient(filepath.Join(p.StateDir, adminSocket)).Get("http://envoy/stats?filter=" + filter)
 		if err != nil {
 			return err.Error()
 		}
@@ -168,6 +168,7 @@ func TestProxyRun(t *testing.T) {
 		b, _ := io.ReadAll(resp.Body)
 		return strings.TrimSpace(string(b))
 	}
+	updates := func() string { return stats("sds.fleetgate_trust.update_success") }
 	before := updates()
 	other, err := pki.NewAuthority(filepath.Join(p.dir, "next"), "proxies")
 	if err != nil {
@@ -180,6 +181,10 @@ func TestProxyRun(t *testing.T) {
 	write(t, filepath.Join(p.dir, "manifests", "locked.yaml"), lockedRoute)
 	await(t, "a request for a password", "http://"+p.listener+"/locked", http.StatusUnauthorized)
 	await(t, "a login", "http://alice:wonderland@"+p.listener+"/locked", http.StatusOK)
+	eventually(t, "a login takes the shortcut", func() bool {
+		await(t, "another login", "http://alice:wonderland@"+p.listener+"/locked", http.StatusOK)
+		return regexp.MustCompile(`disabled: [1-9]`).MatchString(stats("ext_authz.disabled"))
+	})
 
 	idle := idleConnection(t, p.listener) // must come first, because the next Envoy shares the port
 	joinElsewhere(t, p.dir, p.Envoy, p.admin, p.replica)

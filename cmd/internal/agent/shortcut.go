@@ -30,9 +30,6 @@ const (
 	bucketsAt = ticketsAt + ticketSlots*slotBytes
 )
 
-// cacheBytes bounds what a worker remembers of logins, of clients, and of settings. It keeps twice as much of each.
-const cacheBytes = 4 << 20
-
 // shortcut is the script of one Envoy, and its memory.
 type shortcut struct {
 	script string // the path
@@ -47,10 +44,10 @@ func openShortcut(dir string) (*shortcut, error) {
 	}
 	s, stamp := &shortcut{filepath.Join(dir, "shortcut.lua"), memory}, rand.Text()
 	size := bucketsAt + len(resource.BucketClasses())*bucketRows*rowLength*bucketBytes
-	text := fmt.Appendf(nil, "local shared = {path = %q, stamp = %q, secret = %q, size = %d, cacheBytes = %d,\n"+
+	text := fmt.Appendf(nil, "local shared = {path = %q, stamp = %q, secret = %q, size = %d,\n"+
 		"  tickets = %d, slotBytes = %d, buckets = %d, rows = %d, rowLength = %d, results = %q, taken = %q,\n"+
 		"  answers = 'envoy.filters.http.ext_authz', flags = 'envoy.filters.http.rbac'}\n%s",
-		path, stamp, rand.Text(), size, cacheBytes, ticketsAt, slotBytes, bucketsAt, bucketRows, rowLength,
+		path, stamp, rand.Text(), size, ticketsAt, slotBytes, bucketsAt, bucketRows, rowLength,
 		resource.ShortcutNamespace, resource.ShortcutTaken, resource.LuaSHA256)
 	for _, name := range []string{"memory", "login", "limits", "request"} {
 		part, _ := scripts.ReadFile("lua/" + name + ".lua") // It is embedded.
@@ -76,9 +73,8 @@ func (s *shortcut) close() error {
 
 // Environment returns the variables that Envoy must get in addition, as NAME=VALUE.
 func (a *Agent) Environment() []string {
-	script := ""
-	if a.shortcut != nil {
-		script = a.shortcut.script
+	if a.shortcut == nil {
+		return nil
 	}
-	return []string{resource.ShortcutVariable + "=" + script}
+	return []string{resource.ShortcutVariable + "=" + a.shortcut.script}
 }

@@ -92,6 +92,7 @@ func requestKinds(t *testing.T, clients int) (kinds []requestKind, manifests str
 			func(i int) string { return basicLogin(fmt.Sprintf("user%d:password%[1]d", i%clients)) }},
 		{"api-key", "authentication: {apiKey: {secretRef: {name: clients}}}",
 			func(i int) string { return fmt.Sprintf("X-API-Key: %064d", i%clients) }},
+		{"limit-for-all", limit("scope: Proxy"), user},
 		{"limit-by-address", limit("by: {type: Address}"), user},
 		{"limit-by-header", limit(byUser), user},
 		{"limit-of-new-clients", limit(byUser), func(i int) string { return fmt.Sprint("X-User: new", i) }},
@@ -124,12 +125,13 @@ func TestMeasureRequests(t *testing.T) {
 	_, secret := selfSigned(t, "a")
 	manifests += secret + fleetWith("") + edgeWith(httpsListener, "")
 	o := andAgent(usingLimits(t, "", "", fmt.Sprint("grpc://127.0.0.1:", startLimitService(t).port)))
+	o.flags = []string{"--concurrency", "2"} // They contend for the bucket of a limit.
 	var all []*series
 	for _, r := range []*rig{start(t, manifests, o), start(t, manifests, beforeShortcuts(o))} {
 		client := &http.Transport{TLSClientConfig: clientOf("a"), MaxIdleConnsPerHost: measuredConnections}
 		for _, k := range kinds {
 			s := &series{requestKind: k, r: r, client: client}
-			s.round(2 * clients) // Each client has been seen, and each password is hashed.
+			s.round(size(8*clients, 2)) // The workers have seen the clients, and each password is hashed.
 			s.cpu, s.latencies, all = nil, nil, append(all, s)
 		}
 	}

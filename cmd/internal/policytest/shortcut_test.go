@@ -3,6 +3,7 @@
 package policytest
 
 import (
+	"bytes"
 	"crypto/sha1"
 	"encoding/base64"
 	"flag"
@@ -10,7 +11,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,13 +28,11 @@ var shortcutSeed = flag.Uint64("shortcut.seed", 1, "chooses the steps of the tes
 // withWorkers is withAgent for an Envoy with several workers.
 var withWorkers = andAgent(options{flags: []string{"--concurrency", "3"}})
 
-// withScript is the option of a rig with an agent, whose Envoy looks for the shortcut elsewhere.
-func withScript(path string) options {
-	return options{bootstrap: func(r *rig, c *xds.BootstrapConfig) {
-		startAgent(r, c)
-		r.env = []string{resource.ShortcutVariable + "=" + path}
-	}}
-}
+// withoutScript is the option of a rig with an agent, whose Envoy has no shortcut.
+var withoutScript = options{bootstrap: func(r *rig, c *xds.BootstrapConfig) {
+	startAgent(r, c)
+	r.env = nil
+}}
 
 // questions returns how many requests the agent and the limiter have admitted.
 func (r *rig) questions() int { return r.statSum("^http.*ext_authz.*ok") }
@@ -56,7 +54,7 @@ func TestRepeatedRequestsAskNobody(t *testing.T) {
 		for host, header := range requests {
 			r.answers("200|!authorization|!hunter2", "GET "+host+".example/", header)
 		}
-		if got := r.questions(); got != 3 {
+		if got := r.questions(); got < 3 || got > 3+round { // Two tickets may have drawn the same slot.
 			t.Errorf("after round %d, there were %d questions, want one for each of three logins", round, got)
 		}
 		r.apply(route(fmt.Sprint("other", round)))
@@ -79,7 +77,7 @@ type twins struct {
 }
 
 func startTwins(t *testing.T, manifests string) *twins {
-	return &twins{start(t, manifests, withWorkers), start(t, manifests, withScript("/missing")),
+	return &twins{start(t, manifests, withWorkers), start(t, manifests, withoutScript),
 		rand.New(rand.NewPCG(*shortcutSeed, 0)), map[string]int{}}
 }
 
@@ -269,15 +267,49 @@ func TestShortcutRefills(t *testing.T) {
 // Whatever is wrong with the script, the agent and the limiter decide.
 func TestABrokenShortcutOpensNothing(t *testing.T) {
 	t.Parallel()
-	for _, script := range []string{"this is no Lua", "function envoy_on_request() error('broken') end"} {
-		file := filepath.Join(t.TempDir(), "shortcut.lua")
-		if err := os.WriteFile(file, []byte(script), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		r := start(t, opaqueSecret("users", "auth", staffFile)+protected("a", byPassword)+
-			limited("b", "{requests: 2, per: Day}"), withScript(file))
+	for _, c := range []struct {
+		old, next string
+		runs      bool
+	}{
+		{"local shared", "this is no Lua", false},
+		{`path = "`, `path = "/missing`, false},
+		{`stamp = "`, `stamp = "other`, false},
+		{"return shared.taken", "error('broken')", true},
+	} {
+		r := start(t, opaqueSecret("users", "auth", staffFile)+limited("b", "{requests: 2, per: Day}")+
+			protected("a", "authentication: {basic: {secretRef: {name: users}, forwardCredentials: true}}"),
+			options{bootstrap: func(r *rig, b *xds.BootstrapConfig) {
+				_, file, _ := strings.Cut(startAgent(r, b).Environment()[0], "=")
+				script, err := os.ReadFile(file)
+				r.must(err)
+				r.must(os.WriteFile(file, bytes.ReplaceAll(script, []byte(c.old), []byte(c.next)), 0o600))
+			}})
+		r.admits(2, 2, "GET a.example/", asAlice)
 		r.answers("200", "GET a.example/", asAlice)
 		r.answers("401", "GET a.example/")
 		r.admits(2, 5, "GET b.example/")
+		if asked, failed := r.questions(), r.statSum("lua.errors"); asked != 5 || (failed > 0) != c.runs {
+			t.Errorf("with %s: %d questions, and %d errors of the script", c.next, asked, failed)
+		}
+	}
+}
+
+// Wrong credentials and new clients overflow a worker's caches. That costs a user no question, and refills no bucket.
+func TestAFloodDisplacesNothing(t *testing.T) {
+	t.Parallel()
+	r := start(t, opaqueSecret("keys", "app", "hunter2")+limited("b", "{requests: 1, per: Day, "+byUser+"}")+
+		protected("a", "authentication: {apiKey: {secretRef: {name: keys}}}"), withAgent)
+	for range 2 {
+		r.answers("200", "GET a.example/", "X-API-Key: hunter2")
+	}
+	r.answers("200", "GET b.example/", "X-User: ann")
+	for i := range 300 {
+		r.answers("401", "GET a.example/", fmt.Sprintf("X-API-Key: %02000d", i))
+		r.answers("200", "GET b.example/", fmt.Sprintf("X-User: %08000d", i))
+	}
+	r.answers("200", "GET a.example/", "X-API-Key: hunter2")
+	r.answers("429", "GET b.example/", "X-User: ann")
+	if asked := r.questions(); asked != 1 {
+		t.Errorf("%d questions", asked)
 	}
 }

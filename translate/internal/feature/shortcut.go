@@ -26,7 +26,8 @@ type shortcut struct {
 }
 
 // loadShortcut runs the agent's script, if Envoy has one. An error here would make Envoy reject the route.
-const loadShortcut = `local f=os.getenv("` + resource.ShortcutVariable + `") if f then pcall(dofile,f) end`
+const loadShortcut = `local f=os.getenv("` + resource.ShortcutVariable + `") ` +
+	`if f then xpcall(dofile,function(e) io.stderr:write(f,": ",e,"\n") end,f) end`
 
 // takesShortcuts reports whether the records of a policy may have shortcuts.
 func (g *Guard) takesShortcuts() bool { return g.Allows(format.GlobalPolicies) }

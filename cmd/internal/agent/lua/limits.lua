@@ -2,23 +2,21 @@
 -- lock each. A new client replaces the bucket of its row that was idle longest.
 ffi.cdef("struct bucket { int32_t key[4]; double tokens, time; };")
 
-local getClient, putClient = newCache()
-local rowBytes = shared.rowLength * ffi.sizeof("struct bucket")
+local getClient, putClient = newCache(1024)
+local bucketPointer, rowBytes = ffi.typeof("struct bucket *"), shared.rowLength * ffi.sizeof("struct bucket")
 
 local function word(hash, i) return bit.tobit(tonumber(hash:sub(8 * i - 7, 8 * i), 16)) end
 
 -- The row depends on a secret, or a client could choose keys that push out a certain bucket.
 local function newClient(limit, key)
   local hash = sha256(shared.secret .. key)
-  local row = limit.rank * shared.rows + word(hash, 5) % shared.rows
-  return {word(hash, 1), word(hash, 2), word(hash, 3), word(hash, 4), offset = shared.buckets + row * rowBytes,
-    forService = limit.global and sha256(key)}
+  local offset = shared.buckets + (limit.rank * shared.rows + word(hash, 5) % shared.rows) * rowBytes
+  return {word(hash, 1), word(hash, 2), word(hash, 3), word(hash, 4), offset = offset,
+    row = ffi.cast(bucketPointer, memory + offset), forService = limit.global and sha256(key)}
 end
 
-local bucketPointer = ffi.typeof("struct bucket *")
-
 local function bucketOf(client, limit)
-  local row, idlest = ffi.cast(bucketPointer, memory + client.offset), 0
+  local row, idlest = client.row, 0
   for i = 0, shared.rowLength - 1 do
     local key = row[i].key
     if key[0] == client[1] and key[1] == client[2] and key[2] == client[3] and key[3] == client[4] then

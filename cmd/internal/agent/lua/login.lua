@@ -1,5 +1,7 @@
 -- Admits the credentials that the agent has admitted before, for as long as it keeps their ticket: see tickets.go.
-local getLogin, putLogin = newCache()
+-- Anybody can fill the cache of attempts, so it is small and displaces no login.
+local getLogin, putLogin = newCache(2048)
+local getAttempt, putAttempt = newCache(256)
 local random = ffi.new("int32_t[4]")
 
 local function slotOf(login) return ffi.string(memory + login.offset, shared.slotBytes) end
@@ -45,8 +47,12 @@ local function recall(settings, metadata, request)
   local key = presented(settings, headers)
   if not key then return "" end
   local login = getLogin(key)
-  if not (login and isCurrent(login)) then login = putLogin(key, newLogin()) end
-  if not login.name then return login.ticket end
+  if not (login and isCurrent(login)) then
+    login = getAttempt(key)
+    if not (login and isCurrent(login)) then login = putAttempt(key, newLogin()) end
+    if not login.name then return login.ticket end
+    putLogin(key, login)
+  end
   if login.removed ~= "" then headers:remove(login.removed) end
   if settings.header then headers:replace(settings.header, login.name) end
   metadata:set(shared.answers, settings.policy, login.name)

@@ -19,23 +19,17 @@ struct flock { int16_t type, whence; int64_t start, length; int32_t pid; };
 local O_RDWR, O_CLOEXEC, PROT_READ_WRITE, MAP_SHARED = 2, 0x80000, 3, 1
 local F_OFD_SETLKW, F_WRLCK, F_UNLCK, EINTR, CLOCK_MONOTONIC = 38, 1, 2, 4, 1
 
--- The filter hides errors of this script, so that Envoy rejects no route for them.
-local function fail(what)
-  io.stderr:write("shortcut.lua: cannot ", what, " ", shared.path, ", so requests with policies will cost more\n")
-  error(what)
-end
-
 -- Each worker opens the file anew, so that their locks exclude each other. The path may lead elsewhere once the agent
 -- has ended, so the file must begin with the agent's stamp.
 local function map()
   local fd = C.open(shared.path, O_RDWR + O_CLOEXEC)
-  if fd < 0 then fail("open") end
+  assert(fd >= 0, "cannot open the agent's memory, so requests with policies cost more")
   local stamp = ffi.new("char[?]", #shared.stamp)
   local ours = C.read(fd, stamp, #shared.stamp) == #shared.stamp and ffi.string(stamp, #shared.stamp) == shared.stamp
   local at = ours and C.mmap(nil, shared.size, PROT_READ_WRITE, MAP_SHARED, fd, 0)
   if not at or ffi.cast("intptr_t", at) == -1 then
     C.close(fd)
-    fail("map")
+    error("cannot map the agent's memory, so requests with policies cost more")
   end
   return fd, ffi.gc(ffi.cast("char *", at), function()
     C.munmap(at, shared.size)
@@ -69,12 +63,13 @@ local function now()
   return tonumber(clock.seconds) + tonumber(clock.nanoseconds) / 1e9
 end
 
--- newCache returns the functions of a table that holds at most twice shared.cacheBytes, and keeps what is in use.
-local function newCache()
+-- newCache returns the functions of a table that keeps what is in use, in about twice some KiB. They must stay few,
+-- because Envoy does not count the memory of Lua when it decides to shed load.
+local function newCache(kibibytes)
   local young, old, bytes = {}, {}, 0
   local function put(key, value)
     if not young[key] then bytes = bytes + #key + 400 end
-    if bytes > shared.cacheBytes then young, old, bytes = {}, young, 0 end
+    if bytes > kibibytes * 1024 then young, old, bytes = {}, young, 0 end
     young[key] = value
     return value
   end

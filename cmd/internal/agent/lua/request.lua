@@ -15,10 +15,11 @@ local function parse(text)
   return settings
 end
 
-local getSettings, putSettings = newCache()
+local getSettings, putSettings = newCache(1024)
 
 function envoy_on_request(request)
   local text = request:filterContext():get("settings")
+  if not text then return end -- Envoy 1.39 has no such context.
   local settings = getSettings(text) or putSettings(text, parse(text))
   local info = request:streamInfo()
   local metadata = info:dynamicMetadata()

@@ -84,4 +84,6 @@ var table = []change{
 		"reach the pods of these clusters first.", importsService},
 	{format.GlobalPolicies, "Every HTTP and HTTPS listener gains the filter that runs global policies. Its connections " +
 		"then drain once. Choose a time at which WebSockets may end.", mayServeHTTP},
+	{format.GlobalPolicies, "AccessPolicies are compiled to other filters. An object with such a policy whose last " +
+		"good version is served in place of the newest one may then admit nobody. Correct it first.", fallsBack},
 }

@@ -58,10 +58,13 @@ func mayCarryPolicies(r xds.Rejection) bool {
 		r.Type == resource.URLs[resource.Route]
 }
 
+// counts reports whether a proxy may be among those of acks. The report of a deleted pod stays for a while.
+func (g gateway) counts(p xds.Report) bool { return !g.provisioned || slices.Contains(g.pods, p.Proxy) }
+
 // lag says why not all proxies are current.
 func (g gateway) lag() string {
 	for _, p := range g.proxies {
-		if at := slices.IndexFunc(p.Rejected, mayCarryPolicies); at >= 0 {
+		if at := slices.IndexFunc(p.Rejected, mayCarryPolicies); at >= 0 && g.counts(p) {
 			return fmt.Sprintf("Envoy %s rejects %s, which may carry it", p.Name(), p.Rejected[at].Name)
 		}
 	}
@@ -72,8 +75,7 @@ func (g gateway) lag() string {
 func (g gateway) current() int {
 	n := g.acks.Acked
 	for _, p := range g.proxies {
-		counted := !g.provisioned || slices.Contains(g.pods, p.Proxy)
-		if counted && slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
+		if g.counts(p) && slices.ContainsFunc(p.Rejected, mayCarryPolicies) {
 			n--
 		}
 	}
