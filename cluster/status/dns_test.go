@@ -26,3 +26,14 @@ func TestANewLeaderKeepsTheConditionAboutDNS(t *testing.T) {
 		t.Errorf("a Gateway that no longer takes part leaves %+v", got)
 	}
 }
+
+func TestANewLeaderDropsARefusalByEarlierDomains(t *testing.T) {
+	for reason, want := range map[string]string{"NotConfigured": "Pending", "NotAllowed": "Pending",
+		"NoAddress": "NoAddress"} {
+		got := settleDNS([]metav1.Condition{{Type: record.ConditionDNS, Status: "Unknown", Reason: "Pending"}},
+			[]metav1.Condition{{Type: record.ConditionDNS, Status: "False", Reason: reason}})
+		if got[0].Reason != want {
+			t.Errorf("after %s: %+v", reason, got)
+		}
+	}
+}

@@ -14,9 +14,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// This file gives Envoy its shortcut: see resource.ShortcutVariable. Lua has an interpreter for each worker and no state
-// that they share, so the agent provides a file in memory. It has a stamp, the tickets of logins, and the buckets of
-// rate limits. Only the pages in use take memory.
+// This file gives Envoy its shortcut: see resource.ShortcutVariable. Lua has an interpreter for each worker and no
+// state that they share, so the agent provides a file in memory. It has a stamp, the tickets of logins, and the buckets
+// of rate limits. Only the pages in use take memory.
 
 //go:embed lua/*.lua
 var scripts embed.FS

@@ -142,7 +142,8 @@ func TestRandomLoginsWithShortcut(t *testing.T) {
 	policies := map[string]string{
 		"a": basic("{name: users}, userHeader: X-User"), "b": basic("{name: users2}, forwardCredentials: true"),
 		"c": basic("{name: users}, userHeader: X-User") + health, "d": apiKey("{name: keys}, clientHeader: X-User"),
-		"e": apiKey("{name: keys2}, clientHeader: X-User, from: [{header: Authorization}, {header: X-API-Key}]") + health,
+		"e": apiKey("{name: keys2}, clientHeader: X-User, from: [{header: Authorization}, {header: X-API-Key}]") +
+			health,
 		"f": reporting + basic("{name: users2}"),
 	}
 	hosts, manifests := slices.Sorted(maps.Keys(policies)), ""
@@ -186,7 +187,8 @@ func (w *twins) randomLimits() string {
 	for range 1 + w.IntN(3) {
 		// No bucket gains a request within ten minutes.
 		each = append(each, fmt.Sprintf("{requests: %d, per: %s%s%s}", 1+w.IntN(6), w.oneOf("Hour", "Day"),
-			w.oneOf("", ", "+byUser, ", "+byUser, ", by: {type: Address}"), w.oneOf("", "", ", match: {methods: [POST]}")))
+			w.oneOf("", ", "+byUser, ", "+byUser, ", by: {type: Address}"),
+			w.oneOf("", "", ", match: {methods: [POST]}")))
 	}
 	return strings.Join(each, ", ")
 }
@@ -203,7 +205,8 @@ func TestRandomLimitsWithShortcut(t *testing.T) {
 		w.quick.until("all workers have the route", func() bool { return w.quick.allAnswer("200", marker) })
 		w.plain.becomes("200", marker)
 		for range 20 {
-			users := [][]string{nil, {"X-User: "}, {"X-User: a"}, {"X-User: b"}, {"X-User: a", "X-User: b"}, {"X-User: -"}}
+			users := [][]string{nil, {"X-User: "}, {"X-User: a"}, {"X-User: b"},
+				{"X-User: a", "X-User: b"}, {"X-User: -"}}
 			w.agree(w.oneOf("GET ", "POST ")+w.oneOf(hosts[max(0, i-2):]...)+".example/", users[w.IntN(len(users))]...)
 		}
 	}

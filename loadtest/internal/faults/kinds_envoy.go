@@ -45,7 +45,7 @@ var envoyKinds = []*kind{
 			f.drop(f.a.Host, at[0].Host, xdsPort)
 		}},
 	{name: "agent-stopped", about: "an Envoy's agent is stopped with SIGSTOP", target: onEnvoy, weight: 1, lasting: true,
-		named: "POD.*agent", excuses: []excuse{{judge.Refused, envoyA, "at that Envoy, logins that it has not seen are refused"},
+		named: "POD.*agent", excuses: []excuse{{judge.Refused, envoyA, "at that Envoy, logins that it has not seen fail"},
 			{judge.Late, envoyA, "at that Envoy until it ends"}},
 		inject: func(f *fault) {
 			f.strikeNewPod()

@@ -62,7 +62,8 @@ func (f flag) toFilterState() *setstatev3.Config {
 // filterState returns the setting that gives a key of the filter state the result of a format.
 func filterState(key, format string) *statev3.FilterStateValue {
 	text := &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: format}}
-	return &statev3.FilterStateValue{FactoryKey: "envoy.string", Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: key},
+	return &statev3.FilterStateValue{FactoryKey: "envoy.string",
+		Key: &statev3.FilterStateValue_ObjectKey{ObjectKey: key},
 		Value: &statev3.FilterStateValue_FormatString{FormatString: &corev3.SubstitutionFormatString{
 			Format: &corev3.SubstitutionFormatString_TextFormatSource{TextFormatSource: text}}}}
 }

@@ -33,9 +33,9 @@ const loadShortcut = `local f=os.getenv("` + resource.ShortcutVariable + `") ` +
 func (g *Guard) takesShortcuts() bool { return g.Allows(format.GlobalPolicies) }
 
 // newShortcut returns the shortcut of a question. Its settings are a kind with fields, and a list of further fields.
-// They are one text, because Envoy takes long to load the many messages of a structure. Fields have the form NAME=VALUE,
-// and spaces between them. The ID has 128 bits of all that decides the answer, so that no tenant can share the results
-// of another one.
+// They are one text, because Envoy takes long to load the many messages of a structure. Fields have the form
+// NAME=VALUE, and spaces between them. The ID has 128 bits of all that decides the answer, so that no tenant can share
+// the results of another one.
 func newShortcut(question, kind string, list []string) shortcut {
 	settings := "kind=" + kind + "\n" + strings.Join(list, "\n")
 	sum := sha256.Sum256([]byte(settings + "\n\n" + question))

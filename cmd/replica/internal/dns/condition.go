@@ -32,9 +32,13 @@ var (
 	tooLong   = verdict{"InvalidHostname", "a label has more than the 63 characters that DNS allows: shorten it"}
 	noDomain  = verdict{"NotConfigured", "the leader's --dns-domains lacks its domain, so its records are left as " +
 		"they are: ask the operator of Fleetgate to add it"}
-	notAllowed = verdict{"NotAllowed", "this cluster may not publish it, or a domain that it covers: use another " +
-		"hostname, or ask the operator of Fleetgate to change --dns-domains"}
 )
+
+// notAllowed names the cluster, since its name in Fleetgate need not be that of any context.
+func notAllowed(cluster string) verdict {
+	return verdict{"NotAllowed", "the member cluster " + cluster + " may not publish it, or a domain that it covers: " +
+		"use another hostname, or ask the operator of Fleetgate to change --dns-domains"}
+}
 
 // harmless lists the verdicts that need no repair. Of several hostnames, the last in this list decides.
 var harmless = []verdict{published, standby, drained, unwritten, unready, undecided}
@@ -62,7 +66,7 @@ func (s *Settings) refusal(cluster, hostname string) verdict {
 	case s.domainOf(hostname) == "":
 		return noDomain
 	case !s.allows(cluster, hostname):
-		return notAllowed
+		return notAllowed(cluster)
 	case hasLongLabel(hostname):
 		return tooLong
 	}

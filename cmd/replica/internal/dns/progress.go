@@ -26,8 +26,13 @@ func (p *Publisher) Summary() *Summary { return p.summary.Load() }
 
 // Problems returns what `fleetgate status` shows. It does not block.
 func (p *Publisher) Problems() []shard.Problem {
-	if s := p.Summary(); s != nil && s.Problem != "" {
+	switch s := p.Summary(); {
+	case s == nil:
+	case s.Problem != "":
 		return []shard.Problem{{Object: "DNS", Message: s.Problem}}
+	case s.Unread > 0 && p.unheeded.Load():
+		return []shard.Problem{{Object: "DNS", Message: "external-dns has not read the changed DNSEndpoints for " +
+			"minutes: check that it runs with --source=crd, and may update their status"}}
 	}
 	return nil
 }
@@ -80,6 +85,7 @@ type Progress struct {
 	Waiting int  // Waiting counts those whose objects are still to be written.
 	Kept    int  // Kept counts those that keep an address of the completely drained cluster, for want of another.
 	Missing int  // Missing counts those that get its address once its Envoys are ready.
+	Doubted bool // Doubted means that its API server has not answered since its drain changed: see gateway.doubted.
 	Unread  int  // Unread counts those that are written, and that external-dns has not read.
 	// Unlisted counts the objects with its address that the leader leaves as they are, since it lacks their domain.
 	Unlisted    int
@@ -110,7 +116,7 @@ func (p *Publisher) Progress(cluster string) Progress {
 			continue
 		}
 		out.Known = out.Known && t.source.fleet(fleet).drained == g.drained
-		out.Fleets = append(out.Fleets, fleet)
+		out.Fleets, out.Doubted = append(out.Fleets, fleet), out.Doubted || !g.doubted.IsZero()
 		for h := range g.hosts {
 			hosts[h] = append(hosts[h], fleet)
 		}

@@ -5,6 +5,7 @@ package dns
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns/endpoint"
 )
@@ -54,4 +55,28 @@ func TestRecordsOutsideOfTheDomainsAreCounted(t *testing.T) {
 	if got := w.Progress("prod-a"); got.Unlisted != 0 {
 		t.Errorf("after the object was deleted: %+v", got)
 	}
+}
+
+func TestStatusNamesAnExternalDNSThatReadsNothing(t *testing.T) {
+	w := newWorld(t, ipA).everywhere(www, "a.example.com", "b.example.com")
+	expect := func(after time.Duration, problems int) {
+		t.Helper()
+		if w.run(after); len(w.Problems()) != problems {
+			t.Fatalf("the problems are %v", w.Problems())
+		}
+	}
+	read := func(hostname string) {
+		o := *w.stored[endpoint.Name(hostname)]
+		o.Read = true
+		w.store(hostname, &o)
+	}
+	expect(2*time.Minute, 0)
+	read(www) // It is slow, but works.
+	expect(2*time.Minute, 0)
+	expect(time.Minute, 1)
+	read("a.example.com")
+	read("b.example.com")
+	expect(10*time.Minute, 0)
+	w.everywhere(www, "a.example.com", "b.example.com", "c.example.com")
+	expect(time.Minute, 0)
 }

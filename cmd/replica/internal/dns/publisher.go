@@ -27,6 +27,9 @@ const (
 	retryInterval  = 5 * time.Second
 )
 
+// unreadTimeout is more than twice the default interval of external-dns.
+const unreadTimeout = 150 * time.Second
+
 // Client is what a Publisher needs of an *endpoint.Client.
 type Client interface {
 	Follow(ctx context.Context, observe endpoint.Observer, report func(error))
@@ -41,6 +44,7 @@ type Publisher struct {
 	log      *slog.Logger
 	inbox    inbox
 	summary  atomic.Pointer[Summary] // summary is nil unless Lead runs.
+	unheeded atomic.Bool             // unheeded means that external-dns has read nothing for unreadTimeout.
 
 	mu    sync.Mutex
 	table *table // table is nil unless Lead runs.
@@ -153,5 +157,6 @@ func (p *Publisher) finish(writes []*write, now time.Time) {
 		p.restate(t.restated)
 		t.restated = nil
 	}
+	p.unheeded.Store(len(t.unread) > 0 && now.Sub(t.heeded) > unreadTimeout)
 	p.publish(t.summarize())
 }

@@ -50,12 +50,15 @@ func TestAStoppedClusterDoesNotReturn(t *testing.T) {
 	b.unreachable = true // It has lost power, so its streams seem to be open.
 	w.drain("prod-b", 0)
 	w.expect(www, ipA)
+	if got := w.Progress("prod-b"); !got.Doubted {
+		t.Errorf("without its API server: %+v", got)
+	}
 	w.elect()
 	w.expect(www, ipA)
 	b.heard = false
 	w.run(10 * time.Minute)
 	w.expect(www, ipA)
-	if got := w.Progress("prod-b"); got.Missing != 1 {
+	if got := w.Progress("prod-b"); got.Missing != 1 || got.Doubted {
 		t.Errorf("%+v", got)
 	}
 	b.heard = true

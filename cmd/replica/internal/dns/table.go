@@ -34,6 +34,7 @@ type table struct {
 	dirty        map[*host]bool        // dirty has those that must be decided again.
 	restated     []record.Key          // restated lists the routes whose condition may have changed.
 	backlog
+	heeded time.Time // heeded is when external-dns last read an object, or had none to read.
 
 	decisions, writes int // These count the work of this leader.
 }
@@ -83,7 +84,9 @@ func newTable(s *Settings, from source, in *inbox) *table {
 // refresh reads what has changed, and decides the hostnames that this concerns. Gateways are read before routes, so
 // that a cluster counts as complete only with all its routes.
 func (t *table) refresh(now time.Time) {
-	t.now = now
+	if t.now = now; len(t.unread) == 0 {
+		t.heeded = now
+	}
 	for name, g := range t.gateways {
 		t.readGateway(name, g)
 	}
@@ -180,6 +183,9 @@ func (t *table) readObject(name string, o *endpoint.Object) {
 	}
 	if h == nil {
 		h = t.host(o.Hostname)
+	}
+	if o != nil && o.Read && t.unread[h] {
+		t.heeded = t.now
 	}
 	h.object, t.dirty[h] = o, true
 	switch {

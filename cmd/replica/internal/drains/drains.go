@@ -150,6 +150,8 @@ func pending(p dns.Progress, percent int) string {
 		return "the leader has not read the DNSEndpoints yet"
 	case p.Waiting > 0:
 		return fmt.Sprintf("the leader has yet to write %d of its hostnames", p.Waiting)
+	case p.Missing > 0 && percent == 0 && p.Doubted:
+		return "its API server has not answered since the drain ended"
 	case p.Missing > 0 && percent == 0:
 		return fmt.Sprintf("its Envoys are not ready for %d of its hostnames", p.Missing)
 	case p.Unaddressed != "" && percent == 0:

@@ -27,6 +27,7 @@ func TestWhichRecordsHoldUpAWait(t *testing.T) {
 		"not written":                  {dns.Progress{Known: true, Waiting: 1}, true, true},
 		"not read":                     {dns.Progress{Known: true, Unread: 1}, true, true},
 		"its Envoys are not ready":     {dns.Progress{Known: true, Missing: 1}, false, true},
+		"its API server is silent":     {dns.Progress{Known: true, Missing: 1, Doubted: true}, false, true},
 		"no load balancer":             {dns.Progress{Known: true, Unaddressed: "a/ns/gw"}, false, true},
 		"a last address":               {dns.Progress{Known: true, Kept: 1}, false, false},
 		"a problem of another cluster": {dns.Progress{Known: true, Problem: "refused"}, false, false},
