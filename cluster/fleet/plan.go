@@ -159,6 +159,20 @@ func stateOf(g Gateway, want, have []Object) State {
 	return r
 }
 
+// keptState returns the state of a fleet that is left as it is, whose pods and addresses still change. A new or
+// restored group has published none. It returns nil for a fleet that has never run.
+func keptState(g Gateway, have []Object, published *State) *State {
+	have = slices.DeleteFunc(slices.Clone(have), Object.deleting)
+	if published == nil && len(have) == 0 {
+		return nil
+	}
+	state := stateOf(g, have, have)
+	if published != nil {
+		state.Refused, state.Problem = published.Refused, published.Problem
+	}
+	return &state
+}
+
 // mainServices returns the live Services of a fleet, except those for requested ClusterIPs.
 func mainServices(want, have []Object) (out []Object) {
 	for _, o := range want {

@@ -131,17 +131,17 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 		}
 	}
 	switch decision {
-	case Keep, Unknown:
-		if decision == Unknown {
-			p.Record(workqueue.Attempt{Of: id, Part: undecided}, errUndecided)
-		}
+	case Unknown:
+		p.Record(workqueue.Attempt{Of: id, Part: undecided}, errUndecided)
 		if published := p.PublishedState(id[0], id[1]); published != nil { // pods still change
 			state := *published
 			state.Proxies = proxies(have)
 			p.publish(ctx, id, &state)
-		} else if decision == Keep && len(have) > 0 { // The group is new or restored, and the fleet is older.
-			p.publish(ctx, id, new(stateOf(g, have, have)))
 		}
+		return
+	case Keep:
+		p.Record(workqueue.Attempt{Of: id, Part: undecided}, nil)
+		p.publish(ctx, id, keptState(g, have, p.PublishedState(id[0], id[1])))
 		return
 	case Forget:
 		p.applied.Delete(id)

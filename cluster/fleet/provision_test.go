@@ -295,6 +295,10 @@ func TestAKeptFleetGetsItsStateBack(t *testing.T) {
 		!slices.Equal(state.Addresses, []string{"192.0.2.1"}) {
 		t.Errorf("%q, state %+v", got, state)
 	}
+	delete(m.objects, "Service/g-envoy")
+	if m.round(p); len(m.states["n/g"].Addresses) > 0 {
+		t.Errorf("the address outlasts its Service: %+v", m.states["n/g"])
+	}
 }
 
 func TestAddressesOfServicesWithoutALoadBalancer(t *testing.T) {

@@ -316,3 +316,21 @@ func TestAFloodDisplacesNothing(t *testing.T) {
 		t.Errorf("%d questions", asked)
 	}
 }
+
+// More clients take turns than a worker keeps attempts of.
+func TestManyClientsTakeTheShortcut(t *testing.T) {
+	t.Parallel()
+	const clients = 1500
+	var keys []string
+	for i := range clients {
+		keys = append(keys, fmt.Sprint("c", i), fmt.Sprintf("%064d", i))
+	}
+	r := start(t, opaqueSecret("keys", keys...)+protected("a", "authentication: {apiKey: {secretRef: {name: keys}}}"),
+		withAgent)
+	for i := range 2 * clients {
+		r.answers("200", "GET a.example/", fmt.Sprintf("X-API-Key: %064d", i%clients))
+	}
+	if asked := r.questions(); asked > clients*11/10 { // About 17 pairs of tickets draw the same slot.
+		t.Errorf("%d questions about %d clients", asked, clients)
+	}
+}

@@ -1,7 +1,5 @@
 -- Admits the credentials that the agent has admitted before, for as long as it keeps their ticket: see tickets.go.
--- Anybody can fill the cache of attempts, so it is small and displaces no login.
 local getLogin, putLogin = newCache(2048)
-local getAttempt, putAttempt = newCache(256)
 local random = ffi.new("int32_t[4]")
 
 local function slotOf(login) return ffi.string(memory + login.offset, shared.slotBytes) end
@@ -25,6 +23,12 @@ local function isCurrent(login)
   login.slot, login.removed, login.name = slot, removed, name
   return true
 end
+
+-- Anybody can fill the cache of attempts, so it is small and displaces no login. An attempt that the agent has admitted
+-- becomes a login at its next request, or else when it is dropped.
+local getAttempt, putAttempt = newCache(256, function(key, login)
+  if isCurrent(login) and login.name then putLogin(key, login) end
+end)
 
 -- presented returns all that the agent's answer depends on, or nil if that is not worth remembering. The first header
 -- that a request has decides, but an Authorization may have another scheme. Envoy joins several lines with commas.

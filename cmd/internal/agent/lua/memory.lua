@@ -64,12 +64,16 @@ local function now()
 end
 
 -- newCache returns the functions of a table that keeps what is in use, in about twice some KiB. They must stay few,
--- because Envoy does not count the memory of Lua when it decides to shed load.
-local function newCache(kibibytes)
+-- because Envoy does not count the memory of Lua when it decides to shed load. dropped, which may be nil, is called for
+-- the entries that it forgets.
+local function newCache(kibibytes, dropped)
   local young, old, bytes = {}, {}, 0
   local function put(key, value)
     if not young[key] then bytes = bytes + #key + 400 end
-    if bytes > kibibytes * 1024 then young, old, bytes = {}, young, 0 end
+    if bytes > kibibytes * 1024 then
+      for k, v in pairs(dropped and old or {}) do dropped(k, v) end
+      young, old, bytes = {}, young, 0
+    end
     young[key] = value
     return value
   end
