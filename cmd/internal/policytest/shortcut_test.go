@@ -334,3 +334,17 @@ func TestManyClientsTakeTheShortcut(t *testing.T) {
 		t.Errorf("%d questions about %d clients", asked, clients)
 	}
 }
+
+// Workers that charge one bucket at once lose no charge, also once LuaJIT has compiled the script.
+func TestWorkersShareABucketExactly(t *testing.T) {
+	t.Parallel()
+	limit := size(30_000, 600)
+	r := start(t, limited("a", fmt.Sprintf("{requests: %d, per: Day}", limit)), withWorkers)
+	began := time.Now()
+	passed := r.admitted(limit*11/10, "GET a.example/")
+	refilled := int(float64(limit) * time.Since(began).Hours() / 24)
+	if passed < limit || passed > limit+refilled || r.questions() > 0 {
+		t.Errorf("%d requests pass a limit of %d that has gained %d, after %d questions", passed, limit, refilled,
+			r.questions())
+	}
+}
