@@ -156,7 +156,12 @@ func provisionOne(t *testing.T, i *Client, g fleet.Gateway) *atomic.Pointer[flee
 			return g, fleet.Run
 		},
 		PublishedState: func(_, _ string) *fleet.State { return nil },
-		PublishState:   func(_ context.Context, _, _ string, r *fleet.State) error { state.Store(r); return nil },
+		PublishState: func(_ context.Context, _, name string, r *fleet.State) error {
+			if name == g.Name { // The fleets of other tests have states too.
+				state.Store(r)
+			}
+			return nil
+		},
 	})
 	ended := make(chan error)
 	go func() { ended <- p.Run(t.Context()) }()
