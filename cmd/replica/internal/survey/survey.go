@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
@@ -63,6 +64,9 @@ type Survey struct {
 	revision  uint64                         // counts the changes of the findings that no condition shows
 	complete  bool                           // a view of the leader or of an edge replica had nothing left to examine
 
+	conditions uint64   // counts the changes of troubles
+	ranking    *ranking // of the last overview, nil = there was none
+
 	failing map[record.Key]*trouble                // by route: a rule that fails, although no condition says so
 	servers map[record.Key][]problems.Server       // those that the policies and filters of an object ask
 	asking  map[record.Key]map[record.Key]struct{} // by authorization server: those objects
@@ -109,7 +113,7 @@ func (s *Survey) take() (keys []record.Key, left int) {
 // done.
 func (s *Survey) Run(ctx context.Context) error {
 	events, announced := &announcer{}, time.Now()
-	for pause := time.Second; loop.Pause(ctx, pause); {
+	for pause := time.Second; loop.Pause(ctx, group.Tick(pause)); {
 		began := time.Now()
 		if pause = time.Second; s.examineBatch() > 0 {
 			pause = min(pause, 4*time.Since(began))

@@ -234,3 +234,26 @@ func TestPanicIsAFindingOfItsObject(t *testing.T) {
 	w.State = func() *assemble.State { return w.served }
 	w.expect("without the panic")
 }
+
+func TestOnlyAChangedFindingIsRankedAnew(t *testing.T) {
+	w := newWorld(t)
+	broken := []string{strings.Replace(web, "[10.0.0.1]", "[10.0.0.1], conditions: {ready: false}", 1),
+		route("cart", "cart.example", toNothing), route("till", "till.example", "backendRefs: [{name: none, port: 80}]")}
+	w.put("a", broken...)
+	w.put("b", broken...)
+	before, ranked := w.overview(), w.ranking
+	if len(before.Findings) != 6 {
+		t.Fatalf("findings: %v", before.Findings)
+	}
+	for i := range 20 {
+		moved := fmt.Sprintf("filters: [{type: RequestRedirect, requestRedirect: {hostname: n%d.example}}]", i)
+		w.put("a", append(broken, route("moved", "old.example", moved))...)
+		if after := w.overview(); w.ranking != ranked || !cmp.Equal(after.Findings, before.Findings) {
+			t.Fatalf("a healthy route had the findings ranked anew: %v", after.Findings)
+		}
+	}
+	w.put("a", broken[:2]...)
+	if after := w.overview(); len(after.Findings) != 5 || after.Errors != 5 {
+		t.Errorf("after a broken route has gone: %d errors, %v", after.Errors, after.Findings)
+	}
+}

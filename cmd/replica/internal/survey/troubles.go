@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -72,6 +73,7 @@ func (s *Survey) examine() (left int) {
 
 // examineOne brings the findings about a record up to date. The caller holds s.examining.
 func (s *Survey) examineOne(k record.Key) {
+	before := s.troubles[k]
 	_, wasEmpty := s.empty[k]
 	delete(s.troubles, k)
 	delete(s.empty, k)
@@ -88,6 +90,9 @@ func (s *Survey) examineOne(k record.Key) {
 	})
 	if t != nil {
 		s.troubles[k] = t
+	}
+	if !reflect.DeepEqual(before, t) {
+		s.conditions++
 	}
 	if _, empty := s.empty[k]; empty != wasEmpty {
 		s.revision++
