@@ -40,7 +40,7 @@ const (
 
 type fields = map[string]any
 
-// Guards gives routes a JWT and a rate limit, with the policies of Fleetgate or of Envoy Gateway.
+// Guards protects routes with the policies of Fleetgate or of Envoy Gateway.
 type Guards struct {
 	client       *Client
 	envoyGateway bool
@@ -80,13 +80,10 @@ func (g *Guards) Token(audience string) (string, error) {
 func (g *Guards) Create(ctx context.Context, r Route, audience string) error {
 	resource, kind, spec := g.login(audience)
 	if !g.envoyGateway {
-		spec["rateLimits"] = []any{fields{"requests": limit, "per": "Second", "by": fields{"type": "Address"}}}
+		spec["rateLimits"] = limitByAddress(limit, "Second")
 		return g.create(ctx, r, resource, kind, spec)
 	}
-	rule := fields{"limit": fields{"requests": limit, "unit": "Second"},
-		"clientSelectors": []any{fields{"sourceCIDR": fields{"type": "Distinct", "value": "0.0.0.0/0"}}}}
-	return errors.Join(g.create(ctx, r, resource, kind, spec), g.create(ctx, r, backendPolicies, "BackendTrafficPolicy",
-		fields{"rateLimit": fields{"local": fields{"rules": []any{rule}}}}))
+	return errors.Join(g.create(ctx, r, resource, kind, spec), g.limit(ctx, r, limit, "Second"))
 }
 
 // SetAudience changes the audience that a route admits.

@@ -26,7 +26,7 @@ type Metric struct {
 }
 
 // Metrics lists the known metrics, in the order in which reports show them.
-var Metrics = []Metric{
+var Metrics = append([]Metric{
 	{Name: "route-ready", Title: "New route: write returned to first 200", Unit: Seconds},
 	{Name: "policy-enforced", Title: "Changed policy: write returned to first response that follows it", Unit: Seconds},
 	{Name: "cpu-per-policy", Title: "CPU of the control plane for a changed policy", Unit: CPUSeconds},
@@ -35,6 +35,9 @@ var Metrics = []Metric{
 	{Name: "tenant-ready", Title: "New tenant: write of its certificate returned to first 200", Unit: Seconds},
 	{Name: "cpu-per-tenant", Title: "CPU of the control plane for each new tenant", Unit: CPUSeconds},
 	{Name: "proxy-cpu-per-tenant", Title: "CPU of one Envoy for each new tenant", Unit: CPUSeconds},
+	{Name: "early-tenant-ready", Title: "New tenant soon after many: last write returned to first 200", Unit: Seconds},
+	{Name: "cpu-per-early-tenant", Title: "New tenant soon after many: CPU of the control plane", Unit: CPUSeconds},
+	{Name: "writes-per-early-tenant", Title: "New tenant soon after many: statuses written meanwhile", Unit: Count},
 	{Name: "renewal-visible", Title: "Renewed certificate: write returned to first response with it", Unit: Seconds},
 	{Name: "cpu-per-renewal", Title: "CPU of the control plane for each renewal", Unit: CPUSeconds},
 	{Name: "proxy-cpu-per-renewal", Title: "CPU of one Envoy for each renewal", Unit: CPUSeconds},
@@ -61,6 +64,8 @@ var Metrics = []Metric{
 	{Name: "proxy-cpu-per-change", Title: "CPU of one Envoy for each change", Unit: CPUSeconds},
 	{Name: "proxy-cpu-per-request", Title: "CPU of an Envoy for each request", Unit: CPUSeconds},
 	{Name: "harness-cpu", Title: "CPU of the harness itself for each change", Unit: CPUSeconds, Context: true},
+	{Name: "harness-cpu-per-request", Title: "CPU of the harness itself for each request", Unit: CPUSeconds,
+		Context: true},
 	{Name: "harness-memory", Title: "Resident memory of the harness itself", Unit: Bytes, Context: true},
 	{Name: "cpu", Title: "CPU of the control plane", Unit: Cores},
 	{Name: "memory", Title: "Resident memory of the control plane", Unit: Bytes},
@@ -85,7 +90,7 @@ var Metrics = []Metric{
 	{Name: "fault-failures", Title: "Promises broken during a fault", Unit: Count},
 	{Name: "wrong-answers", Title: "Wrong responses", Unit: Count},
 	{Name: "requests", Title: "Requests sent", Unit: Count, Context: true},
-}
+}, metricsOfPolicies()...)
 
 // Find returns the metric with the given name. For an unknown metric, the title is the name.
 func Find(name string) Metric {

@@ -24,9 +24,10 @@ func (p *platform) burst(ctx context.Context, total int) error {
 	if err != nil {
 		return err
 	}
-	added := make([]tenant, total-len(p.tenants))
+	first := len(p.tenants)
+	added := make([]tenant, total-first)
 	for i := range added {
-		if added[i], err = p.newTenant(len(p.tenants) + i); err != nil {
+		if added[i], err = p.newTenant(first + i); err != nil {
 			return err
 		}
 	}
@@ -44,15 +45,18 @@ func (p *platform) burst(ctx context.Context, total int) error {
 	if err := errors.Join(p.includeBystanders(ctx), p.checkRedirect(ctx, added[0])); err != nil {
 		return err
 	}
-	p.doing("waiting for statuses")
-	if err := p.excuse(ctx, p.settle(ctx, added...)); err != nil {
+	after, err := p.listenerUpdates(ctx)
+	if err != nil {
 		return err
 	}
-	after, err := p.listenerUpdates(ctx)
-	if err == nil && !p.bench.Subject.Peer {
+	if !p.bench.Subject.Peer {
 		p.record("listener-updates", float64(after-updates))
 	}
-	return err
+	if err := p.excuse(ctx, p.addEarly(ctx)); err != nil {
+		return err
+	}
+	p.doing("waiting for statuses")
+	return p.excuse(ctx, p.settle(ctx, p.tenants[first:]...))
 }
 
 // tenantWriters is the number of tenants that are created concurrently. It is high because the API server delays the

@@ -24,6 +24,8 @@ var Kinds = study.Kinds{
 		New: func() study.Step { return &changePolicy{Count: 20, Every: 500 * time.Millisecond} }},
 	"requests": {Needs: study.Gateway,
 		New: func() study.Step { return &requests{For: 30 * time.Second, Every: time.Millisecond} }},
+	"request-cost": {Needs: study.Gateway,
+		New: func() study.Step { return &requestCost{Rounds: 5, Turn: time.Second, Connections: 16} }},
 	"rest":  {Needs: study.Gateway, New: func() study.Step { return &rest{For: time.Minute} }},
 	"churn": {Needs: study.Gateway, New: func() study.Step { return &churn{Rate: 1.5, For: 5 * time.Minute} }},
 	"roll-endpoints": {Needs: study.Gateway,

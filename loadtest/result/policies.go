@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package result
+
+// Policy is a kind of policy under which the cost of a request is measured.
+type Policy struct{ Name, Title string }
+
+// NoPolicy is the name of the Policy of plain requests.
+const NoPolicy = "plain"
+
+// Policies lists them, in the order in which reports show them.
+var Policies = []Policy{{NoPolicy, "no policy"}, {"addresses", "an address list"}, {"jwt", "a JWT"},
+	{"limit", "a limit by address"}, {"password", "a password"}, {"api-key", "an API key"}}
+
+// RequestMetrics returns the names of the metrics of a request under a policy: its CPU time and its 99th percentile.
+func RequestMetrics(policy string) (cpu, p99 string) {
+	return "request-cpu-" + policy, "request-p99-" + policy
+}
+
+func metricsOfPolicies() (all []Metric) {
+	for _, p := range Policies {
+		cpu, p99 := RequestMetrics(p.Name)
+		all = append(all, Metric{Name: cpu, Title: "Request with " + p.Title + ": CPU of the proxy", Unit: CPUSeconds},
+			Metric{Name: p99, Title: "Request with " + p.Title + ": 99th percentile", Unit: Seconds})
+	}
+	return all
+}
