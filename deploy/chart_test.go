@@ -39,6 +39,7 @@ func TestChartAndBaseGiveTheSameObjects(t *testing.T) {
 		{"all values", `
 image: registry.example/fleetgate:v1
 replicas: 7
+nonVoters: 2
 rolloutOrder: [staging, "prod-*", "eu-[1-3]"]
 dns: {domains: ["example.com=prod-*", shop.example.com=prod-eu], ttl: 30s}
 storage: {size: 20Gi, className: fast}
@@ -67,6 +68,11 @@ rights: {references: [default, kube-system]}` + podValues + serviceValues + rate
 			published := bytes.Contains(chart, []byte("FLEETGATE_DNS_DOMAINS\n          value: example.com=prod-*,shop."))
 			if published != strings.Contains(test.values, "dns:") {
 				t.Errorf("the replicas get domains = %v", published)
+			}
+			limited := bytes.Contains(chart, []byte("FLEETGATE_VOTERS\n          value: \"7\"")) &&
+				bytes.Contains(chart, []byte("\n  replicas: 9\n"))
+			if limited != strings.Contains(test.values, "nonVoters") {
+				t.Errorf("seven of nine replicas vote = %v", limited)
 			}
 			accepts(t, server, chart)
 		})

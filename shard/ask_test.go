@@ -100,8 +100,8 @@ func TestAnotherControllerIsAnsweredFromTheCache(t *testing.T) {
 		for _, w := range []*world{first, second} {
 			w.step(event.Event{Kind: "Gateway", Namespace: "n", Name: "g"})
 		}
-		if len(c.objects)+len(c.absent)+len(c.asks) != 0 {
-			t.Errorf("%s: the cache still holds %d objects", name, len(c.objects))
+		if c.objects.Len()+len(c.absent)+len(c.asks) != 0 {
+			t.Errorf("%s: the cache still holds %d objects", name, c.objects.Len())
 		}
 	}
 }

@@ -111,10 +111,11 @@ func (p *planner) distribute(shards []store.Shard) {
 	slices.SortStableFunc(shards, func(a, b store.Shard) int { return cmp.Compare(p.weight(b), p.weight(a)) })
 	for _, r := range shards {
 		for split := true; split; {
-			to := p.lightest(r.Cluster)
+			to := p.lightest(r)
+			_, crewed := p.view.crews[r.Cluster] // Its crew takes it, whatever that has already.
 			var part, rest store.Shard
 			room := max(p.share-min(p.share, p.load[to]), p.grain())
-			if split = r.Placed == "" && p.weight(r) > room+p.grain() && p.splittable(r); split {
+			if split = !crewed && r.Placed == "" && p.weight(r) > room+p.grain() && p.splittable(r); split {
 				part, rest = p.split(r, p.cut(r, room))
 			} else {
 				part = r
@@ -134,14 +135,19 @@ func (p *planner) placed(r store.Shard) string {
 	return ""
 }
 
-// applyOverrides begins to move shards to the replicas that operators chose for them, and away from drained replicas.
+// applyOverrides begins to move shards to the replicas that operators chose for them, away from drained replicas, and
+// to their crews.
 func (p *planner) applyOverrides() {
 	for _, r := range p.sorted() {
 		to := p.placed(r)
 		if to == "" && p.view.Vacated[r.Owner] {
-			to = p.lightest(r.Cluster)
+			to = p.lightest(r)
+		} else if to == "" && p.strays(r) {
+			if to = p.lightest(r); !p.belongs(r, to) || p.view.Outdated[to] {
+				continue
+			}
 		}
-		if to == "" || to == r.Owner || p.unsuitable(to, r.Cluster) || !p.movable(r) {
+		if to == "" || to == r.Owner || p.unsuitable(to, r.Cluster) || !p.movable(r) || p.wouldWait(r, to) {
 			continue
 		}
 		if r.Placed != "" || p.weight(r) <= p.budget || !p.movePart(r, to, p.budget) {
@@ -189,6 +195,9 @@ func (p *planner) movePart(r store.Shard, to string, weight uint64) bool {
 
 // balance moves load until every session is within a tenth, plus one object, of its share, or until no move helps.
 func (p *planner) balance() {
+	if p.view.crews != nil && !p.view.steady {
+		return
+	}
 	for range len(p.shards) {
 		if !p.moveSome() {
 			return
@@ -212,7 +221,7 @@ func (p *planner) moveSome() bool {
 				return true
 			}
 		}
-		if len(p.view.Unread[light]) == 0 {
+		if len(p.view.Unread[light]) == 0 && p.view.crews == nil {
 			return false
 		}
 	}
@@ -231,7 +240,7 @@ func (p *planner) relieve(from, to string) bool {
 	var best store.Shard
 	least, part := gap, false
 	for _, r := range p.shards {
-		if r.Owner != from || r.Placed != "" || !p.movable(r) || p.view.Unread[to][r.Cluster] {
+		if r.Owner != from || r.Placed != "" || !p.movable(r) || p.view.Unread[to][r.Cluster] || !p.belongs(r, to) {
 			continue
 		}
 		w := p.weight(r)

@@ -17,9 +17,10 @@ import (
 // same events.
 type cache struct {
 	proofs proofs
+	// objects changes only with mu held. It is never emptied: a compiler would take its Services for deleted.
+	objects translate.Objects
 
 	mu      sync.Mutex
-	objects map[event.Ref]*event.Compact
 	counts  map[string]uint64 // number of objects that count as load, by namespace
 	copied  map[string]uint64 // copy of counts for weights
 	stale   int               // changes of counts since it was copied
@@ -34,7 +35,7 @@ type cache struct {
 }
 
 func newCache() *cache {
-	return &cache{objects: map[event.Ref]*event.Compact{}, counts: map[string]uint64{"": 1},
+	return &cache{counts: map[string]uint64{"": 1},
 		unknown: map[event.Ref]bool{}, subs: map[*Controller]bool{}, asks: map[event.Ref][]*Controller{},
 		absent: map[event.Ref]bool{}, denied: map[event.Ref]bool{}}
 }
@@ -50,28 +51,23 @@ func loadNamespace(id event.Ref) (namespace string, ok bool) {
 	return id.Namespace, true
 }
 
-// set stores an object, or deletes it if o is nil. The caller holds mu.
-func (c *cache) set(id event.Ref, o *event.Compact) {
-	before := c.objects[id] != nil
-	if o != nil {
-		c.objects[id] = o
-	} else {
-		delete(c.objects, id)
-	}
+// set stores or deletes the object of an event. The caller holds mu.
+func (c *cache) set(e event.Event) {
+	id, before, now := e.Ref(), c.objects.Set(e), e.Object != nil || e.Packed != nil
 	switch {
-	case id.Kind != kindAccess || before == (o != nil):
+	case id.Kind != kindAccess || before == now:
 	case before:
 		c.guards--
 	default:
 		c.guards++
 	}
 	namespace, counts := loadNamespace(id)
-	if !counts || before == (o != nil) {
+	if !counts || before == now {
 		return
 	}
 	c.stale++
 	switch {
-	case o != nil:
+	case now:
 		c.counts[namespace]++
 	case c.counts[namespace] == 1:
 		delete(c.counts, namespace)
@@ -104,7 +100,7 @@ func (c *cache) observe(events []event.Event, synced bool) {
 		}
 		delete(c.unknown, id)
 		delete(c.absent, id)
-		c.set(id, e.Pack())
+		c.set(e)
 		if e.Object == nil && len(c.asks[id]) > 0 {
 			c.absent[id] = true
 		}
@@ -128,7 +124,7 @@ func (c *cache) updateRequests(s *Controller, added, dropped []event.Ref) (first
 			first = append(first, id)
 		}
 		c.asks[id] = append(c.asks[id], s)
-		switch o := c.objects[id]; {
+		switch o := c.objects.Get(id); {
 		case o != nil || c.absent[id]:
 			known = append(known, eventOf(id, o))
 		case c.denied[id]:
@@ -143,7 +139,7 @@ func (c *cache) updateRequests(s *Controller, added, dropped []event.Ref) (first
 			delete(c.asks, id)
 			delete(c.absent, id)
 			delete(c.denied, id)
-			c.set(id, nil)
+			c.set(eventOf(id, nil))
 		}
 	}
 	if len(known) > 0 {
@@ -165,10 +161,12 @@ func (c *cache) join(s *Controller) {
 	defer c.mu.Unlock()
 	var events []event.Event
 	now := time.Now()
-	for id, o := range c.objects {
-		if s.isRelevant(id) && (!translate.Borrowed(id.Kind) || Contains(s.shard, id.Namespace)) {
-			e := eventOf(id, o)
-			e.By = c.recent.author(e, now) // the previous owner may not have proposed that change
+	for e := range c.objects.All() {
+		if !s.isRelevant(e.Ref()) || translate.Borrowed(e.Kind) && !Contains(s.shard, e.Namespace) {
+			continue
+		}
+		e.By = c.recent.author(e, now) // the previous owner may not have proposed that change
+		if e.By != "" || !translate.AlwaysBorrowed(e.Kind) {
 			events = append(events, e)
 		}
 	}
@@ -220,15 +218,8 @@ func (c *cache) mayExist(k record.Key) bool {
 	id := event.Ref{Kind: kind, Namespace: namespace, Name: name}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.objects[id] != nil || c.denied[id] || c.unknown[id] || c.unknown[event.Ref{Kind: kind}] ||
+	return c.objects.Get(id) != nil || c.denied[id] || c.unknown[id] || c.unknown[event.Ref{Kind: kind}] ||
 		c.unknown[event.Ref{}]
-}
-
-// get returns an object, or nil.
-func (c *cache) get(id event.Ref) *event.Compact {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.objects[id]
 }
 
 // shardOf returns the shard that covers a namespace.

@@ -87,7 +87,7 @@ type Controller struct {
 	// mayExist reports whether the object of a record exists in the cluster, or may exist, as far as this session
 	// knows.
 	mayExist func(record.Key) bool
-	lookup   func(event.Ref) *event.Compact // see translate.Config.Lookup
+	lender   *cache // from which the compiler borrows
 	fastPath fastPath
 	turn     turn
 	over     <-chan struct{} // the Done channel of the context of run
@@ -121,7 +121,8 @@ func newController(shard store.Shard, m *Manager) *Controller {
 	cfg.NamespaceBudget = compileShare
 	cfg.MayGoOn = c.mayGoOn
 	cfg.Owns = func(ns string) bool { return Contains(shard, ns) }
-	cfg.Lookup = func(id event.Ref) *event.Compact { return c.lookup(id) }
+	cfg.Lookup = func(id event.Ref) *event.Compact { return c.lender.get(id) }
+	cfg.Slices = func(namespace, service string) []event.Event { return c.lender.slices(namespace, service) }
 	c.compiler = translate.New(cfg)
 	return c
 }

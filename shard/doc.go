@@ -17,4 +17,7 @@
 // ten seconds, and none while a voter is down. Shards of a dead session are reassigned at once. Operators can override
 // the plan through the replicated state: they can place a shard on a replica (store.Shard.Placed), and drain a replica
 // for maintenance (store.Replica.Drained).
+//
+// In a group of more than three replicas, the shards of a cluster stay with its crew (crew.go), and the other replicas
+// do not read that cluster.
 package shard

@@ -56,10 +56,10 @@ func (m *Manager) Foresee(route store.Key, earlier store.Content, known []store.
 func (c *cache) referable(namespace string) (events []event.Event, synced bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for id, o := range c.objects {
-		near := id.Namespace == namespace && id.Kind != "EndpointSlice" && !strings.HasSuffix(id.Kind, "Route")
-		if near || !translate.Local(id.Kind) || id.Kind == "ServiceImport" {
-			events = append(events, eventOf(id, o))
+	for e := range c.objects.All() {
+		near := e.Namespace == namespace && e.Kind != "EndpointSlice" && !strings.HasSuffix(e.Kind, "Route")
+		if near || !translate.Local(e.Kind) || e.Kind == "ServiceImport" {
+			events = append(events, e)
 		}
 	}
 	for id := range c.unknown {

@@ -46,6 +46,9 @@ type Heartbeat struct {
 	Running map[uint64]uint64 // shards that it compiles, with their epochs
 	Reads   []string          // member clusters that it has read completely and whose changes reach it
 	Lost    []string          `json:",omitempty"` // those of which it knows that it may miss changes
+	Idle    []string          `json:",omitempty"` // those that it need not read, and does not
+	// NoVote means that its replica has caught up, and is meant to own shards without a vote.
+	NoVote bool `json:",omitempty"`
 
 	assumed bool // a new leader has made it up for an owner in the table, and knows nothing else about the session
 }
@@ -65,9 +68,13 @@ type Leader struct {
 	Weights  func() map[string]map[string]uint64
 	// ChangeRates returns the cost of changes by cluster and namespace (Manager.ChangeRates); nil = it is not known.
 	ChangeRates func() map[string]map[string]uint64
-	// Voters returns the IDs of the replicas that have a vote. Others own no shards: they may not have caught up yet.
-	// nil = every live session may own shards.
+	// Voters returns the IDs of the replicas that have a vote. Others own shards only with Heartbeat.NoVote: they may
+	// not have caught up yet. nil = every live session may own shards.
 	Voters func() []string
+	// Members returns the IDs of all replicas of the group, and Watched the member clusters that have API servers. If
+	// either is nil, clusters have no crews.
+	Members, Watched func() []string
+
 	Expect func() int // number of replicas in the group; the first cut waits briefly for them
 	Logger *slog.Logger
 	Now    func() time.Time
@@ -91,6 +98,7 @@ type Leader struct {
 
 	settled      View                         // the last view that needed no change, without Shards; used by Run only
 	unread       unreadClusters               // used by Run only
+	failed       failedReaders                // used by Run only
 	sick         sickSessions                 // used by Run only
 	stalled      stalledSessions              // used by Run only
 	version      uint64                       // of the table when it was last read; used by Run only
@@ -101,6 +109,9 @@ type Leader struct {
 
 	mu       sync.Mutex
 	loads    map[uint64]float64 // see Loads
+	crews    map[string]crew    // only Run and Begin write it
+	scouts   map[string]scout   // by cluster; the same
+	heirs    []string           // see setCrews
 	seen     map[string]Heartbeat
 	departed map[string]bool // sessions that announced their shutdown; none returns
 	wake     chan struct{}
@@ -185,7 +196,7 @@ func (l *Leader) Run(ctx context.Context) {
 	for {
 		live := l.Live()
 		l.reportSilence(live)
-		if len(live)+l.departingOwners() >= l.Expect() || l.Now().Sub(started) > time.Second {
+		if l.hasHeardEnough(live, l.Now().Sub(started)) {
 			l.step(ctx, live)
 		}
 		l.compareHashes(ctx)
@@ -196,6 +207,21 @@ func (l *Leader) Run(ctx context.Context) {
 		case <-l.wake:
 		}
 	}
+}
+
+// hasHeardEnough reports whether a leader that has run for some time may change the table. With crews, it must know
+// which clusters each replica has read.
+func (l *Leader) hasHeardEnough(live map[string]Heartbeat, ran time.Duration) bool {
+	if ran > time.Second {
+		return true
+	}
+	heard, crews := l.departingOwners(), l.hasCrews()
+	for _, b := range live {
+		if !b.assumed || !crews {
+			heard++
+		}
+	}
+	return heard >= l.Expect() || crews && ran > overdue
 }
 
 // reportSilence logs the sessions that have fallen silent since the last pass. Their shards move to other sessions.
@@ -238,7 +264,7 @@ func (l *Leader) Begin() {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen = map[string]Heartbeat{}
+	l.seen, l.crews, l.scouts, l.heirs = map[string]Heartbeat{}, nil, nil, nil
 	l.wake = make(chan struct{}, 1)
 	l.changed = l.Now() // the predecessor may have begun a move
 	for _, r := range shards {
@@ -287,6 +313,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 		l.version, l.changed = version, l.Now()
 	}
 	v.MayMove, v.Rested = len(absent) == 0, l.Now().Sub(l.changed) >= restTime
+	l.addCrews(&v, live)
 	defer l.handOver(ctx, live, v) // after the plan: the next leader would wait again before it moves any shard
 	for _, clusters := range v.Unread {
 		for c := range clusters { // the leader may not know the weights of clusters that others can compile
@@ -304,6 +331,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	if reflect.DeepEqual(same, l.settled) {
 		return
 	}
+	l.formCrews(&v)
 	cmd := Plan(v)
 	if cmd == nil {
 		l.settled = same
@@ -337,16 +365,17 @@ func (l *Leader) avoidUnresponsive(v *View, live map[string]Heartbeat) {
 	}
 }
 
-// onlyVoters removes the sessions of replicas without a vote, and returns the voters that have no live session.
+// onlyVoters removes the sessions of replicas that wait for a vote, and returns the voters that have no live session.
 func (l *Leader) onlyVoters(live map[string]Heartbeat) (absent []string) {
 	if l.Voters == nil {
 		return nil
 	}
 	voters := l.Voters()
 	present := map[string]bool{}
-	for s := range live {
+	for s, b := range live {
 		present[ReplicaOf(s)] = true
-		if !slices.Contains(voters, ReplicaOf(s)) {
+		needsNone := (b.NoVote || b.assumed) && l.Members != nil && slices.Contains(l.Members(), ReplicaOf(s))
+		if !needsNone && !slices.Contains(voters, ReplicaOf(s)) {
 			delete(live, s)
 		}
 	}
@@ -379,14 +408,18 @@ func (l *Leader) vacated(live map[string]Heartbeat) map[string]bool {
 // drained for maintenance.
 func (l *Leader) handOver(ctx context.Context, live map[string]Heartbeat, v View) {
 	well := maps.Clone(live)
-	maps.DeleteFunc(well, func(s string, _ Heartbeat) bool { return v.Sick[s] && s != l.Session })
-	to := successor(l.Session, well, v.Unread[l.Session], v.Vacated)
+	maps.DeleteFunc(well, func(s string, b Heartbeat) bool { return (v.Sick[s] || b.NoVote) && s != l.Session })
+	unread := v.Unread[l.Session]
+	if v.crews != nil { // A new leader has many clusters to list, which is no fault.
+		unread = v.unfit[v.leader]
+	}
+	to := successor(l.Session, well, unread, v.Vacated)
 	if l.HandOver == nil || to == "" || l.Now().Sub(l.lastHandOver) < lostFor {
 		return
 	}
 	l.lastHandOver = l.Now()
 	l.Logger.Warn("another replica should lead: this one is drained, or cannot read member clusters",
-		"drained", v.Vacated[l.Session], "clusters", slices.Sorted(maps.Keys(v.Unread[l.Session])),
+		"drained", v.Vacated[l.Session], "clusters", slices.Sorted(maps.Keys(unread)),
 		"replica", ReplicaOf(to))
 	if err := l.HandOver(ctx, ReplicaOf(to)); err != nil {
 		l.Logger.Warn("handing over leadership failed, retrying", "err", err)

@@ -227,6 +227,24 @@ func (m *Manager) cacheLocked(cluster string) *cache {
 func (m *Manager) Forget(cluster string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.forget(cluster)
+}
+
+// ForgetUnowned is Forget for a cluster that stays a member. It does nothing and returns false if this session compiles
+// a shard of it. The source must have stopped, and must deliver all objects if it starts again.
+func (m *Manager) ForgetUnowned(cluster string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range m.running {
+		if r.shard.Cluster == cluster {
+			return false
+		}
+	}
+	m.forget(cluster)
+	return true
+}
+
+func (m *Manager) forget(cluster string) {
 	if c := m.caches[cluster]; c != nil {
 		c.proofs.forget()
 	}
@@ -369,7 +387,7 @@ func (m *Manager) keepRunning(ctx context.Context, r *running, c *cache) {
 
 // runOnce runs a controller until it returns or panics.
 func (m *Manager) runOnce(ctx context.Context, ctl *Controller, c *cache) (err error) {
-	ctl.mayExist, ctl.lookup = c.mayExist, c.get
+	ctl.mayExist, ctl.lender = c.mayExist, c
 	c.join(ctl)
 	defer c.leave(ctl)
 	defer ctl.onDemand.dropAll()

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -13,11 +14,23 @@ func (m *Manager) Objects(cluster string) (map[event.Ref]*event.Compact, bool) {
 	c := m.cacheOf(cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := maps.Clone(c.objects)
+	out := make(map[event.Ref]*event.Compact, c.objects.Len())
 	for id := range c.unknown {
-		out[id] = c.objects[id]
+		out[id] = nil
+	}
+	for e := range c.objects.All() {
+		out[e.Ref()] = e.Packed
 	}
 	return out, c.synced
+}
+
+// Live is like Objects, but copies nothing: the caller reads objects while they change, and must not change them.
+// unknown has those that may or may not exist.
+func (m *Manager) Live(cluster string) (objects *translate.Objects, unknown []event.Ref, synced bool) {
+	c := m.cacheOf(cluster)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return &c.objects, slices.Collect(maps.Keys(c.unknown)), c.synced
 }
 
 // CompilerConfig returns what the compilers of all shards of a member cluster have in common.
@@ -30,4 +43,18 @@ func (m *Manager) CompilerConfig(cluster string) translate.Config {
 	}
 	cfg.Committed = withoutPlaceholders(cfg.Committed)
 	return cfg
+}
+
+// get returns an object, nil = there is none. Like slices, it never sees half of a batch of events.
+func (c *cache) get(id event.Ref) *event.Compact {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.objects.Get(id)
+}
+
+// slices returns the EndpointSlices of a Service.
+func (c *cache) slices(namespace, service string) []event.Event {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.objects.Slices(namespace, service)
 }

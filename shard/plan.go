@@ -34,6 +34,8 @@ type View struct {
 	Vacated  map[string]bool              // sessions of replicas that are drained for maintenance
 	MayMove  bool                         // shards of live sessions may begin to move
 	Rested   bool                         // the table has rested for restTime; small loads need not wait for that
+
+	crewView
 }
 
 // ReplicaOf returns the replica of a session.
@@ -288,7 +290,7 @@ func (p *planner) replaceStopped() {
 		if !p.view.Stopped[r.ID] && !unable || !p.mayChange(r) || !p.live[r.Owner] {
 			continue
 		}
-		to := p.lightest(r.Cluster)
+		to := p.lightest(r)
 		if !p.unsuitable(to, r.Cluster) || unable && !p.unable(to, r.Cluster) && !p.view.Vacated[to] {
 			p.assign(r, to)
 		}
@@ -317,24 +319,26 @@ func (p *planner) sessionOf(replica string) string {
 	return p.view.Sessions[i]
 }
 
-// lightest returns the session with the lowest load. It returns an outdated session only if no other is suitable, an
-// unsuitable one only if all are, and one that is unable last of all.
-func (p *planner) lightest(cluster string) string {
-	trouble := func(s string) int {
-		if p.unable(s, cluster) {
-			return 3
-		}
-		if p.unsuitable(s, cluster) {
-			return 2
-		}
-		if p.view.Outdated[s] {
-			return 1
-		}
-		return 0
-	}
+// lightest returns the session with the lowest load, of those with the least trouble that are nearest to a shard.
+func (p *planner) lightest(r store.Shard) string {
 	return slices.MinFunc(p.view.Sessions, func(a, b string) int {
-		return cmp.Or(cmp.Compare(trouble(a), trouble(b)), cmp.Compare(p.load[a], p.load[b]), cmp.Compare(a, b))
+		return cmp.Or(p.trouble(a, r.Cluster)-p.trouble(b, r.Cluster), p.remoteness(a, r)-p.remoteness(b, r),
+			cmp.Compare(p.load[a], p.load[b]), cmp.Compare(a, b))
 	})
+}
+
+// trouble ranks a session for the shards of a cluster: an outdated one is chosen only if no other is suitable, an
+// unsuitable one only if all are, and one that is unable last of all.
+func (p *planner) trouble(session, cluster string) int {
+	switch {
+	case p.unable(session, cluster):
+		return 3
+	case p.unsuitable(session, cluster):
+		return 2
+	case p.view.Outdated[session]:
+		return 1
+	}
+	return 0
 }
 
 // finishDrained hands over drained shards, and cancels moves to sessions that have died.

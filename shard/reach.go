@@ -34,7 +34,7 @@ func (r *unreadClusters) update(live map[string]Heartbeat, now time.Time) (unrea
 	for s, b := range live {
 		since[s], unread[s] = map[string]time.Time{}, map[string]bool{}
 		for c := range read {
-			if slices.Contains(b.Reads, c) {
+			if slices.Contains(b.Reads, c) || slices.Contains(b.Idle, c) {
 				continue
 			}
 			at, known := r.since[s][c]

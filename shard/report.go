@@ -45,11 +45,14 @@ type ClusterReport struct {
 	Edges  int       // number of the cluster's edge replicas that this replica feeds
 
 	Disconnected bool `json:",omitempty"` // the replica receives no changes from it
+	Idle         bool `json:",omitempty"` // the replica need not read it, and does not
+	// Spare means that the replica lists it in a large group, and that neither shards nor statuses wait for that.
+	Spare bool `json:",omitempty"`
 }
 
 // state returns the part of the report that Since refers to. Another reason does not make it another state.
 func (c ClusterReport) state() ClusterReport {
-	c.Since, c.Fixed, c.Home = time.Time{}, false, false
+	c.Since, c.Fixed, c.Home, c.Spare = time.Time{}, false, false, false
 	if c.Reason != "" {
 		c.Reason = "some"
 	}

@@ -19,6 +19,9 @@ type Config struct {
 	// Lookup returns an object of a kind in Borrowed, or nil if there is none. Apply must get the events of its later
 	// changes. If Lookup is nil, the compiler holds the objects of all namespaces.
 	Lookup func(event.Ref) *event.Compact
+	// Slices returns the EndpointSlices of a Service, as Objects.Slices does. If it is set beside Lookup, the compiler
+	// also borrows the Services and EndpointSlices of its own namespaces, so that unused ones cost it nothing.
+	Slices func(namespace, service string) []event.Event
 	// OnDemand means that the source delivers objects of the kinds in ByName only after they were requested (see
 	// Requests). Until then, it is unknown whether such an object exists.
 	OnDemand bool

@@ -147,6 +147,9 @@ func (c *Compiler) Apply(events []event.Event) Output {
 		if e.Unknown || c.setUnreadable(e, dirty) {
 			continue
 		}
+		if c.isUnusedSlice(e.Object) {
+			e.Object = nil // It may have left a Service that is used.
+		}
 		for _, in := range c.setFacts(e) {
 			for k := range c.readers[in].All() {
 				dirty[k] = struct{}{}

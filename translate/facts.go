@@ -238,10 +238,7 @@ func affinityOf(s *corev1.Service) (out sessionAffinity) {
 // includes those that are not serving; an unset condition means true. It omits invalid IP addresses and ports, because
 // one of them would make Envoy reject the whole response, including the endpoints of other Services.
 func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
-	f := &sliceFact{service: s.Labels[discoveryv1.LabelServiceName], family: string(s.AddressType)}
-	if of := s.Labels[v1alpha1.LabelXBackend]; of != "" {
-		f.service = xbackendPrefix + of
-	}
+	f := &sliceFact{service: serviceOfSlice(s), family: string(s.AddressType)}
 	for _, p := range s.Ports {
 		if p.Port == nil || *p.Port < 1 || *p.Port > 65535 {
 			continue
@@ -274,6 +271,14 @@ func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
 	slices.Sort(f.terminating)
 	slices.Sort(f.notReady)
 	return f
+}
+
+// serviceOfSlice returns sliceFact.service.
+func serviceOfSlice(s *discoveryv1.EndpointSlice) string {
+	if of := s.Labels[v1alpha1.LabelXBackend]; of != "" {
+		return xbackendPrefix + of
+	}
+	return s.Labels[discoveryv1.LabelServiceName]
 }
 
 func protocolOf(p *corev1.Protocol) string {

@@ -113,6 +113,8 @@ type world struct {
 	cfg        Config
 	c          *Compiler
 	objects    map[input]event.Object
+	index      Objects
+	late       []event.Event // in index, but not yet applied
 	referenced []record.Key
 	records    map[record.Key]Put
 	version    int
@@ -128,6 +130,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.cfg.Lookup = func(r event.Ref) *event.Compact {
 			return event.Pack(w.objects[input{r.Kind, r.Namespace, r.Name}])
 		}
+	}
+	if seed%8 == 0 {
+		w.cfg.Lookup, w.cfg.Slices = w.index.Get, w.index.Slices
 	}
 	if seed%3 == 0 {
 		w.cfg.NamespaceBudget = 1 // each call compiles one route per namespace
@@ -156,6 +161,10 @@ func (w *world) edit() {
 	if w.policies.IntN(6) == 0 {
 		events = append(events, w.changePolicy())
 	}
+	events, w.late = append(w.late, events...), nil
+	if w.cfg.Slices != nil && w.r.IntN(2) == 0 { // The compiler borrows versions whose events are still on their way.
+		w.late = []event.Event{w.changeOf("EndpointSlice"), w.changeOf(pick(w.r, "EndpointSlice", "Service"))}
+	}
 	w.take(w.c.Apply(events))
 }
 
@@ -175,9 +184,9 @@ func (w *world) changePolicy() event.Event {
 	return w.changeOf(pick(w.r, kindAccess, kindAccess, kindTrafficPolicy))
 }
 
-func (w *world) changeOf(kind string) event.Event {
-	o := w.make(kind)
-	e := eventOf(kind, o)
+func (w *world) changeOf(kind string) (e event.Event) {
+	defer func() { w.index.Set(e) }()
+	e = eventOf(kind, w.make(kind))
 	in := input{kind, e.Namespace, e.Name}
 	old := w.objects[in]
 	switch w.r.IntN(5) {
@@ -232,6 +241,8 @@ func (w *world) take(out Output) {
 }
 
 func (w *world) compare(seed int) {
+	w.take(w.c.Apply(w.late))
+	w.late = nil
 	var events []event.Event
 	for in, o := range w.objects {
 		events = append(events, event.Event{Kind: in.kind, Namespace: in.namespace, Name: in.name, Object: o})
@@ -266,7 +277,7 @@ func (w *world) compareWithoutLookup(seed int, events []event.Event) {
 		return
 	}
 	cfg := w.cfg
-	cfg.Lookup = nil
+	cfg.Lookup, cfg.Slices = nil, nil
 	all := New(cfg)
 	setReferenced(all, w.referenced...)
 	all.Apply(events)

@@ -46,6 +46,7 @@ func (c *Compiler) run(k record.Key, old *result, out *Output) (next *result) {
 			next.reads = v.reads
 		}
 	}()
+	c.find(objectOf(k)) // What a unit reads is borrowed.
 	if k.Kind == record.KindRoute {
 		out.Compiled++
 	}

@@ -77,7 +77,9 @@ func (v *view) ports(kind, namespace, name string) []schemePort {
 
 // slices returns the EndpointSlices of a Service, sorted by name.
 func (v *view) slices(namespace, service string) []*sliceFact {
-	return set[sliceFact](v, input{inputSlices, namespace, service})
+	in := input{inputSlices, namespace, service}
+	v.c.borrowSlices(in)
+	return set[sliceFact](v, in)
 }
 
 // slicesFollow reports whether a controller will create EndpointSlices for a Service that has none.

@@ -105,6 +105,9 @@ type Config struct {
 
 	Supports int // highest format level that this replica reads; default format.Newest
 
+	// NoVote makes this replica a member without a vote, unless the group would have no voter left.
+	NoVote bool
+
 	Heartbeat    time.Duration // a follower suspects a leader that is silent for this long; default 1 s
 	MaxHeartbeat time.Duration // while replicas are slow, Heartbeat grows up to this; default and at most 8 times
 	Hold         time.Duration // how long a proposal waits for a leader; default 5 s

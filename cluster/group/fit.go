@@ -170,7 +170,7 @@ var errUnfit = errors.New("this replica does not take part in the group because 
 func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
 	g.notifier.await(id, to, args)
-	err := errUnfit
+	sent, err := time.Now(), errUnfit
 	if g.fit() {
 		g.notifier.sending(id, args)
 		send := g.send
@@ -181,6 +181,7 @@ func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raf
 	}
 	if err == nil && resp.Term <= args.Term {
 		g.answers.record(id)
+		g.answers.recordAsked(id, sent)
 	}
 	g.notifier.record(id, to, args, err == nil && resp.Success)
 	return err

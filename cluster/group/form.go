@@ -69,6 +69,7 @@ type hello struct {
 	Leaving    bool      `json:"leaving,omitempty"` // it is stopping for good: see Leave
 	Trouble    diagnosis `json:"trouble,omitzero"`  // why it sees no leader
 	Keys       []string  `json:"keys,omitempty"`    // see Config.Keys
+	NoVote     bool      `json:"noVote,omitempty"`  // see Config.NoVote
 
 	Quiet time.Duration `json:"quiet,omitempty"` // see Group.Quiet; only set with Leader
 }
@@ -510,6 +511,7 @@ func (g *Group) watchPeers(ctx context.Context) {
 			return
 		}
 		led = led || id != ""
+		g.settleVote(ctx)
 		select {
 		case <-changed:
 		case <-time.After(Tick(time.Second)):
@@ -624,6 +626,7 @@ func (g *Group) hello() hello {
 	h := hello{ID: g.id, Address: g.addr, ClusterID: m.ClusterID, Generation: m.Generation, Initial: m.Initial,
 		Applied: g.cfg.Store.Applied(),
 		Last:    lastOf(g.raft), Votes: g.guard.member.Load(), Leaving: g.leaving.Load(), Keys: g.cfg.Keys()}
+	h.NoVote = g.cfg.NoVote
 	h.Trouble, _ = g.trouble.Load().(diagnosis)
 	for _, s := range g.servers() {
 		h.Members = append(h.Members, peer.HostPort(string(s.Address)))

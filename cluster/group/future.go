@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -30,9 +31,18 @@ func (g *Group) awaitFuture(ctx context.Context, ask func() raft.Future) error {
 // of 64 that nothing reads after a shutdown. With more checks than that, Shutdown could wait for a heartbeat forever.
 const maxVerifying = 16
 
-// verifyLeader returns nil if a majority confirms that this replica still leads. Raft (1.7.3) also counts the
-// answers of members without a vote, so that proves nothing while hasNonvoter holds.
+// verifyLeader returns nil if a majority of the voters confirms that this replica still leads. Raft (1.7.3) also counts
+// the answers of members without a vote, so its own check is not enough while there are any.
 func (g *Group) verifyLeader(ctx context.Context) error {
+	began, mixed := time.Now(), g.hasNonvoter()
+	if err := g.askFollowers(ctx); err != nil || !mixed && !g.hasNonvoter() {
+		return err
+	}
+	return g.awaitVoters(ctx, began)
+}
+
+// askFollowers makes Raft send heartbeats at once, and waits for as many answers as a majority has members.
+func (g *Group) askFollowers(ctx context.Context) error {
 	if err := g.verifying.Acquire(ctx, 1); err != nil {
 		return err
 	}
@@ -47,7 +57,7 @@ func (g *Group) verifyLeader(ctx context.Context) error {
 	})
 }
 
-// hasNonvoter reports whether the group has a member that does not vote yet.
+// hasNonvoter reports whether the group has a member that does not vote.
 func (g *Group) hasNonvoter() bool {
 	return slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }

@@ -60,6 +60,7 @@ type Group struct {
 	ready        atomic.Bool  // see Ready
 	leaving      atomic.Bool  // see Leave
 	departing    atomic.Bool  // another replica is leaving
+	reviewAsked  atomic.Bool  // a member has asked this leader to check its members
 	trouble      atomic.Value // the last diagnosis
 	complaints   complaints
 	calledBy     atomic.Value // host:port of a leader that the list of peers does not name
@@ -300,6 +301,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 		g.work.Go(func() { c.run(g.ctx) })
 	}
 	g.calls.Handle(callLeave, g.handleLeave)
+	g.calls.Handle(callReview, g.handleReview)
 	g.HandleAction(callRemove, g.handleRemove)
 	g.calls.Handle(callPropose, g.handlePropose)
 	g.calls.Handle(callLevel, g.handleLevel)

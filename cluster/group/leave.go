@@ -28,7 +28,8 @@ func (g *Group) Leave(ctx context.Context) error {
 			g.log.Debug("leaving the group: the leader does not answer", "err", err)
 			continue
 		}
-		if h, err := g.requestHello(ctx, at); err == nil && h.Leader != "" && !slices.Contains(h.Voters, g.id) {
+		if h, err := g.requestHello(ctx, at); err == nil && h.Leader != "" && !slices.Contains(h.Voters, g.id) &&
+			(!g.cfg.NoVote || !slices.Contains(h.Members, g.cfg.Advertise)) {
 			return nil
 		}
 	}

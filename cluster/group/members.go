@@ -56,14 +56,15 @@ type memberStatus struct {
 	caughtUp bool // it has applied what the leader had applied a tick ago, and it votes
 	replaced bool // its address answered with another ID: this disk is lost
 	departed bool // it is leaving, or was scaled away for good
+	declines bool // it is alive, and wants no vote
 }
 
 // change is one membership change; at most one field is set.
-type change struct{ promote, remove string }
+type change struct{ promote, demote, remove string }
 
 // plan implements all rules of membership. It returns the leader's next membership change. It promotes every new
-// replica that has caught up, removes only members that are known to be gone for good, and never leaves fewer living
-// voters than a majority needs.
+// replica that has caught up and wants a vote, removes only members that are known to be gone for good, and never
+// leaves fewer living voters than a majority needs.
 //
 // A lost disk is removed before its successor becomes a voter. The lost disk will never vote again, and only raises the
 // majority. If the successor were promoted first and then lost its disk too, two voters of four would be left, and no
@@ -82,8 +83,13 @@ func plan(all []memberStatus) change {
 	}
 	voters, living := count(all)
 	for _, s := range all {
-		if !s.voter && s.alive && s.caughtUp && !s.departed && living+1 >= majority(voters+1) {
+		if !s.voter && s.alive && s.caughtUp && !s.departed && !s.declines && living+1 >= majority(voters+1) {
 			return change{promote: s.server.ID}
+		}
+	}
+	for _, s := range all {
+		if s.voter && s.declines && dispensableMember(all, s) {
+			return change{demote: s.server.ID}
 		}
 	}
 	return change{}
@@ -116,15 +122,18 @@ func majority(voters int) int { return voters/2 + 1 }
 // maintainMembers promotes and removes members while this replica leads.
 func (g *Group) maintainMembers(ctx context.Context) {
 	settled := uint64(0) // what was applied here one tick ago
+	var declined []string
 	for ctx.Err() == nil {
 		g.announceLeader(ctx)
 		if err := g.correctAddress(); err != nil && ctx.Err() == nil {
 			g.log.Warn("correcting the address of this replica in the group failed, retrying", "err", err)
 		}
 		now, changed := g.cfg.Store.Applied(), g.memberChange.Wait()
-		busy := g.needsMaintenance()
+		busy := g.reviewAsked.Swap(false) || g.needsMaintenance(declined)
 		if busy {
-			c := plan(g.memberStatuses(ctx, settled))
+			all := g.memberStatuses(ctx, settled)
+			declined = decliners(all)
+			c := plan(all)
 			if err := g.applyChange(c); err != nil && ctx.Err() == nil {
 				g.log.Warn("changing the membership failed", "change", c, "err", err)
 			}
@@ -154,12 +163,13 @@ func (g *Group) correctAddress() error {
 }
 
 // needsMaintenance reports whether there may be a member to promote or to remove. It spares a settled group constant
-// polling.
-func (g *Group) needsMaintenance() bool {
+// polling. declined lists the members that wanted no vote when they were last asked.
+func (g *Group) needsMaintenance(declined []string) bool {
 	places := map[string]bool{}
 	for _, s := range g.servers() {
 		at := peer.HostPort(string(s.Address))
-		if s.Suffrage != raft.Voter || places[at] || g.cfg.ScaledAway(peer.PodOf(string(s.ID))) {
+		waits := s.Suffrage != raft.Voter && !slices.Contains(declined, string(s.ID))
+		if waits || places[at] || g.cfg.ScaledAway(peer.PodOf(string(s.ID))) {
 			return true
 		}
 		places[at] = true
@@ -188,7 +198,7 @@ func (g *Group) memberStatuses(ctx context.Context, settled uint64) []memberStat
 			}
 			st.alive = h.ID == st.server.ID
 			st.replaced = !st.alive
-			st.departed = st.alive && h.Leaving
+			st.departed, st.declines = st.alive && h.Leaving, st.alive && h.NoVote
 			// Only a replica that votes names a leader. A voter that does not vote yet counts in every majority. If
 			// such a replica were killed now, and an entry written in the meantime, two votes of four would be left,
 			// and a replica without a leader never learns that it may vote.
@@ -209,6 +219,9 @@ func (g *Group) applyChange(c change) error {
 		}
 		g.log.Info("promoting a replica that has caught up to voter", "replica", c.promote)
 		return g.outcome(g.raft.AddVoter(raft.ServerID(c.promote), g.servers()[i].Address, 0, changeTimeout))
+	case c.demote != "":
+		g.log.Info("taking the vote from a replica that wants none", "replica", c.demote)
+		return g.outcome(g.raft.DemoteVoter(raft.ServerID(c.demote), 0, changeTimeout))
 	case c.remove != "":
 		g.log.Info("removing a replica that does not return, or whose disk was replaced",
 			"replica", c.remove)

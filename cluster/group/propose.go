@@ -274,16 +274,16 @@ func (g *Group) handleCommitIndex(ctx context.Context, _ string, _ []byte) ([]by
 	if !g.IsLeader() {
 		return nil, ErrNoLeader
 	}
-	committed, term, joining := g.raft.CommitIndex(), g.raft.CurrentTerm(), g.hasNonvoter()
+	committed, term := g.raft.CommitIndex(), g.raft.CurrentTerm()
 	if err := g.verifyLeader(ctx); err != nil {
 		return nil, fmt.Errorf("%w (%w)", ErrNoLeader, err)
 	}
 	if g.raft.CurrentTerm() != term {
 		return nil, ErrNoLeader
 	}
-	if joining || g.hasNonvoter() || g.raft.AppliedIndex() < committed || g.cfg.Store.Applied() < committed {
+	if g.raft.AppliedIndex() < committed || g.cfg.Store.Applied() < committed {
 		// The store may lag behind Raft's applied index, or the committed index may belong to an entry that no store
-		// sees. A barrier covers both cases. It also needs a majority of the voters: see verifyLeader.
+		// sees. A barrier covers both cases.
 		if err := g.awaitFuture(ctx, func() raft.Future { return g.raft.Barrier(enqueueTimeout) }); err != nil {
 			return nil, fmt.Errorf("%w (%w)", ErrNoLeader, err)
 		}

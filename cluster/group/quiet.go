@@ -26,9 +26,35 @@ func (g *Group) Quiet() time.Duration {
 }
 
 // answers holds when each member last answered this replica as its leader.
-type answers struct{ last sync.Map }
+type answers struct {
+	Signal          // fires after each answer
+	last   sync.Map // when it arrived
+	asked  sync.Map // when its message was sent
+}
 
 func (a *answers) record(id raft.ServerID) { a.last.Store(id, time.Now()) }
+
+// recordAsked notes that a member has answered a message that was sent at some time. Heartbeats and entries may
+// overtake each other, which only delays a confirmation.
+func (a *answers) recordAsked(id raft.ServerID, sent time.Time) {
+	a.asked.Store(id, sent)
+	a.Fire()
+}
+
+// confirm reports whether a majority of the voters has answered messages that were sent after some time.
+func (a *answers) confirm(leader raft.ServerID, servers []raft.Server, since time.Time) bool {
+	voters, confirmed := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if sent, answered := a.asked.Load(s.ID); s.ID == leader || answered && !sent.(time.Time).Before(since) {
+			confirmed++
+		}
+	}
+	return confirmed >= majority(voters)
+}
 
 // quiet returns the time within which a majority of the voters has answered. The leader counts as one of them.
 func (a *answers) quiet(leader raft.ServerID, servers []raft.Server) time.Duration {

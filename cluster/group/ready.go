@@ -14,9 +14,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
-// Ready returns nil once this replica has a vote and has applied everything that was committed when it started. Before
-// that, it returns the reason why the replica is not ready. A rollout must wait for this before it replaces the next
-// replica, because a new replica cannot yet stand in for the disk that it succeeds.
+// Ready returns nil once this replica has a vote, unless it wants none, and has applied everything that was committed
+// when it started. Before that, it returns the reason why the replica is not ready. A rollout must wait for this before
+// it replaces the next replica, because a new replica cannot yet stand in for the disk that it succeeds.
 //
 // A replica that was ready stays ready when the group loses its leader. It can serve proxies from its disk, and it
 // would not help to remove it from a Service or to restart it. A problem of this replica alone, such as a full disk,
@@ -44,7 +44,7 @@ func (g *Group) Trouble() error {
 		return fmt.Errorf("not a member of the group yet: %s", why)
 	case leader == "":
 		return fmt.Errorf("%w: %s", ErrNoLeader, why)
-	case !g.isVoter():
+	case !g.isVoter() && !g.cfg.NoVote:
 		return errors.New("this replica has no vote yet: it is catching up with the others")
 	case !g.ready.Load():
 		return errors.New("this replica has not yet applied all entries that were committed when it started")
@@ -52,11 +52,12 @@ func (g *Group) Trouble() error {
 	return nil
 }
 
-// isVoter reports whether this replica votes and is a voter in the last applied configuration.
+// isVoter reports whether this replica votes and is a voter in the last applied configuration. With Config.NoVote, it
+// only has to be a member.
 func (g *Group) isVoter() bool {
 	c, ok := g.machine.configAt(g.cfg.Store.Applied())
 	return ok && g.guard.member.Load() && slices.ContainsFunc(c.Servers, func(s raft.Server) bool {
-		return string(s.ID) == g.id && s.Suffrage == raft.Voter
+		return string(s.ID) == g.id && (s.Suffrage == raft.Voter || g.cfg.NoVote)
 	})
 }
 

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
@@ -186,10 +188,12 @@ func dispensable(pod string, answers []hello) bool {
 	return len(living) >= majority(len(group.Voters))
 }
 
-// isOnlyMember reports whether this replica is the only member of its group.
+// isOnlyMember reports whether this replica is the only member of its group, apart from some without a vote. Those can
+// elect no leader that would send it a state.
 func (g *Group) isOnlyMember() bool {
 	c, ok := g.machine.configAt(g.cfg.Store.Applied())
-	return ok && len(c.Servers) == 1 && string(c.Servers[0].ID) == g.id
+	voters := slices.DeleteFunc(slices.Clone(c.Servers), func(s raft.Server) bool { return s.Suffrage != raft.Voter })
+	return ok && len(voters) == 1 && string(voters[0].ID) == g.id
 }
 
 // checkAlone rejects a state in which this replica is the only voter, while the others have a leader without it. The

@@ -97,17 +97,30 @@ func NewBudget(objects, bytes int) *Budget {
 // Keep reserves room for an object, which replaces its previous version. It returns an error if the budget is
 // exhausted.
 func (b *Budget) Keep(of any, o metav1.Object) error {
-	id, n := entry{of, o.GetNamespace(), o.GetName()}, amountOf(o)
+	id, size := entry{of, o.GetNamespace(), o.GetName()}, SizeOf(o)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	rest := b.known
-	if old, had := b.sizes[id]; had {
-		rest = rest.minus(amount{1, old})
+	err := b.exchange(b.sizes[id], size)
+	if err == nil {
+		b.sizes[id] = size
 	}
-	if !rest.plus(n).within(b.most) {
+	return err
+}
+
+// Exchange is Keep and Drop for callers that remember the sizes of their objects. It replaces an object of one size
+// with one of another, where 0 stands for no object.
+func (b *Budget) Exchange(old, size int) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.exchange(old, size)
+}
+
+func (b *Budget) exchange(old, size int) error {
+	next := b.known.minus(amount{min(old, 1), old}).plus(amount{min(size, 1), size})
+	if size > 0 && !next.within(b.most) {
 		return b.exceeded()
 	}
-	b.known, b.sizes[id] = rest.plus(n), n.bytes
+	b.known = next
 	return nil
 }
 
@@ -116,10 +129,8 @@ func (b *Budget) Drop(of any, namespace, name string) {
 	id := entry{of, namespace, name}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if old, had := b.sizes[id]; had {
-		b.known = b.known.minus(amount{1, old})
-		delete(b.sizes, id)
-	}
+	_ = b.exchange(b.sizes[id], 0) // A release cannot fail.
+	delete(b.sizes, id)
 }
 
 // HasRoom reports whether more than a tenth of the budget is free, so that it is worth relisting what did not fit.

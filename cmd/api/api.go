@@ -89,7 +89,7 @@ type Knowledge struct {
 // Replica is a replica as the leader sees it.
 type Replica struct {
 	ID string `json:"id"`
-	// Leader, Follower, Nonvoter (has not caught up yet, and does not count toward the quorum), Unreachable
+	// Leader, Follower, Nonvoter (does not count toward the quorum: it has not caught up yet, or see NoVote), Unreachable
 	Role    string `json:"role"`
 	Raft    string `json:"raft"`
 	XDS     string `json:"xds"`
@@ -101,6 +101,8 @@ type Replica struct {
 	Version string `json:"version"`
 	Live    bool   `json:"live"`
 	Drained bool   `json:"drained,omitempty"` // for maintenance: it gets no shards
+	// NoVote means that it has caught up, and is meant to work without a vote.
+	NoVote bool `json:"noVote,omitempty"`
 	// Trouble is why a replica gets no changes, such as a full disk; "" = it is current, or silent.
 	Trouble string `json:"trouble,omitempty"`
 
@@ -285,10 +287,12 @@ type Shard struct {
 type MemberCluster struct {
 	Name       string `json:"name"`
 	Configured bool   `json:"configured"` // at least one replica has it in its configuration
-	Synced     bool   `json:"synced"`     // every replica that has it configured has read it completely
+	Synced     bool   `json:"synced"`     // every replica in Replicas has read it completely
 	// part of it has not been compiled since the group was created; until then its proxies keep their configuration
 	Incomplete bool             `json:"incomplete"`
 	Replicas   []ClusterReplica `json:"replicas,omitempty"`
+	// live replicas that leave it to others, and are therefore not in Replicas
+	Idle []string `json:"idleOn,omitempty"`
 	// live replicas that do not have it configured, while others do
 	MissingOn  []string `json:"missingOn,omitempty"`
 	Namespaces []string `json:"namespaces,omitempty"`

@@ -32,7 +32,12 @@ func viewClusters(reports map[string]shard.Report, inStore []string) []MemberClu
 			found[name] = &MemberCluster{Name: name}
 		}
 	}
-	reporting := slices.Sorted(maps.Keys(reports))
+	reporting, read := slices.Sorted(maps.Keys(reports)), map[string]bool{}
+	for _, r := range reports {
+		for _, c := range r.Clusters {
+			read[c.Name] = read[c.Name] || c.Synced
+		}
+	}
 	for _, id := range reporting {
 		for _, c := range reports[id].Clusters {
 			m := found[c.Name]
@@ -40,9 +45,12 @@ func viewClusters(reports map[string]shard.Report, inStore []string) []MemberClu
 				m = &MemberCluster{Name: c.Name}
 				found[c.Name] = m
 			}
-			m.Synced = c.Synced && (m.Synced || !m.Configured)
 			m.Configured = true
-			m.Edges += c.Edges
+			if m.Edges += c.Edges; c.Idle || c.Spare && read[c.Name] {
+				m.Idle = append(m.Idle, id)
+				continue
+			}
+			m.Synced = c.Synced && (m.Synced || len(m.Replicas) == 0)
 			m.Replicas = append(m.Replicas, ClusterReplica{Replica: id, Synced: c.Synced, Reason: c.Reason,
 				Since: c.Since, Disconnected: c.Disconnected})
 		}
@@ -52,7 +60,7 @@ func viewClusters(reports map[string]shard.Report, inStore []string) []MemberClu
 		m := *found[name]
 		for _, id := range reporting {
 			if m.Configured &&
-				!slices.ContainsFunc(m.Replicas, func(r ClusterReplica) bool { return r.Replica == id }) {
+				!slices.ContainsFunc(reports[id].Clusters, func(c shard.ClusterReport) bool { return c.Name == name }) {
 				m.MissingOn = append(m.MissingOn, id)
 			}
 		}

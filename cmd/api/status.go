@@ -141,7 +141,7 @@ func Summarize(v View) Status {
 		} else if !m.Live {
 			s.find("", "replica %s does not answer%s", m.ID, inParentheses(since(m.LastHeard)))
 		}
-		if m.Role == "Nonvoter" && m.Trouble == "" && v.Knowledge.IsLeader {
+		if m.Role == "Nonvoter" && !m.NoVote && m.Trouble == "" && v.Knowledge.IsLeader {
 			s.Notices = append(s.Notices, "replica "+m.ID+" is not ready: it has no vote until it has caught up")
 		}
 		if m.Drained {

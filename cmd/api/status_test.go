@@ -55,6 +55,13 @@ func TestStatusKnowsWhatEachReplicaReports(t *testing.T) {
 		"a cluster is configured on one replica only": {map[string]shard.Report{"a": {Clusters: synced("east", "west")},
 			"b": {Clusters: synced("east")}}, []string{"east", "west"},
 			[]string{"member cluster west is not in the configuration of b: give every replica the same --cluster"}},
+		"a replica leaves a cluster to others, and another prepares to stand by": {map[string]shard.Report{
+			"a": {Clusters: synced("east")}, "b": {Clusters: []shard.ClusterReport{{Name: "east", Idle: true}}},
+			"c": {Clusters: []shard.ClusterReport{{Name: "east", Spare: true}}}}, []string{"east"}, []string{}},
+		"only a spare replica lists a cluster": {map[string]shard.Report{
+			"a": {Clusters: []shard.ClusterReport{{Name: "east", Spare: true, Since: t0}}}}, nil,
+			[]string{"member cluster east has not been read completely by a since 2026-12-17T12:00:00Z: it keeps its " +
+				"last good configuration"}},
 		"no replica has joined the group yet": {nil, []string{"east"}, []string{}},
 		"a cluster was taken out everywhere": {map[string]shard.Report{"a": {Clusters: synced("east")}},
 			[]string{"east", "west"},

@@ -313,7 +313,7 @@ func (f *addition) howToGoOn() string {
 	return "correct that, and run this again"
 }
 
-// awaitSync waits until every replica has read a new member cluster, and says what to do next.
+// awaitSync waits until its readers have read a new member cluster, and says what to do next.
 func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 	name, last := f.request.Cluster, ""
 	err := poll(ctx, f.timeout, func(ctx context.Context) (bool, error) {
@@ -321,8 +321,11 @@ func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 		if err != nil {
 			return false, err
 		}
-		synced, why := 0, ""
+		synced, readers, why := 0, len(v.Replicas), ""
 		for _, c := range v.Clusters {
+			if c.Name == name {
+				readers -= len(c.Idle)
+			}
 			for _, r := range c.Replicas {
 				if c.Name == name && r.Synced {
 					synced++
@@ -331,12 +334,12 @@ func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 				}
 			}
 		}
-		now := strings.TrimSuffix(fmt.Sprintf("read by %d of %d replicas: %s", synced, len(v.Replicas), why), ": ")
+		now := strings.TrimSuffix(fmt.Sprintf("read by %d of %d replicas: %s", synced, readers, why), ": ")
 		if now != last {
 			_, _ = fmt.Fprintln(a.out, now)
 			last = now
 		}
-		return synced > 0 && synced >= len(v.Replicas), nil
+		return synced > 0 && synced >= readers, nil
 	})
 	if err != nil {
 		return fmt.Errorf("%s is registered, but not every replica has read it: %w; see fleetgate cluster check "+

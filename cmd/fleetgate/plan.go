@@ -107,7 +107,7 @@ func (a *replicaClient) plan(ctx context.Context, f *planFlags) error {
 	if err != nil {
 		return err
 	}
-	v, err := a.ask(ctx, api.Query{Only: api.Gateways, OmitLive: true})
+	v, err := a.ask(ctx, api.Query{Only: api.NoObjects, OmitLive: true})
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,8 @@ func newShardCommand(a *replicaClient) *cobra.Command {
 		Short: "Show and change which replica compiles which namespaces",
 		Long: "The namespaces of each member cluster are divided into shards. The routes of a shard are compiled by\n" +
 			"one replica, and served by all. Shards move automatically to balance the load: at most a tenth of it\n" +
-			"every ten seconds, and none while a replica is down. When a replica stops, its shards move at once.",
+			"every ten seconds, and none while a replica is down. When a replica stops, its shards move at once.\n" +
+			"With more than three replicas, the shards of a cluster stay together unless it is too large for one.",
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	cmd.AddCommand(shards().command(a), newShardMove(a))
 	return cmd

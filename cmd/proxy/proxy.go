@@ -12,14 +12,13 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cmd/internal/agent"
+	"github.com/fleetgate/fleetgate/cmd/internal/cgroup"
 	"github.com/fleetgate/fleetgate/cmd/internal/crashlog"
 	"github.com/fleetgate/fleetgate/cmd/supervisor"
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -147,7 +146,7 @@ func (p *pod) bootstrap(k *enroll.Renewer, socket, agentSocket string, nameServe
 		AdminPath: socket, CertFile: k.CertFile(), KeyFile: k.KeyFile(), CAFile: k.TrustFile(), SecretsDir: k.Dir,
 		ServerName: p.ServerName,
 		Collector:  p.Collector, CollectorCluster: envoy.CollectorCluster,
-		Connections: p.Connections, Memory: memoryLimit("/sys/fs/cgroup"),
+		Connections: p.Connections, Memory: cgroup.MemoryLimit(cgroup.Own),
 		Agent: agentSocket, AgentCluster: agent.Cluster,
 	}
 }
@@ -171,20 +170,4 @@ func (p *pod) prepare(c xds.BootstrapConfig, crashes *crashlog.Log) (*supervisor
 		"--drain-time-s", fmt.Sprint(max(1, int(p.DrainTimeout/time.Second))), "--drain-strategy", "immediate",
 	}}
 	return child, crashes.Supervise(child, c, func(err error) { p.log.Warn("cannot report a crash", "err", err) })
-}
-
-// memoryLimit returns the memory limit of this container in bytes, 0 = none.
-func memoryLimit(cgroup string) int64 {
-	for _, file := range []string{"memory.max", "memory/memory.limit_in_bytes"} { // cgroup v2, v1
-		text, err := os.ReadFile(filepath.Join(cgroup, file))
-		if err != nil {
-			continue
-		}
-		limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-		if err != nil || limit >= 1<<60 { // "max" in v2, a huge number in v1
-			return 0
-		}
-		return limit
-	}
-	return 0
 }

@@ -3,7 +3,6 @@ package proxy
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -389,27 +388,6 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	for deadline := time.Now().Add(2 * time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
-func TestMemoryLimit(t *testing.T) {
-	for _, c := range []struct {
-		file, text string
-		want       int64
-	}{
-		{"memory.max", "268435456\n", 256 << 20}, {"memory.max", "max\n", 0},
-		{"memory/memory.limit_in_bytes", "268435456\n", 256 << 20},
-		{"memory/memory.limit_in_bytes", "9223372036854771712\n", 0}, {"other", "1", 0},
-	} {
-		dir := t.TempDir()
-		file := filepath.Join(dir, c.file)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755),
-			os.WriteFile(file, []byte(c.text), 0o644)); err != nil {
-			t.Fatal(err)
-		}
-		if got := memoryLimit(dir); got != c.want {
-			t.Errorf("%s %q: %d, want %d", c.file, c.text, got, c.want)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (r *replica) processEndpoints() []admin.Endpoint {
 		{Route: "GET /livez", Needs: admin.Probe, About: "200 while the process runs.", Handler: text(admin.Alive)},
 		{Route: "GET /healthz", Needs: admin.Probe, About: "The same as `/livez`.", Handler: text(admin.Alive)},
 		{Route: "GET /readyz", Needs: admin.Probe, Handler: text(r.role.readyz),
-			About: "200 once it has a vote and has caught up, else 503. It stays ready without a leader."},
+			About: "200 once it has caught up and has its vote, if any, else 503. It stays ready without a leader."},
 		{Route: "GET /metrics", Needs: admin.View, About: "[Metrics](metrics.md) for Prometheus.",
 			Handler: text(r.metrics.Handler().ServeHTTP)},
 		{Route: "GET /v1/openapi.json", Needs: admin.View, About: "This API, described in OpenAPI 3.0.",

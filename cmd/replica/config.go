@@ -41,6 +41,7 @@ type Config struct {
 	AdminListen    string // loopback by default
 	AdminAdvertise string
 	Peers          []string // Advertise of every replica that bootstraps the group, including this one
+	Voters         int      // how many replicas of a StatefulSet vote, 0 = all
 
 	PeerCert, PeerKey, PeerCA    string
 	ProxyCert, ProxyKey, ProxyCA string // of the xDS server; ProxyCA issues the certificates of proxies
@@ -123,6 +124,8 @@ func settings() []setting {
 		{name: "peers",
 			usage: "host:port of every replica that bootstraps the group; other replicas join through these",
 			list:  true, set: setPeers},
+		{name: "voters", usage: "how many replicas of the StatefulSet vote: one whose --pod ends in this number or a " +
+			"higher one owns shards and serves proxies without a vote (default: all vote)", set: setVoters},
 		{name: "xds-listen", usage: "host:port of the xDS port", fallback: ":18000",
 			set: hostPort(func(c *Config) *string { return &c.XDSListen })},
 		{name: "xds-advertise", usage: "host:port at which proxies reach the xDS port (default: --advertise's host)",

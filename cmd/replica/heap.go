@@ -35,6 +35,9 @@ func (h heap) gcPercent(servesProxies bool) int {
 	return int(min(max(100*usualGarbage/max(h.live, 1), gcAtLeast), most))
 }
 
+// peak returns the size to which the heap of a serving replica grows before the next garbage collection.
+func (h heap) peak() int64 { return int64(h.live) * int64(100+h.gcPercent(true)) / 100 }
+
 // adaptGC sets the percentage, and calls itself again after each garbage collection.
 func adaptGC() {
 	setGCPercent()

@@ -100,6 +100,7 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	}
 	s, rotator := session.New(g, r.sessionParts()), keys.NewRotator(r.keys, g, r.feed)
 	r.registry.Join(g, s.Manager, r.pipe)
+	r.registry.Needed = s.Needed
 	r.handle(g, s, rotator)
 	run("recording the actions of operators", r.journal.Run)
 	run("following the shard table", loop.Infallible(s.Manager.Run))
@@ -110,7 +111,7 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	run("reporting proxies", loop.Infallible(func(ctx context.Context) { r.statuses.Acks.Send(ctx, s.ID, g) }))
 	run("following the registrations of member clusters", r.registry.FollowRegistrations)
 	run("following member clusters", loop.Infallible(func(ctx context.Context) {
-		r.registry.Each(ctx, r.registry.KeepFollowing)
+		r.registry.Each(ctx, r.registry.FollowWhileNeeded)
 	}))
 	if voter := r.cfg.voter(); voter.Cluster != "" {
 		run("serving the Envoys of this cluster", func(ctx context.Context) error { return voter.ServeOwnCluster(ctx, s) })
@@ -154,6 +155,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) 
 	registrar.Handle(m)
 	rotator.Handle(m)
 	calls.Handle(m)
+	r.operator.Handle(m)
 	meter := meterOf(r)
 	meter.Own.Handle(m)
 	acks := r.statuses.State.Progress
@@ -181,6 +183,7 @@ func (r *replica) groupConfig() group.Config {
 		Certs: r.peers, Logger: r.log, Heartbeat: r.cfg.HeartbeatTimeout, Fatal: r.stopFor,
 		ScaledAway: r.uninstall.ScaledAway,
 		Recovery:   r.cfg.howToRecover,
+		NoVote:     r.cfg.hasNoVote(),
 	}
 	if r.keys != nil {
 		cfg.Keys = r.keys.Fingerprints

@@ -18,6 +18,7 @@ func (r *replica) measureReplica() metrics.Replica {
 	for _, c := range r.registry.List() {
 		faults := slices.DeleteFunc(c.Problems(), func(p member.Problem) bool { return p.Contained })
 		m.Members = append(m.Members, metrics.Member{Name: c.Name, Problems: len(faults)})
+		m.Events += c.Events()
 	}
 	for name, source := range map[string]*pki.Source{"peers": r.peers, "proxies": r.proxies} {
 		key := metrics.Key{Name: name}

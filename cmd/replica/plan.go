@@ -1,13 +1,14 @@
 package replica
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
+	"github.com/fleetgate/fleetgate/cmd/internal/cgroup"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/planner"
-	"github.com/fleetgate/fleetgate/translate/assemble"
 )
 
 func (r *replica) planEndpoint() admin.Endpoint {
@@ -19,20 +20,30 @@ func (r *replica) planEndpoint() admin.Endpoint {
 }
 
 // liveState returns what a plan for a member cluster starts from.
-func (r *replica) liveState(cluster string) (live planner.Live, err error) {
-	source, read := r.registry.Source(cluster), false
-	if s := r.membership.Session(); s != nil && source != nil {
-		live.Objects, read = s.Manager.Objects(cluster)
+func (r *replica) liveState(ctx context.Context, cluster string) (live planner.Live, err error) {
+	s, source, read := r.membership.Session(), r.registry.Source(cluster), false
+	if s != nil && source != nil {
+		r.registry.Visit(ctx, cluster)
+		live.Objects, live.Unknown, read = s.Manager.Live(cluster)
 	}
 	if !read || !r.registry.IsFollowing(cluster) || !r.pipe.IsComplete(cluster) {
 		return live, planner.Errorf(http.StatusServiceUnavailable,
 			"this replica does not have the present objects of a cluster %q: see fleetgate status", cluster)
 	}
-	live.Compiler, live.Records = r.membership.Session().Manager.CompilerConfig(cluster), r.pipe.Assembled().Copy(cluster)
+	live.Compiler, live.State = s.Manager.CompilerConfig(cluster), r.pipe.Assembled()
 	live.Open, live.Home, live.Order = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
-	live.Everything = func() assemble.Records { return r.pipe.Assembled().Copy("") }
+	live.Room = spareMemory
 	if s, ok := source.(*kube.Source); ok {
 		live.Read = s.Read
 	}
 	return live, nil
+}
+
+// spareMemory returns what the limit of this replica's container leaves, but at most half of what the machine has free.
+func spareMemory() int64 {
+	spare := cgroup.Available(cgroup.Meminfo) / 2
+	if limit := cgroup.MemoryLimit(cgroup.Own); limit > 0 {
+		return min(spare, limit-readHeap().peak())
+	}
+	return spare
 }

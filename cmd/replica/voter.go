@@ -10,10 +10,25 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/remote"
 )
+
+func setVoters(c *Config, v []string) (err error) {
+	if c.Voters, err = strconv.Atoi(v[0]); err != nil || c.Voters < 1 {
+		return fmt.Errorf("%q is not a number above 0", v[0])
+	}
+	return nil
+}
+
+// hasNoVote reports whether this replica is beyond the first --voters of its StatefulSet.
+func (c *Config) hasNoVote() bool {
+	ordinal, err := strconv.Atoi(c.Pod[strings.LastIndexByte(c.Pod, '-')+1:])
+	return c.Voters > 0 && err == nil && ordinal >= c.Voters
+}
 
 // voterProblems returns an error for each setting that a voter lacks.
 func (c *Config) voterProblems() []error {

@@ -24,6 +24,9 @@ dns:
 # 3, 5 or 7: of these, 1, 2 or 3 may fail at the same time. 1 if three clusters have one each (fleetgate cluster voter).
 replicas: 3
 
+# Further replicas, which own shards and serve Envoys, but do not vote: see deploy/docs/scaling.md.
+nonVoters: 0
+
 # The volume of each replica. Kubernetes does not let a StatefulSet change this later.
 storage:
   size: 10Gi

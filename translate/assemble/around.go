@@ -14,7 +14,7 @@ func (r Records) Around(route record.Key, others []record.Content) Records {
 	for _, c := range others {
 		versions = append(versions, decode(route.Kind, &Content{Content: c}))
 	}
-	out, used := Records{r.config, map[record.Key]Change{}, r.drains}, set{}
+	out, used := Records{config: r.config, changes: map[record.Key]Change{}, drains: r.drains}, set{}
 	use := func(all []*decoded) {
 		for _, d := range all {
 			for _, ref := range d.Refs {

@@ -3,6 +3,7 @@ package assemble
 import (
 	"iter"
 	"maps"
+	"math"
 
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -12,6 +13,7 @@ type Records struct {
 	config  Config
 	changes map[record.Key]Change
 	drains  map[string]record.Drain
+	excerpt bool // They have too few hosts to tell whether routes are divided.
 }
 
 // Copy returns the records that a change in a cluster can affect, and those that they depend on: its own, and
@@ -28,13 +30,34 @@ func (s *State) Copy(cluster string) Records {
 			related[k.Cluster] = true
 		}
 	}
-	out := Records{s.config, make(map[record.Key]Change, s.clusters[cluster]), s.drains}
+	out := Records{config: s.config, changes: make(map[record.Key]Change, s.clusters[cluster]), drains: s.drains}
 	for k, e := range s.entries {
 		if related[k.Cluster] || cluster == "" {
 			out.changes[k] = e.change()
 		}
 	}
 	return out
+}
+
+// Hash returns the hash of the newest content of a record, "" = there is no such record.
+func (s *State) Hash(k record.Key) string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if e := s.entries[k]; e != nil {
+		return e.cur.Hash
+	}
+	return ""
+}
+
+// EachKey is like Keys, but copies nothing. The loop must not call the State.
+func (s *State) EachKey() iter.Seq[record.Key] {
+	return func(yield func(record.Key) bool) {
+		for e := range s.scan() {
+			if !yield(e.key) {
+				return
+			}
+		}
+	}
 }
 
 // Keys iterates over the keys of the records.
@@ -67,6 +90,9 @@ func (r Records) Assemble(newer map[record.Key]*record.Content) *State {
 	}
 	s := New(r.config)
 	s.drains = r.drains
+	if r.excerpt {
+		s.scopedFrom, s.config.KeepsScopes = math.MaxInt, nil
+	}
 	s.Apply(changes)
 	return s
 }

@@ -131,8 +131,7 @@ func (s *State) refuseSet(k record.Key, g *record.Gateway, set record.Key) *reco
 
 // labels returns the labels of a record's namespace, or nil if they are not known.
 func (s *State) labels(k record.Key) map[string]string {
-	n := liveAs[record.Namespace](s.entries[record.Key{Cluster: k.Cluster, Namespace: k.Namespace,
-		Kind: record.KindNamespace, Name: k.Namespace}])
+	n := liveAs[record.Namespace](s.entries[namespaceOf(k)])
 	switch {
 	case n == nil:
 		return nil

@@ -101,6 +101,11 @@ func (g *gateway) formsFor(scopedFrom int) forms {
 	return onlyPlain
 }
 
+// KeepsScopes reports whether a proxy of a fleet runs scoped listeners: see Config.KeepsScopes.
+func (s *State) KeepsScopes(fleet string) bool {
+	return s.config.KeepsScopes != nil && s.config.KeepsScopes(fleet)
+}
+
 // Reform serves the listeners of a fleet in the forms that Config.KeepsScopes now calls for.
 func (s *State) Reform(fleet string) Delta {
 	s.mu.Lock()

@@ -19,20 +19,22 @@ type Compact struct {
 	ResourceVersion string
 	Generation      int64
 	Created         metav1.Time
+	// Size is what a source has charged to its cluster's budget for the object, in bytes.
+	Size int
 
-	data       []byte
-	dictionary *dictionary
-	object     Object // if it is not compressed
-	unreadable string // see AnnotationUnreadable
+	data string
+	form *form
 }
 
-// dictionary compresses the objects of one type. It is the first of them in encoded form.
-type dictionary struct {
-	of   reflect.Type
-	dict *s2.Dict
+// form tells how to unpack an object. All ordinary objects of a type share one, since most objects are only stored.
+type form struct {
+	of         reflect.Type
+	dict       *s2.Dict // the first object of the type in encoded form
+	object     Object   // if it is not compressed
+	unreadable string   // see AnnotationUnreadable
 }
 
-var dictionaries sync.Map // of *dictionary, by reflect.Type
+var forms sync.Map // of *form, by reflect.Type
 
 // Pack returns an object in its compact form, and nil for nil. It does not compress Secrets, because the first one
 // would stay in memory forever, as the dictionary of the others. Nor does it compress an object whose method
@@ -42,40 +44,43 @@ func Pack(o Object) *Compact {
 		return nil
 	}
 	c := &Compact{UID: o.GetUID(), ResourceVersion: o.GetResourceVersion(), Generation: o.GetGeneration(),
-		Created: o.GetCreationTimestamp(), unreadable: o.GetAnnotations()[AnnotationUnreadable]}
+		Created: o.GetCreationTimestamp()}
+	unreadable := o.GetAnnotations()[AnnotationUnreadable]
 	lossy, _ := o.(interface{ LosesInJSON() bool })
 	if _, secret := o.(*corev1.Secret); secret || lossy != nil && lossy.LosesInJSON() {
-		c.object = o
+		c.form = &form{object: o, unreadable: unreadable}
 		return c
 	}
 	plain, err := json.Marshal(o)
 	if err != nil {
-		c.object = o
+		c.form = &form{object: o, unreadable: unreadable}
 		return c
 	}
 	of := reflect.TypeOf(o).Elem()
-	found, ok := dictionaries.Load(of)
+	found, ok := forms.Load(of)
 	if !ok {
-		found, _ = dictionaries.LoadOrStore(of, &dictionary{of, s2.MakeDict(plain, nil)})
+		found, _ = forms.LoadOrStore(of, &form{of: of, dict: s2.MakeDict(plain, nil)})
 	}
-	c.dictionary = found.(*dictionary)
-	c.data = c.dictionary.dict.Encode(nil, plain)
-	c.data = append(make([]byte, 0, len(c.data)), c.data...) // Encode allocates for the worst case
+	c.form = found.(*form)
+	c.data = string(c.form.dict.Encode(nil, plain))
+	if unreadable != "" {
+		c.form = &form{of: of, dict: c.form.dict, unreadable: unreadable}
+	}
 	return c
 }
 
 // Object returns the object. Unless it is a Secret, this is a new copy.
 func (c *Compact) Object() (Object, error) {
-	if c.object != nil {
-		return c.object, nil
+	if c.form.object != nil {
+		return c.form.object, nil
 	}
-	o := reflect.New(c.dictionary.of).Interface().(Object)
-	plain, err := c.dictionary.dict.Decode(nil, c.data)
+	o := reflect.New(c.form.of).Interface().(Object)
+	plain, err := c.form.dict.Decode(nil, []byte(c.data))
 	if err == nil {
 		err = json.Unmarshal(plain, o)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("decoding a compressed %s: %w", c.dictionary.of.Name(), err)
+		return nil, fmt.Errorf("decoding a compressed %s: %w", c.form.of.Name(), err)
 	}
 	return o, nil
 }

@@ -97,8 +97,8 @@ func (e Event) Unreadable() string {
 	switch {
 	case e.Object != nil:
 		return e.Object.GetAnnotations()[AnnotationUnreadable]
-	case e.Packed != nil:
-		return e.Packed.unreadable
+	case e.Packed != nil && e.Packed.form != nil:
+		return e.Packed.form.unreadable
 	}
 	return ""
 }

@@ -9,6 +9,7 @@ import (
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -47,7 +48,16 @@ func (m Match) Backends() (out []Backend) {
 func (r *Tracer) Sites(gateway record.Key) (out []Site, err error) {
 	t := r.begin(gateway, Probe{})
 	seen := map[string]bool{}
+	// A listener that has lost its port to another protocol says nothing about that port.
+	var sound, conflicted []listener
 	for _, l := range t.listeners() {
+		if meta.IsStatusConditionTrue(l.conditions, "Conflicted") {
+			conflicted = append(conflicted, l)
+		} else {
+			sound = append(sound, l)
+		}
+	}
+	for _, l := range slices.Concat(sound, conflicted) {
 		name := fmt.Sprint(t.fleet, "/", l.Port)
 		if l.Protocol == "UDP" {
 			out = append(out, Site{Scheme: "udp", Port: int(l.Port), Domain: "*"})

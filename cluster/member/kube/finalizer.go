@@ -88,6 +88,13 @@ func (s *Source) Holding(controllers []string) bool {
 	return false
 }
 
+// HasListed reports whether Holding knows the GatewayClasses of the cluster.
+func (s *Source) HasListed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.synced
+}
+
 // Release removes our finalizer from every GatewayClass of these controllers. It lists them from the API server,
 // because the watch may already have lost its permissions while Fleetgate is being uninstalled.
 func (s *Source) Release(ctx context.Context, controllers []string) error {

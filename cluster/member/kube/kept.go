@@ -46,25 +46,41 @@ func (k *kept) upsert(o member.Object) (changed bool, err error) {
 	id := keyOf(o)
 	old := k.objects[id]
 	_, doubted := k.gone[id]
-	if err := k.budget.Keep(k, o); err != nil {
-		if old != nil {
-			delete(k.gone, id)
+	if old != nil {
+		delete(k.gone, id)
+		if old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID() {
+			return doubted, nil
 		}
+	}
+	size := kubeclient.SizeOf(o)
+	if err := k.budget.Exchange(k.sizeOf(id), size); err != nil {
 		return false, err
 	}
 	delete(k.gone, id)
-	if old != nil && old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID() {
-		return doubted, nil
-	}
-	k.objects[id] = event.Pack(o)
+	k.store(o, size)
 	return true, nil
+}
+
+// store packs an object for which size is charged to the budget.
+func (k *kept) store(o member.Object, size int) {
+	packed := event.Pack(o)
+	packed.Size = size
+	k.objects[keyOf(o)] = packed
+}
+
+// sizeOf returns what is charged to the budget for an object, 0 = it is not kept.
+func (k *kept) sizeOf(id key) int {
+	if o := k.objects[id]; o != nil {
+		return o.Size
+	}
+	return 0
 }
 
 // drop removes an object, and frees its share of the budget.
 func (k *kept) drop(id key) {
+	_ = k.budget.Exchange(k.sizeOf(id), 0) // A release cannot fail.
 	delete(k.objects, id)
 	delete(k.gone, id)
-	k.budget.Drop(k, id.namespace, id.name)
 }
 
 // markMissing records a delete event.

@@ -1,7 +1,9 @@
 package kube
 
 import (
+	"maps"
 	"slices"
+	"unique"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -11,6 +13,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/translate/event"
 	table "github.com/fleetgate/fleetgate/translate/kinds"
@@ -75,7 +78,7 @@ func newKind(row *table.Kind) *kind {
 	case "ClusterTrustBundle":
 		k.optional = true
 	case "Service":
-		k.guarded = true
+		k.guarded, k.trim = true, trimService
 	case "EndpointSlice":
 		k.trim = trimSlice
 	case mcsv1beta1.ServiceImportKindName:
@@ -179,9 +182,25 @@ func trimImport(o member.Object) {
 	i.Spec, i.Status = mcsv1beta1.ServiceImportSpec{}, mcsv1beta1.ServiceImportStatus{}
 }
 
+// trimMetadata keeps the name and the version of a Service or an EndpointSlice, and the labels that say what it belongs
+// to. Most objects of a cluster are of these kinds, and no route uses them.
+func trimMetadata(m *metav1.ObjectMeta) {
+	maps.DeleteFunc(m.Labels, func(label, _ string) bool {
+		return label != discoveryv1.LabelServiceName && label != fleetv1.LabelXBackend
+	})
+	*m = metav1.ObjectMeta{Namespace: unique.Make(m.Namespace).Value(), Name: m.Name, Labels: m.Labels,
+		ResourceVersion: m.ResourceVersion}
+}
+
+func trimService(o member.Object) {
+	s := o.(*corev1.Service)
+	trimMetadata(&s.ObjectMeta)
+	s.Spec.ClusterIPs, s.Status = nil, corev1.ServiceStatus{}
+}
+
 func trimSlice(o member.Object) {
 	s := o.(*discoveryv1.EndpointSlice)
-	s.Annotations = nil
+	trimMetadata(&s.ObjectMeta)
 	for i := range s.Endpoints {
 		e := &s.Endpoints[i]
 		e.TargetRef, e.NodeName, e.DeprecatedTopology = nil, nil, nil

@@ -88,22 +88,38 @@ func New(c kubeclient.Cluster, hold func(context.Context) (bool, error)) (*Sourc
 	s := &Source{
 		name: c.Name, connect: connect, hold: hold, log: c.Log(), api: a, inbox: newInbox(),
 		nudge: make(chan struct{}, 1), identified: make(chan struct{}),
-		hearing: hearing{asked: make(chan struct{}, 1), changed: make(chan struct{})},
-		budget:  kubeclient.NewBudget(c.MaxObjects, c.MaxBytes),
-		writes:  flowcontrol.NewTokenBucketRateLimiter(writesPerSecond, writesAtOnce),
-		kept:    map[*kind]*kept{}, versions: map[*kind]string{}, missing: map[*kind]bool{},
-		unknown: map[*kind]bool{}, hidden: map[string]bool{}, answered: map[member.Ref]bool{},
-		requests: newRequests(), problems: map[string]string{},
-		ownStatuses: map[member.Ref]ownStatus{}, unreadable: map[member.Ref]string{},
+		hearing:  hearing{asked: make(chan struct{}, 1), changed: make(chan struct{})},
+		budget:   kubeclient.NewBudget(c.MaxObjects, c.MaxBytes),
+		writes:   flowcontrol.NewTokenBucketRateLimiter(writesPerSecond, writesAtOnce),
+		requests: newRequests(),
 	}
 	s.scope.Store(&c.Scope)
-	for _, k := range kinds {
-		s.kept[k] = newKept(s.budget)
-	}
+	s.Forget()
 	if c.UID != "" {
 		return s, s.recognize(c.UID)
 	}
 	return s, nil
+}
+
+// Forget drops all that the Source has read, except which cluster it belongs to. The next Run delivers all objects, as
+// the first one did. It must not be called during a Run.
+func (s *Source) Forget() {
+	s.inbox.take()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, old := range s.kept {
+		for id := range old.objects {
+			old.drop(id)
+		}
+	}
+	s.kept = map[*kind]*kept{}
+	for _, k := range kinds {
+		s.kept[k] = newKept(s.budget)
+	}
+	s.unknown, s.answered, s.postponed, s.accessLost = map[*kind]bool{}, map[member.Ref]bool{}, nil, false
+	s.versions, s.missing, s.hidden, s.synced = map[*kind]string{}, map[*kind]bool{}, map[string]bool{}, false
+	s.expected, s.problems = nil, map[string]string{}
+	s.ownStatuses, s.unreadable = map[member.Ref]ownStatus{}, map[member.Ref]string{}
 }
 
 // Only restricts the kinds that the Source follows. It must be called before Run.

@@ -131,7 +131,7 @@ func (s *Source) keepWritten(k *kind, base string, written object) {
 	defer s.mu.Unlock()
 	id := keyOf(shaped)
 	if old := s.kept[k].objects[id]; old != nil && old.ResourceVersion == base {
-		s.kept[k].objects[id] = event.Pack(shaped)
+		s.kept[k].store(shaped, old.Size)
 	}
 }
 

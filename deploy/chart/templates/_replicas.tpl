@@ -2,7 +2,7 @@
 {{- define "fleetgate.replicas" }}
 {{- $set := index . 0 }}
 {{- $values := index . 1 }}
-{{- $_ := set $set.spec "replicas" $values.replicas }}
+{{- $_ := set $set.spec "replicas" (add $values.replicas ($values.nonVoters | default 0)) }}
 {{- $pod := mergeOverwrite $set.spec.template.spec $values.placement }}
 {{- $container := index $pod.containers 0 }}
 {{- $_ := set $container "image" $values.image }}
@@ -11,6 +11,9 @@
 {{- if eq .name "FLEETGATE_FLEET_IMAGE" }}
 {{- $_ := set . "value" $values.image }}
 {{- end }}
+{{- end }}
+{{- if $values.nonVoters }}
+{{- $_ := set $container "env" (append $container.env (dict "name" "FLEETGATE_VOTERS" "value" (toString $values.replicas))) }}
 {{- end }}
 {{- with $values.rolloutOrder }}
 {{- $_ := set $container "env" (append $container.env (dict "name" "FLEETGATE_ROLLOUT_ORDER" "value" (join "," .))) }}

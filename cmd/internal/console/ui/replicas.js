@@ -39,7 +39,7 @@ export async function replicasView({ get }) {
  * @param {View} view
  */
 function card(r, view) {
-  const working = r.drained || r.role === "Nonvoter" ? "warn" : "good";
+  const working = r.drained || (r.role === "Nonvoter" && !r.noVote) ? "warn" : "good";
   const tone = r.live ? working : "bad";
   const behind = Math.max(view.index - r.applied, 0);
   const load = loadOf(view.shards.filter((s) => s.owner === r.id));

@@ -210,6 +210,7 @@ export type Replica = {
   version: string;
   live: boolean;
   drained?: boolean;
+  noVote?: boolean;
 };
 export type Shard = {
   id: number;

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
@@ -82,8 +83,10 @@ func encode(v any) ([]byte, error) {
 	return json.Marshal(v)
 }
 
+// decode takes an empty body for a nil pointer, so that a pointer can take the place of Empty in a later release.
 func decode[T any](body []byte) (v T, err error) {
-	if _, empty := any(v).(Empty); !empty {
+	_, empty := any(v).(Empty)
+	if !empty && (len(body) > 0 || reflect.TypeFor[T]().Kind() != reflect.Pointer) {
 		err = json.Unmarshal(body, &v)
 	}
 	return v, err

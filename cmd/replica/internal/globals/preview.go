@@ -12,7 +12,7 @@ import (
 
 // Preview returns the records of the rollouts as they would end if some records had newer contents. nil stands for a
 // deletion in both. It is for plans.
-func Preview(home Home, live assemble.Records, newer map[record.Key]*record.Content,
+func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Content,
 	now time.Time) (map[record.Key]*record.Content, error) {
 	out := map[record.Key]*record.Content{}
 	for k, content := range newer {

@@ -8,13 +8,16 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group"
 )
 
+// After is time.After for a periodic loop: see group.Tick.
+func After(interval time.Duration) <-chan time.Time { return time.After(group.Tick(interval)) }
+
 // Every calls do at each interval until ctx is done, first after about one interval.
 func Every(ctx context.Context, interval time.Duration, do func()) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(group.Tick(interval)):
+		case <-After(interval):
 		}
 		do()
 	}

@@ -17,6 +17,7 @@ type Replica struct {
 	Refers                  bool // it sends its proxies to other replicas
 	FreeBytes               uint64
 	Compiled, ShardFailures uint64
+	Events                  uint64 // of all member clusters
 	XDS                     xds.Stats
 	Members                 []Member
 	Keys                    []Key
@@ -27,6 +28,7 @@ type Replica struct {
 type Member struct {
 	Name           string
 	Problems, Held int
+	Objects        int
 }
 
 // Key is a certificate that a replica presents.
@@ -56,8 +58,8 @@ var replicaFamilies = []family[Replica]{
 				emit(oneIf(r.HasLeader))
 			}
 		}),
-	gauge("fleetgate_replica_ready", "1 if this replica has a vote, has caught up and can write to its disk, or is an "+
-		"edge replica that has its copy, else 0.", func(r Replica, emit emit) { emit(oneIf(r.Ready)) }),
+	gauge("fleetgate_replica_ready", "1 if this replica has its vote or needs none, has caught up and can write to its "+
+		"disk, or is an edge replica that has its copy, else 0.", func(r Replica, emit emit) { emit(oneIf(r.Ready)) }),
 	gauge("fleetgate_replica_behind", "1 if this replica gets no changes while another one may, so that it sends its "+
 		"proxies there, else 0.", func(r Replica, emit emit) { emit(oneIf(r.Refers)) }),
 	gauge("fleetgate_volume_free_bytes", "Free space on the volume of the data directory.",
@@ -83,6 +85,15 @@ var replicaFamilies = []family[Replica]{
 				emit(float64(m.Problems), m.Name)
 			}
 		}, "cluster"),
+	gauge("fleetgate_member_cluster_objects",
+		"Objects of a member cluster that this replica keeps; 0 if it leaves the cluster to other replicas.",
+		func(r Replica, emit emit) {
+			for _, m := range r.Members {
+				emit(float64(m.Objects), m.Name)
+			}
+		}, "cluster"),
+	counter("fleetgate_member_cluster_events_total", "Objects and changes that this replica has read from all "+
+		"member clusters.", func(r Replica) uint64 { return r.Events }),
 	gauge("fleetgate_member_cluster_held_deletions",
 		"Deleted objects of a member cluster that are served until a user confirms the deletion: "+
 			"see fleetgate cluster list.",

@@ -3,41 +3,97 @@ package operate
 import (
 	"context"
 	"errors"
+	"net/http"
+	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
+
+// rollbackCall passes a rollback to a replica that has read the cluster, and so knows today's grants and policies.
+const rollbackCall call.Call[rollbackOrder, rollbackOutcome] = "rollback"
+
+// passOnTimeout is longer than the other replica takes to give up.
+const passOnTimeout = 30 * time.Second
+
+type rollbackOrder struct {
+	Request api.RollbackRequest
+	Preview bool
+}
+
+type rollbackOutcome struct {
+	Answer api.RollbackAnswer
+	Status int // of HTTP, if there is an Error
+	Error  string
+}
+
+// Handle registers the handler for rollbacks that other replicas pass on.
+func (o *Operator) Handle(m call.Mux) {
+	rollbackCall.Handle(m, func(ctx context.Context, order rollbackOrder) (out rollbackOutcome, err error) {
+		if out.Answer, err = o.askVersions(ctx, order); err != nil {
+			out.Status, out.Error = http.StatusServiceUnavailable, err.Error()
+		}
+		if errors.As(err, new(unknownName)) {
+			out.Status = http.StatusConflict
+		}
+		return out, nil
+	})
+}
 
 // RollBack carries out an operator's request to begin or end a rollback.
 func (o *Operator) RollBack(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
-	if group.IsDryRun(ctx) { // A preview has the earlier backends compiled, and drops them again.
-		return o.PreviewRollback(group.WithDryRun(ctx, false), q)
-	}
-	return o.askVersions(ctx, q, (*converge.Versions).RollBack)
+	// A preview has the earlier backends compiled, and drops them again.
+	return o.askReader(group.WithDryRun(ctx, false), rollbackOrder{q, group.IsDryRun(ctx)})
 }
 
 // PreviewRollback returns what RollBack would do.
 func (o *Operator) PreviewRollback(ctx context.Context, q api.RollbackRequest) (api.RollbackAnswer, error) {
-	return o.askVersions(ctx, q, (*converge.Versions).Preview)
+	return o.askReader(ctx, rollbackOrder{q, true})
 }
 
-// rollbackMethod is RollBack or Preview.
-type rollbackMethod func(*converge.Versions, context.Context, api.RollbackRequest, uint64) (api.RollbackAnswer, error)
-
-func (o *Operator) askVersions(ctx context.Context, q api.RollbackRequest,
-	do rollbackMethod) (answer api.RollbackAnswer,
-	err error) {
+// askReader has an order carried out by a replica that has read its cluster, or else by this one. It never tries both,
+// unless the first has certainly done nothing.
+func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.RollbackAnswer, error) {
+	q, s, reader := &order.Request, o.Membership.Session(), ""
 	if q.By = admin.User(ctx, q.By); o.Store.Level() < format.Resolving {
 		q.By = ""
+	}
+	if s != nil && o.Registry.Get(q.Cluster) != nil {
+		reader = s.ReaderFor(record.Key{Cluster: q.Cluster, Namespace: q.Namespace})
+	}
+	if reader == "" {
+		return o.askVersions(ctx, order)
+	}
+	limited, cancel := context.WithTimeout(ctx, passOnTimeout)
+	defer cancel()
+	switch out, err := rollbackCall.Ask(limited, s.Group, reader, order); {
+	case errors.Is(err, group.ErrNotReached), err != nil && strings.Contains(err.Error(), "has no handler"):
+		return o.askVersions(ctx, order)
+	case err != nil:
+		return out.Answer, admin.Errorf(http.StatusServiceUnavailable, "replica %s: %w", reader, err)
+	case out.Error != "":
+		return out.Answer, admin.Errorf(out.Status, "%s", out.Error)
+	default:
+		return out.Answer, nil
+	}
+}
+
+func (o *Operator) askVersions(ctx context.Context, order rollbackOrder) (answer api.RollbackAnswer, err error) {
+	do := (*converge.Versions).RollBack
+	if order.Preview {
+		do = (*converge.Versions).Preview
 	}
 	err = o.accept(ctx, func(short context.Context, s *session.Session) error {
 		newest, err := s.Group.AskCommitIndex(short)
 		if err == nil {
-			answer, err = do(s.Versions, ctx, q, newest)
+			answer, err = do(s.Versions, ctx, order.Request, newest)
 		}
 		if errors.As(err, new(converge.Refusal)) {
 			return unknownName{err}

@@ -27,6 +27,7 @@ type change struct {
 	changed map[string]bool            // the objects of events, by name
 	places  map[event.Ref]string       // of the objects in the manifests
 	applied map[event.Ref]event.Object // the same objects
+	fetched map[event.Ref]event.Object // from the API server, nil = it does not exist
 	global  bool                       // it changes a global policy
 	result  plan.Result
 	// certificates has the problems.Certificate of each Secret that was compiled, by translate.SecretContext.
@@ -39,7 +40,8 @@ func newChange(live Live, p plan.Proposal) (*change, error) {
 			plan.MaxObjects)
 	}
 	c := &change{Live: live, changed: map[string]bool{}, places: map[event.Ref]string{},
-		applied: map[event.Ref]event.Object{}, result: plan.Result{Cluster: p.Cluster}}
+		applied: map[event.Ref]event.Object{}, fetched: map[event.Ref]event.Object{},
+		result: plan.Result{Cluster: p.Cluster}}
 	created := metav1.NewTime(time.Now().Add(time.Hour)) // later than all objects, whatever the cluster's clock says
 	for _, o := range p.Objects {
 		if err := c.apply(o, created); err != nil {
@@ -66,10 +68,11 @@ func (c *change) note(format string, args ...any) {
 
 // live returns a live object, or nil.
 func (c *change) live(ref event.Ref) event.Object {
-	if c.Objects[ref] == nil {
+	packed := c.Objects.Get(ref)
+	if packed == nil {
 		return nil
 	}
-	o, _ := c.Objects[ref].Object() // the compiler treats one that cannot be decoded as unknown
+	o, _ := packed.Object() // the compiler treats one that cannot be decoded as unknown
 	return o
 }
 
@@ -150,16 +153,15 @@ func mergeService(old corev1.ServiceSpec, s *corev1.ServiceSpec) (same bool) {
 
 // withContents adds the objects in the namespaces among some objects.
 func (c *change) withContents(refs []event.Ref) []event.Ref {
-	namespaces := map[string]bool{}
-	for _, ref := range refs {
-		if ref.Kind == "Namespace" && ref.Name != "" {
-			namespaces[ref.Name] = true
-		}
-	}
 	var contents []event.Ref
-	for ref := range c.Objects {
-		if namespaces[ref.Namespace] && !translate.ByName(ref.Kind) {
-			contents = append(contents, ref)
+	for _, ref := range refs {
+		if ref.Kind != "Namespace" || ref.Name == "" {
+			continue
+		}
+		for e := range c.Objects.In(ref.Name) {
+			if !translate.ByName(e.Kind) {
+				contents = append(contents, e.Ref())
+			}
 		}
 	}
 	slices.SortFunc(contents, func(a, b event.Ref) int { return cmp.Compare(a.String(), b.String()) })
@@ -168,7 +170,7 @@ func (c *change) withContents(refs []event.Ref) []event.Ref {
 
 // remove adds the event of a deletion, unless the object is known not to exist.
 func (c *change) remove(ref event.Ref) {
-	mayExist := c.Objects[ref] != nil || translate.ByName(ref.Kind) && c.Read != nil
+	mayExist := c.Objects.Get(ref) != nil || translate.ByName(ref.Kind) && c.Read != nil
 	if mayExist && !c.changed[ref.String()] {
 		c.add(event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, "delete")
 	}

@@ -24,6 +24,9 @@ func (c *comparison) findClosings(gateway record.Key, old []resource.Resource) e
 		now, kept := c.after.Resource(fleetOf(gateway), r.Type, r.Name)
 		closing := plan.Closing{Gateway: c.name(gateway), Port: strings.TrimPrefix(r.Name, fleetOf(gateway)+"/")}
 		switch {
+		case kept && now.Version == r.Version && c.endsScopes(fleetOf(gateway), r.Name):
+			closing.Why = "its routes are no longer divided by host"
+			c.result.Connections.Add(closing)
 		case !kept:
 			closing.Why = "the port is no longer served"
 			c.result.Connections.Add(closing)
@@ -34,6 +37,13 @@ func (c *comparison) findClosings(gateway record.Key, old []resource.Resource) e
 		}
 	}
 	return nil
+}
+
+// endsScopes reports whether proxies lose the scoped form of a listener that they run.
+func (c *comparison) endsScopes(fleet, listener string) bool {
+	_, had := c.before.Resource(fleet, resource.ScopedListener, listener)
+	_, has := c.after.Resource(fleet, resource.ScopedListener, listener)
+	return had && !has && c.before.KeepsScopes(fleet)
 }
 
 func (c *comparison) compareListeners(closing plan.Closing, old, now resource.Resource) error {

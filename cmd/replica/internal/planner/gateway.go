@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -75,11 +74,11 @@ func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, lis
 	if err != nil {
 		return err
 	}
-	both := maps.Clone(before)
+	both, streams := maps.Clone(before), slices.ContainsFunc(slices.Collect(maps.Keys(c.rewritten)), isStream)
 	maps.Copy(both, after)
 	for _, at := range slices.SortedFunc(maps.Keys(both), place.compare) {
 		was, is := matchesAt(before, at), matchesAt(after, at)
-		if at.isHTTP() && c.untouched(was, is) {
+		if (at.isHTTP() || !streams) && c.untouched(was, is) {
 			continue
 		}
 		if err := c.comparePlace(ctx, at, was, is, list); err != nil {
@@ -89,19 +88,8 @@ func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, lis
 	return nil
 }
 
-// routesAmong returns the routes among the records that a change writes. It returns nil if there are also records that
-// can change the answers of other routes.
-func routesAmong(newer map[record.Key]*record.Content, live assemble.Records) map[string]bool {
-	out := map[string]bool{}
-	for k := range newer {
-		added := live.Hash(k) == "" && (k.Kind == record.KindBackend || k.Kind == record.KindEndpoints)
-		if k.Kind == record.KindRoute {
-			out[strings.Replace(k.Name, "/", " "+k.Namespace+"/", 1)] = true
-		} else if k.Kind != record.KindPolicy && !added {
-			return nil
-		}
-	}
-	return out
+func isStream(route string) bool {
+	return !strings.HasPrefix(route, "HTTPRoute ") && !strings.HasPrefix(route, "GRPCRoute ")
 }
 
 // untouched reports whether a place is certain to answer as before, so that it needs no samples.

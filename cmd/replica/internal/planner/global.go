@@ -14,13 +14,13 @@ import (
 // addRollouts adds the rollouts of global policies to the records that the change writes. If there are any, the plan
 // covers all clusters.
 func (c *change) addRollouts(newer map[record.Key]*record.Content) error {
-	rollouts, err := globals.Preview(c.Home, c.Records, newer, time.Now())
+	rollouts, err := globals.Preview(c.Home, c.State, newer, time.Now())
 	if err != nil || len(rollouts) == 0 {
 		return err
 	}
 	maps.Copy(newer, rollouts)
-	c.Records, c.global = c.Everything(), true
-	return checkSize(c.Records, "the installation")
+	c.global = true
+	return nil
 }
 
 // noteGlobals says where each global policy among the written records would apply, or why it would not.

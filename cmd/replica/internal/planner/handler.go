@@ -23,7 +23,7 @@ const (
 
 // Handler answers POST /v1/plan with a plan.Result. It is a function that returns the present state of a cluster, or an
 // error of Errorf.
-type Handler func(cluster string) (Live, error)
+type Handler func(ctx context.Context, cluster string) (Live, error)
 
 // ServeHTTP implements http.Handler. Each call can take much memory, so the server should make one at a time.
 func (h Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
@@ -52,7 +52,7 @@ func (h Handler) plan(ctx context.Context, b *body) (*plan.Result, error) {
 	if more, err := b.next(&p, plan.MaxBytes+plan.MaxBytes/4); !more {
 		return nil, cmp.Or(err, Errorf(http.StatusBadRequest, "the request has no body"))
 	}
-	live, err := h(p.Cluster)
+	live, err := h(ctx, p.Cluster)
 	if err != nil {
 		return nil, err
 	}

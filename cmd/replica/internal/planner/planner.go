@@ -1,12 +1,12 @@
 // Package planner tells what a change of manifests would do to the running fleet. It compiles the change against the
 // objects that the replica has read, assembles a copy of the live records without and with the result, and compares
-// the two. It writes nothing, and holds locks of the replica only while it copies.
+// the two. Both steps take only what the change can reach. It writes nothing, and holds locks of the replica only while
+// it copies.
 package planner
 
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
@@ -18,32 +18,23 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Live is the present state of a member cluster. A plan may change it.
+// Live is the present state of a member cluster. It goes on changing while a plan reads it.
 type Live struct {
-	Objects  map[event.Ref]*event.Compact // nil = the object may or may not exist
+	Objects  *translate.Objects
+	Unknown  []event.Ref // objects that may or may not exist
 	Compiler translate.Config
-	Records  assemble.Records
-	// Home is where global policies count, and Order that of their rollout. Everything returns the records of all
-	// clusters.
-	Home       globals.Home
-	Order      []string
-	Everything func() assemble.Records
+	State    *assemble.State
+	// Room returns the memory that was free at the last garbage collection, in bytes; nil = any amount.
+	Room func() int64
+	// Home is where global policies count, and Order that of their rollout.
+	Home  globals.Home
+	Order []string
 	// Read reads an object of a kind that is read by name, nil = Objects has all of them.
 	Read func(context.Context, event.Ref) (event.Object, error)
 	// Open decrypts a live Secret, of which a plan looks only at the certificate.
 	Open func(sealed, additional []byte) ([]byte, error)
-}
 
-// maxRecords limits the memory that a plan takes from the replica.
-const maxRecords = 200_000
-
-// checkSize returns an error if the records of a place are too many for a plan.
-func checkSize(records assemble.Records, place string) error {
-	if n := records.Len(); n > maxRecords {
-		return Errorf(http.StatusUnprocessableEntity, "%s has %d records, and a plan is limited to %d: "+
-			"check the manifests with fleetgate translate", place, n, maxRecords)
-	}
-	return nil
+	whole bool // makes tests compile and assemble everything, whatever the change reaches
 }
 
 // statusError is an error for the author of a request.
@@ -72,7 +63,7 @@ func newSide(s *assemble.State) side { return side{s, explain.NewTracer(s)} }
 type comparison struct {
 	*change
 	before, after side
-	rewritten     map[string]bool // see routesAmong
+	rewritten     map[string]bool // the routes that may answer differently, nil = any
 	groups        map[string]int  // see addDifference
 	listed        map[any]bool    // see isNew
 	varied        int             // the variants so far: see maxAllVariants
@@ -80,9 +71,6 @@ type comparison struct {
 
 // newComparison compiles a proposal, and finds all but the differences of a log's requests.
 func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison, error) {
-	if err := checkSize(live.Records, "cluster "+p.Cluster); err != nil {
-		return nil, err
-	}
 	ch, err := newChange(live, p)
 	if err != nil {
 		return nil, err
@@ -94,12 +82,10 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	if err != nil {
 		return nil, err
 	}
-	c := &comparison{change: ch, before: newSide(ch.Records.Assemble(nil)), groups: map[string]int{},
-		listed: map[any]bool{}}
-	if c.after = c.before; len(newer) > 0 {
-		c.after = newSide(ch.Records.Assemble(newer))
+	c := &comparison{change: ch, groups: map[string]int{}, listed: map[any]bool{}}
+	if err := c.assemble(newer, p.Replay); err != nil {
+		return nil, err
 	}
-	c.rewritten = routesAmong(newer, live.Records)
 	c.findRefusals()
 	c.noteCertificates(newer, time.Now())
 	c.noteGlobals(newer)

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
@@ -65,6 +66,7 @@ func samePort(a, b corev1.ServicePort) bool {
 func sameSlice(x, y event.Object) bool {
 	a, isSlice := x.(*discoveryv1.EndpointSlice)
 	b, bothAre := y.(*discoveryv1.EndpointSlice)
-	return isSlice && bothAre && equality.Semantic.DeepEqual(a.Labels, b.Labels) &&
+	sameLabel := func(label string) bool { return a.Labels[label] == b.Labels[label] }
+	return isSlice && bothAre && sameLabel(discoveryv1.LabelServiceName) && sameLabel(fleetv1.LabelXBackend) &&
 		equality.Semantic.DeepEqual(a.Ports, b.Ports) && equality.Semantic.DeepEqual(a.Endpoints, b.Endpoints)
 }

@@ -95,7 +95,7 @@ func (c *comparison) findMissingClasses() {
 			continue
 		}
 		class := event.Ref{Kind: "GatewayClass", Name: string(g.Spec.GatewayClassName)}
-		if c.Objects[class] == nil && c.applied[class] == nil {
+		if c.Objects.Get(class) == nil && c.applied[class] == nil {
 			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.places[e.Ref()], Reason: "NoClass",
 				Message: class.String() + " does not exist: correct the name, or create it"})
 		}

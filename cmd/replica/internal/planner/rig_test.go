@@ -25,7 +25,11 @@ import (
 // site is a replica that has compiled some clusters. Like one that owns no shard, it has no Secret or ConfigMap.
 type site struct {
 	state   *assemble.State
-	objects map[string]map[event.Ref]*event.Compact
+	objects map[string]*translate.Objects
+	whole   bool
+	divided bool // its proxies run scoped listeners
+	room    func() int64
+	limits  translate.Limits
 	hidden  map[event.Ref]event.Object
 
 	mu    sync.Mutex
@@ -44,26 +48,32 @@ func configOf(cluster string) translate.Config {
 // newSite compiles the manifests of each cluster.
 func newSite(t testing.TB, clusters map[string]string) *site {
 	t.Helper()
-	s := &site{state: assemble.New(assemble.Config{ControllerNames: configOf("").ControllerNames}),
-		objects: map[string]map[event.Ref]*event.Compact{}, hidden: map[event.Ref]event.Object{}}
+	return newLimitedSite(t, clusters, translate.Limits{})
+}
+
+func newLimitedSite(t testing.TB, clusters map[string]string, limits translate.Limits) *site {
+	t.Helper()
+	s := &site{limits: limits, objects: map[string]*translate.Objects{}, hidden: map[event.Ref]event.Object{}}
+	s.state = assemble.New(assemble.Config{ControllerNames: configOf("").ControllerNames,
+		KeepsScopes: func(string) bool { return s.divided }})
 	for cluster, text := range clusters {
 		contents := load(text)
 		if len(contents.Problems) > 0 {
 			t.Fatal(contents.Problems)
 		}
 		var events []event.Event
-		s.objects[cluster] = map[event.Ref]*event.Compact{}
+		s.objects[cluster] = new(translate.Objects)
 		for _, o := range contents.Objects {
 			o.SetCreationTimestamp(metav1.NewTime(time.Unix(1e9, 0)))
 			e := event.Of(o)
 			if events = append(events, e); translate.ByName(e.Kind) {
 				s.hidden[e.Ref()] = o
 			} else {
-				s.objects[cluster][e.Ref()] = e.Pack()
+				s.objects[cluster].Set(e)
 			}
 		}
 		var changes []assemble.Change
-		for _, p := range translate.New(configOf(cluster)).Apply(events).Puts {
+		for _, p := range translate.New(s.config(cluster)).Apply(events).Puts {
 			changes = append(changes, assemble.Change{Key: p.Key, Cur: &assemble.Content{Content: p.Content()}})
 		}
 		s.state.Apply(changes)
@@ -71,8 +81,14 @@ func newSite(t testing.TB, clusters map[string]string) *site {
 	return s
 }
 
-func (s *site) live(cluster string) (Live, error) {
-	return Live{Objects: s.objects[cluster], Compiler: configOf(cluster), Records: s.state.Copy(cluster),
+func (s *site) config(cluster string) translate.Config {
+	cfg := configOf(cluster)
+	cfg.Limits = s.limits
+	return cfg
+}
+
+func (s *site) live(_ context.Context, cluster string) (Live, error) {
+	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, whole: s.whole, Room: s.room,
 		Open: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Read: func(_ context.Context, ref event.Ref) (event.Object, error) {
 			s.mu.Lock()

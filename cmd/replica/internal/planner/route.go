@@ -25,8 +25,7 @@ type Loss struct {
 // RouteLosses compares two States that differ in one route. It lists the checks that a request loses, also by falling
 // to another route, and those that are missing on a new way to what the route serves, such as on another listener.
 func RouteLosses(ctx context.Context, before, after *assemble.State, route record.Key) ([]Loss, error) {
-	c := routeComparison{before: newSide(before), after: newSide(after),
-		route: strings.Replace(route.Name, "/", " "+route.Namespace+"/", 1)}
+	c := routeComparison{before: newSide(before), after: newSide(after), route: routeName(route)}
 	for _, gateway := range before.Gateways() {
 		if gateway.Cluster != route.Cluster {
 			continue

@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -111,8 +112,7 @@ func (t *Tracker) noteReport(fleet string) {
 
 // Run ends the waits that proxies have ACKed, until ctx is done. All replicas must have reported their proxies.
 func (t *Tracker) Run(ctx context.Context) {
-	tick := time.NewTicker(recheckInterval)
-	defer tick.Stop()
+	tick := loop.After(recheckInterval)
 	for all := true; ; {
 		for _, fleet := range t.takeFleets(all) {
 			contain.Do(nil, "timing the changes of "+fleet, func() { t.check(fleet, all) })
@@ -122,8 +122,9 @@ func (t *Tracker) Run(ctx context.Context) {
 			return
 		case <-t.wake:
 			all = false
-		case <-tick.C:
+		case <-tick:
 			all = true
+			tick = loop.After(recheckInterval)
 		}
 	}
 }

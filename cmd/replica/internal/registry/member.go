@@ -92,7 +92,7 @@ func (r *Registry) ConfiguredAddresses(cluster string) []string {
 // IsFollowing reports whether this replica currently receives the changes of a cluster.
 func (r *Registry) IsFollowing(cluster string) bool {
 	c := r.Get(cluster)
-	if c == nil || c.failure.Load() != nil {
+	if c == nil || c.failure.Load() != nil || c.IsIdle() {
 		return false
 	}
 	s, ok := c.Source.(member.Prover)
@@ -206,6 +206,7 @@ func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 	pruned := !isDirectory // only directory objects get their identities from the group
 	err := c.Source.Run(ctx, func(events []event.Event, synced bool) {
 		c.failure.Store(nil)
+		c.demand.events.Add(uint64(len(events)))
 		c.valve.pass(events, synced)
 		r.Observed()
 		if !isDirectory {

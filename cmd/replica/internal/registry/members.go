@@ -26,6 +26,7 @@ type Cluster struct {
 	Source         member.Source
 	Infrastructure *provision.Client // nil = Fleetgate runs nothing there: it is a directory of manifests, or only read
 	valve          *valve
+	demand         *demand
 
 	// the cluster's registration, nil = the cluster is in the configuration of this replica
 	registration atomic.Pointer[store.Cluster]
@@ -47,7 +48,7 @@ type Cluster struct {
 
 func (r *Registry) newMember(c ClusterConfig) *Cluster {
 	life, leave := context.WithCancel(context.Background())
-	return &Cluster{ClusterConfig: c, renewed: make(chan struct{}, 1), life: life, leave: leave,
+	return &Cluster{ClusterConfig: c, renewed: make(chan struct{}, 1), life: life, leave: leave, demand: &demand{},
 		valve: &valve{deliver: func(events []event.Event, synced bool) { r.manager.Observe(c.Name, events, synced) }}}
 }
 

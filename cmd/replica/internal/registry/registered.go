@@ -104,6 +104,7 @@ func (r *Registry) change(c *Cluster, entry store.Cluster) {
 		!bytes.Equal(authorityOf(entry), c.authority) || !slices.Equal(config.Addresses, c.Addresses) {
 		next := r.newRegistered(entry)
 		next.Source, next.Infrastructure, next.valve, next.renewed = c.Source, c.Infrastructure, c.valve, c.renewed
+		next.demand = c.demand
 		next.registration.Store(&entry)
 		r.members.remove(c)
 		if rescoped {

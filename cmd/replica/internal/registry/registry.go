@@ -50,6 +50,9 @@ type Registry struct {
 	manager *shard.Manager
 	pipe    *serving.Pipeline
 
+	// Needed returns a function that reports whether this replica must read a cluster now. It is set with Join.
+	Needed func() func(cluster string) bool
+
 	declared    declared   // used only while this replica leads
 	registering sync.Mutex // held while registered member clusters are opened, changed and closed
 }

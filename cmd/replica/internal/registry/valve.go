@@ -59,3 +59,10 @@ func (v *valve) pause(on bool) {
 	}
 	v.closed.Store(on)
 }
+
+// forget drops what is withheld, because the source will deliver all objects again.
+func (v *valve) forget() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.withheld, v.at, v.synced = nil, map[event.Ref]int{}, false
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -98,14 +99,14 @@ func keysOf(out translate.Output) (keys []record.Key) {
 func (o *OwnEndpoints) Run(ctx context.Context) error {
 	events, cancel := o.db.Subscribe()
 	defer cancel()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
+	tick := loop.After(time.Second)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-tick:
 			o.yield()
+			tick = loop.After(time.Second)
 		case <-o.pipe.rebuilt: // also at the start
 			o.followLevel()
 			if err := o.readAll(); err != nil {

@@ -2,17 +2,19 @@ package session
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // heartbeatCall delivers a heartbeat to the leader.
-const heartbeatCall call.Call[shard.Heartbeat, call.Empty] = "beat"
+const heartbeatCall call.Call[shard.Heartbeat, *shard.Orders] = "beat"
 
 // heartbeatTimeout limits the time to collect the state that a heartbeat reports. It must be well below shard.Silence:
 // the leader reassigns the shards of a session that has been silent for that long.
@@ -30,10 +32,13 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 		if id := s.LeaderID(); id != "" && id != s.Group.ID() {
 			s.former.set(id, s.Group.Quiet())
 		}
+		elected := s.Group.LeaderChanges()
 		s.sendHeartbeat(ctx, s.withTrouble(state.get(heartbeatTimeout)))
+		s.Registry.Review()
 		select {
 		case <-ctx.Done():
 			return
+		case <-elected: // A new leader moves no shard until it knows who has read which cluster.
 		case <-time.After(group.Tick(500 * time.Millisecond)):
 		}
 	}
@@ -43,6 +48,13 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 func (s *Session) heartbeat() shard.Heartbeat {
 	b := s.Manager.Heartbeat()
 	b.Proxies, b.Report, b.Level = s.Pipeline.Server().Stats().Streams, s.report(), format.Newest
+	b.NoVote = s.Group.ServesWithoutVote()
+	for _, c := range b.Report.Clusters {
+		if c.Idle {
+			b.Idle = append(b.Idle, c.Name)
+		}
+	}
+	b.Lost = slices.DeleteFunc(b.Lost, func(cluster string) bool { return slices.Contains(b.Idle, cluster) })
 	return b
 }
 
@@ -64,13 +76,60 @@ func (s *Session) withTrouble(b shard.Heartbeat) shard.Heartbeat {
 func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if _, err := heartbeatCall.AskLeader(ctx, s.Group, b); err != nil {
+	orders, err := heartbeatCall.AskLeader(ctx, s.Group, b)
+	if err != nil {
 		s.Log.Debug("the heartbeat was not delivered", "err", err)
+	} else if orders == nil || !orders.Unchanged {
+		s.orders.Store(&orders)
 	}
 }
 
-func (s *Session) takeHeartbeat(_ context.Context, b shard.Heartbeat) (call.Empty, error) {
+func (s *Session) takeHeartbeat(_ context.Context, b shard.Heartbeat) (*shard.Orders, error) {
 	s.Leader.Beat(b)
 	s.Heard()
-	return call.Empty{}, nil
+	return s.Leader.Orders(b.Session), nil
+}
+
+// Needed returns a function that reports whether this replica must read a member cluster now. Until a leader has
+// answered, the replica of a large group reads only those of its former shards.
+func (s *Session) Needed() func(cluster string) bool {
+	var ordered []string
+	all := s.Group.IsLeader()
+	if orders := s.orders.Load(); orders == nil {
+		var known []string
+		for _, r := range s.Store.Replicas() {
+			known = append(known, r.ID)
+		}
+		all = all || !shard.IsLarge(known)
+	} else if all = all || *orders == nil; !all {
+		ordered = slices.Clone((*orders).Read)
+	}
+	if all {
+		return func(string) bool { return true }
+	}
+	_, shards := s.Store.Table()
+	for _, r := range shards {
+		if shard.Concerns(r, s.Group.ID()) {
+			ordered = append(ordered, r.Cluster)
+		}
+	}
+	return func(cluster string) bool { return slices.Contains(ordered, cluster) }
+}
+
+// isSpare reports whether this replica is one of a large group on which nothing of a cluster depends yet.
+func (s *Session) isSpare(cluster string) bool {
+	_, shards := s.Store.Table()
+	return !s.Group.IsLeader() && shard.IsLarge(s.memberIDs()) &&
+		!slices.ContainsFunc(shards, func(r store.Shard) bool { return r.Cluster == cluster && r.Owner == s.ID })
+}
+
+// ReaderFor returns the replica that should answer a question about an object in place of this one, "" = none. It is
+// the owner of the object's shard, if this replica belongs to a large group and has not read the cluster.
+func (s *Session) ReaderFor(k store.Key) string {
+	_, shards := s.Store.Table()
+	i := slices.IndexFunc(shards, func(r store.Shard) bool { return r.Covers(k) })
+	if i < 0 || s.Manager.Synced(k.Cluster) || shards[i].Owner == s.ID || !shard.IsLarge(s.memberIDs()) {
+		return ""
+	}
+	return shard.ReplicaOf(shards[i].Owner)
 }

@@ -108,6 +108,7 @@ func (m *Membership) Measure(out *metrics.Replica) {
 		held[h.Cluster] += h.Count
 	}
 	for i, c := range out.Members {
-		out.Members[i].Held = held[c.Name]
+		objects, _, _ := s.Manager.Live(c.Name)
+		out.Members[i].Held, out.Members[i].Objects = held[c.Name], objects.Len()
 	}
 }

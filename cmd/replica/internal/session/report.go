@@ -41,8 +41,8 @@ func (s *Session) report() *shard.Report {
 	}
 	for _, c := range s.Registry.List() {
 		state := shard.ClusterReport{Name: c.Name, Synced: s.Manager.Synced(c.Name),
-			Fixed: !c.Registered(), Home: c.InCluster,
-			Disconnected: !s.Registry.IsFollowing(c.Name) || s.Manager.IsUnproven(c.Name)}
+			Fixed: !c.Registered(), Home: c.InCluster, Idle: c.IsIdle()}
+		state.Disconnected = !state.Idle && (!s.Registry.IsFollowing(c.Name) || s.Manager.IsUnproven(c.Name))
 		if s.Feed != nil {
 			state.Edges = s.Feed.Followers(c.Name)
 		}
@@ -57,6 +57,7 @@ func (s *Session) report() *shard.Report {
 				state.Reason = p.Message
 			}
 		}
+		state.Spare = !state.Idle && !state.Synced && !state.Disconnected && state.Reason == "" && s.isSpare(c.Name)
 		out.Clusters = append(out.Clusters, state)
 	}
 	if s.Feed != nil {

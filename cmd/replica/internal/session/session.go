@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/edge"
@@ -55,6 +56,7 @@ type Session struct {
 
 	former   formerLeader
 	reporter reporter
+	orders   atomic.Pointer[*shard.Orders] // orders has the last answer of a leader, and is nil before the first.
 }
 
 // New returns the session of a replica that has just opened g. Nothing of it runs yet.
@@ -72,8 +74,15 @@ func New(g *group.Group, p Parts) *Session {
 	s.Leader = &shard.Leader{Store: p.Store, Proposer: g, Weights: s.Manager.Weights, Logger: p.Log, Now: time.Now,
 		Guarded: s.Manager.Guarded, Expect: func() int { return len(g.Members()) }, Session: s.ID, Timeout: g.Timeout,
 		HandOver: g.TransferLeadershipTo, ChangeRates: s.Manager.ChangeRates, Voters: g.Voters,
-		Former: s.former.id, FormerHeard: s.former.heard}
+		Former: s.former.id, FormerHeard: s.former.heard, Members: s.memberIDs, Watched: p.Registry.Watched}
 	return s
+}
+
+func (s *Session) memberIDs() (ids []string) {
+	for _, m := range s.Group.Members() {
+		ids = append(ids, m.ID)
+	}
+	return ids
 }
 
 // Handle registers the handlers for heartbeats, and for the calls that concern the shards and proxies of this replica.

@@ -40,6 +40,7 @@ type Installation interface {
 
 // Cluster is a member cluster in which GatewayClasses may have Fleetgate's finalizer, as in kube.Source.
 type Cluster interface {
+	HasListed() bool
 	Holding(controllers []string) bool
 	Release(ctx context.Context, controllers []string) error
 }
@@ -86,8 +87,13 @@ func (w Watcher) Lead(ctx context.Context) {
 }
 
 func (w Watcher) reconcile(ctx context.Context) error {
+	unknown := slices.ContainsFunc(w.Clusters(), func(c Cluster) bool { return !c.HasListed() })
 	holding := slices.ContainsFunc(w.Clusters(), func(c Cluster) bool { return c.Holding(w.Controllers) })
-	stays, err := w.Installation.Keep(ctx, holding)
+	check := w.Installation.Stays // A cluster that has not been read may have a class that is held.
+	if holding || !unknown {
+		check = func(ctx context.Context) (bool, error) { return w.Installation.Keep(ctx, holding) }
+	}
+	stays, err := check(ctx)
 	if err != nil || stays {
 		return err
 	}

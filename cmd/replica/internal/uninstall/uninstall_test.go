@@ -29,15 +29,20 @@ func (f *fakeInstallation) Stays(context.Context) (bool, error) {
 	return f.stays, f.err
 }
 
-func (f *fakeInstallation) Keep(context.Context, bool) (bool, error) { return f.stays, f.err }
-func (f *fakeInstallation) Release(context.Context) error            { f.released = true; return nil }
-func (f *fakeInstallation) ScaledAway(string) bool                   { return false }
-
-type fakeCluster struct {
-	held bool
-	err  error
+func (f *fakeInstallation) Keep(_ context.Context, holding bool) (bool, error) {
+	f.released = f.stays && !holding
+	return f.stays, f.err
 }
 
+func (f *fakeInstallation) Release(context.Context) error { f.released = true; return nil }
+func (f *fakeInstallation) ScaledAway(string) bool        { return false }
+
+type fakeCluster struct {
+	held, unread bool
+	err          error
+}
+
+func (f *fakeCluster) HasListed() bool       { return !f.unread }
 func (f *fakeCluster) Holding([]string) bool { return f.held }
 
 func (f *fakeCluster) Release(context.Context, []string) error {
@@ -88,6 +93,17 @@ func TestWhoMayAddAFinalizer(t *testing.T) {
 	} {
 		if got, err := c.MayHold(t.Context()); got != c.want || err != nil {
 			t.Errorf("%s: got %t (%v)", name, got, err)
+		}
+	}
+}
+
+func TestALeaderKeepsTheRightsUntilItHasReadAllClusters(t *testing.T) {
+	for _, unread := range []bool{true, false} {
+		installation := &fakeInstallation{stays: true}
+		err := Watcher{Installation: installation,
+			Clusters: func() []Cluster { return []Cluster{&fakeCluster{}, &fakeCluster{unread: unread}} }}.reconcile(t.Context())
+		if err != nil || installation.released == unread {
+			t.Errorf("a cluster is unread: %t; the rights are released: %t (%v)", unread, installation.released, err)
 		}
 	}
 }

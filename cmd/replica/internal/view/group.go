@@ -41,7 +41,7 @@ func (b *Builder) viewGroup(beats map[string]shard.Heartbeat, now time.Time) api
 	for _, rep := range b.Store.Replicas() {
 		beat := beats[rep.ID]
 		out := api.Replica{ID: rep.ID, Raft: rep.Raft, XDS: rep.XDS, Admin: rep.Admin, Version: rep.Version,
-			Role: "Follower", Live: beat.IsLive(now), Drained: rep.Drained,
+			Role: "Follower", Live: beat.IsLive(now), Drained: rep.Drained, NoVote: beat.NoVote,
 			Applied: beat.Applied, Shards: beat.Shards, Proxies: beat.Proxies, LastHeard: beat.Heard.UTC().Truncate(time.Second)}
 		if out.Live && beat.Report != nil {
 			out.Trouble = beat.Report.Trouble

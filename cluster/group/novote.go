@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package group
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Each replica says itself whether it wants a vote, so replicas with different settings do not undo each other's
+// changes. A leader of an earlier release gives every replica one, and a later leader takes it back.
+
+const callReview = "group/review"
+
+// ServesWithoutVote reports whether this replica is ready, and wants no vote.
+func (g *Group) ServesWithoutVote() bool { return g.cfg.NoVote && g.ready.Load() }
+
+// decliners returns the IDs of the members that want no vote.
+func decliners(all []memberStatus) (ids []string) {
+	for _, s := range all {
+		if s.declines {
+			ids = append(ids, s.server.ID)
+		}
+	}
+	return ids
+}
+
+// settleVote makes the leader check its members if this one has a vote that it does not want, or lacks one that it may
+// have declined before a restart. A leader that wants no vote hands over first.
+func (g *Group) settleVote(ctx context.Context) {
+	servers := g.servers()
+	i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == g.id })
+	if i < 0 || (servers[i].Suffrage == raft.Voter) != g.cfg.NoVote || !g.membership().Joined {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	var err error
+	if leader, at := g.Leader(); leader == g.id {
+		err = g.TransferLeadership(ctx)
+	} else if leader != "" {
+		_, err = g.calls.Call(ctx, at, leader, callReview, nil)
+	}
+	if err != nil {
+		g.log.Debug("asking the leader to change the vote of this replica failed, retrying", "err", err)
+	}
+}
+
+// handleReview makes the leader check its members once.
+func (g *Group) handleReview(context.Context, string, []byte) ([]byte, error) {
+	g.reviewAsked.Store(true)
+	g.memberChange.Fire()
+	return nil, nil
+}
+
+// awaitVoters waits until a majority of the voters has answered messages that this leader has sent after some time.
+func (g *Group) awaitVoters(ctx context.Context, since time.Time) error {
+	for {
+		answered := g.guard.answers.Wait()
+		if g.guard.answers.confirm(raft.ServerID(g.id), g.servers(), since) {
+			return nil
+		}
+		if g.raft.State() != raft.Leader {
+			return raft.ErrNotLeader
+		}
+		select {
+		case <-answered:
+		case <-time.After(g.cfg.Heartbeat):
+		case <-g.stopping:
+			return raft.ErrRaftShutdown
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package group
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+func TestMembersWithoutAVote(t *testing.T) {
+	ns := nodes(t, 5)
+	for _, n := range ns[:2] { // The first one founds the group, and all five begin as voters.
+		n.cfg.NoVote = true
+	}
+	startAll(t, ns)
+	voting := func(want ...*node) func() bool {
+		return func() bool {
+			return !slices.ContainsFunc(ns, func(n *node) bool {
+				return slices.Contains(want[0].Voters(), n.ID()) != slices.Contains(want, n) || n.Ready() != nil
+			})
+		}
+	}
+	eventually(t, "three voters, and five ready members", voting(ns[2:]...))
+	l := leader(t, ns[2:]...)
+	if !ns[0].ServesWithoutVote() || l.ServesWithoutVote() {
+		t.Error("ServesWithoutVote does not follow NoVote")
+	}
+	l.prepare()
+	ns[0].mustWrite("through a member without a vote", 1)
+	before := l.raft.LastIndex()
+	for range 20 {
+		if _, err := ns[1].AskCommitIndex(within(t, time.Minute)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if written := l.raft.LastIndex() - before; written > 10 { // A barrier may follow the write, or an election.
+		t.Errorf("20 reads have written %d entries", written)
+	}
+
+	ns[0].close()
+	ns[0].cfg.NoVote = false
+	ns[0].start()
+	eventually(t, "a vote for the replica that wants one again", voting(ns[2], ns[0], ns[3], ns[4]))
+	if err := ns[1].Leave(within(t, time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	if members := leader(t, ns[0], ns[2], ns[3], ns[4]).Members(); len(members) != 4 {
+		t.Errorf("after one has left, the members are %v", members)
+	}
+}
+
+func TestTheLastVoterKeepsItsVote(t *testing.T) {
+	only := memberStatus{server: server{ID: "a"}, voter: true, alive: true, declines: true}
+	if got := plan([]memberStatus{only, {server: server{ID: "b"}, alive: true, caughtUp: true, declines: true}}); got !=
+		(change{}) {
+		t.Errorf("the plan is %+v", got)
+	}
+}

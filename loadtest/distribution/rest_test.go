@@ -1,0 +1,48 @@
+package distribution
+
+import (
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/kube/build"
+	"github.com/fleetgate/fleetgate/loadtest/local"
+)
+
+// TestMeasureRest compares three idle replicas with those of a release, which run at the same time.
+func TestMeasureRest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: make lab runs it")
+	}
+	const release = "796809f4"
+	routes, period := 2, time.Second
+	if measuring() {
+		routes, period = 1000, 30*time.Second
+	}
+	old, err := build.EarlierProgram(t.Context(), release, t.Output())
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := newWatched(t, 1, routes)
+	groups := []*local.Group{w.start(old, 3), w.start("", 3)}
+	time.Sleep(period) // Replicas review statuses and return memory after a start.
+	usage := func() (out [2]local.Usage) {
+		for i, g := range groups {
+			if out[i], err = g.Usage(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return out
+	}
+	for range 3 {
+		before := usage()
+		time.Sleep(period)
+		after := usage()
+		was, is := after[0].CPU-before[0].CPU, after[1].CPU-before[1].CPU
+		t.Logf("%.4f cores and %d MiB, against %.4f cores and %d MiB of %s: %.2f times its CPU",
+			is.Seconds()/period.Seconds(), after[1].Memory>>20, was.Seconds()/period.Seconds(), after[0].Memory>>20,
+			release, is.Seconds()/was.Seconds())
+		if is <= 0 || was <= 0 {
+			t.Error("a group uses no CPU time, so it does not run")
+		}
+	}
+}

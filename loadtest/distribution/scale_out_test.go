@@ -1,0 +1,130 @@
+package distribution
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/loadtest/apiserver"
+	"github.com/fleetgate/fleetgate/loadtest/local"
+)
+
+// burden is what a settled group costs.
+type burden struct {
+	watches         int64     // the most on any API server
+	objects, events []float64 // of each replica, the leader's first
+	owner, leader   time.Duration
+}
+
+func replicaOf(g *local.Group, id string) *local.Replica {
+	return g.Replicas[slices.IndexFunc(g.Replicas, func(r *local.Replica) bool {
+		return strings.HasPrefix(id, r.Name+"-")
+	})]
+}
+
+func (w *watched) burdenOf(g *local.Group) (b burden) {
+	v := w.settle(g)
+	leader := replicaOf(g, v.Leader)
+	all := append([]*local.Replica{leader}, slices.DeleteFunc(running(g), func(r *local.Replica) bool {
+		return r == leader
+	})...)
+	events := func(r *local.Replica) float64 {
+		return sum(numbers(w.page(r, "/metrics"), eventsMetric))
+	}
+	for _, r := range all {
+		b.events = append(b.events, -events(r))
+	}
+	least := slices.Repeat([]int64{1 << 30}, len(w.watches)) // Probes open a watch for a moment.
+	for range 10 {
+		w.change(g)
+		for i, open := range w.watches {
+			least[i] = min(least[i], open.Load())
+		}
+	}
+	b.watches = slices.Max(least)
+	for i, r := range all {
+		b.events[i] += events(r)
+		b.objects = append(b.objects, sum(numbers(w.page(r, "/metrics"), objectsMetric)))
+	}
+	return b
+}
+
+// failOver kills the owner of a shard and then the leader, and times a change right after each.
+func (w *watched) failOver(g *local.Group, b *burden) {
+	v := w.settle(g)
+	owner := v.Shards[slices.IndexFunc(v.Shards, func(s api.Shard) bool { return s.Owner != v.Leader })].Owner
+	replicaOf(g, owner).Kill()
+	b.owner = w.change(g)
+	if err := replicaOf(g, owner).Start(); err != nil {
+		w.t.Fatal(err)
+	}
+	replicaOf(g, w.settle(g).Leader).Kill()
+	b.leader = w.change(g)
+}
+
+// askIdleReplica asks a replica about a cluster that it does not read.
+func (w *watched) askIdleReplica(g *local.Group) {
+	// Only a replica that has read the cluster knows that the version before the newest still has its grant.
+	w.Apply(apiserver.GatewayPath("tenant-1", "referencegrants", "all"), `{apiVersion: gateway.networking.k8s.io/v1,
+  kind: ReferenceGrant, metadata: {name: all}, spec: {to: [{group: "", kind: Service}],
+  from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: tenant-0}]}}`)
+	for _, backend := range []string{"tenant-1", "tenant-0"} {
+		w.rule = fmt.Sprintf(`, "rules": [{"backendRefs": [{"name": %q, "namespace": %[1]q, "port": 8080}]}]`, backend)
+		w.change(g)
+	}
+	c := w.view(g, "an idle replica", api.Query{Only: api.Gateways}, func(v api.View) bool {
+		return len(v.Clusters[0].Idle) > 0
+	}).Clusters[0]
+	for _, q := range []struct{ path, body, want string }{
+		{"rollback", `"kind": "HTTPRoute", "namespace": "tenant-0", "name": "tenant-0"`, `"index"`},
+		{"plan", `"deleted": [{"Kind": "HTTPRoute", "Namespace": "tenant-1", "Name": "tenant-1"}]`, "answers 404"},
+	} {
+		resp, err := http.Post("http://"+replicaOf(g, c.Idle[0]).Admin+"/v1/"+q.path, "application/json",
+			strings.NewReader(`{"cluster": "`+c.Name+`", `+q.body+`}`))
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		text, _ := io.ReadAll(resp.Body)
+		if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK || !strings.Contains(string(text), q.want) {
+			w.t.Errorf("%s of %s: %s", q.path, c.Idle[0], text)
+		}
+	}
+}
+
+// TestMeasureScaleOut compares three replicas with more. Its times are only logged.
+func TestMeasureScaleOut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: make lab runs it")
+	}
+	clusters, tenants, replicas := 3, 2, 5
+	if measuring() {
+		clusters, tenants, replicas = 30, 20, 9
+	}
+	w := newWatched(t, clusters, tenants)
+	var all []burden
+	for _, n := range []int{3, replicas} {
+		g := w.start("", n)
+		b := w.burdenOf(g)
+		if n > 3 || measuring() {
+			w.failOver(g, &b)
+		}
+		if n > 3 {
+			w.askIdleReplica(g)
+		}
+		if err := g.Stop(); err != nil {
+			t.Log(err) // One was killed.
+		}
+		t.Logf("%d replicas, %d clusters: at most %d watches on an API server; objects %v; events for ten changes %v; "+
+			"a change after the loss of an owner %v, of the leader %v", n, clusters, b.watches, b.objects, b.events,
+			b.owner, b.leader)
+		all = append(all, b)
+	}
+	if few, many := all[0], all[1]; many.watches > few.watches+2 || sum(many.objects) > sum(few.objects) {
+		t.Errorf("more replicas have more watches, or keep more objects in all: %+v against %+v", many, few)
+	}
+}
