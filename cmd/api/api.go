@@ -89,7 +89,7 @@ type Knowledge struct {
 // Replica is a replica as the leader sees it.
 type Replica struct {
 	ID string `json:"id"`
-	// Leader, Follower, Nonvoter (does not count toward the quorum: it has not caught up yet, or see NoVote), Unreachable
+	// Leader, Follower, Nonvoter (outside the quorum: it has not caught up yet, or see NoVote), Unreachable
 	Role    string `json:"role"`
 	Raft    string `json:"raft"`
 	XDS     string `json:"xds"`

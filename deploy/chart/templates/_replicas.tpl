@@ -13,7 +13,8 @@
 {{- end }}
 {{- end }}
 {{- if $values.nonVoters }}
-{{- $_ := set $container "env" (append $container.env (dict "name" "FLEETGATE_VOTERS" "value" (toString $values.replicas))) }}
+{{- $voters := dict "name" "FLEETGATE_VOTERS" "value" (toString $values.replicas) }}
+{{- $_ := set $container "env" (append $container.env $voters) }}
 {{- end }}
 {{- with $values.rolloutOrder }}
 {{- $_ := set $container "env" (append $container.env (dict "name" "FLEETGATE_ROLLOUT_ORDER" "value" (join "," .))) }}

@@ -217,8 +217,10 @@ func bothPlans(t *testing.T, s *site, change, base string, seen map[string]int) 
 	}
 	if seen["plans"]++; len(c.before.Objects()) < len(s.state.Objects()) {
 		seen["excerpts"]++
-		for _, kind := range slices.DeleteFunc(slices.Clone(plan.Findings), func(f string) bool { return !report.Has(f) }) {
-			seen[kind]++
+		for _, kind := range plan.Findings {
+			if report.Has(kind) {
+				seen[kind]++
+			}
 		}
 	}
 	narrow = report.Clusters[0]
@@ -283,8 +285,9 @@ func TestPlanWithoutRoom(t *testing.T) {
 
 func TestASecretThatIsReadLateBringsItsOtherReaders(t *testing.T) {
 	protected := func(name, path string) string {
-		_, route := object("HTTPRoute", "shop", name, "spec: {parentRefs: [{name: edge, namespace: infra}], hostnames: ["+
-			name+".example], rules: [{matches: [{path: {value: "+path+"}}], backendRefs: [{name: api, port: 80}]}]}")
+		_, route := object("HTTPRoute", "shop", name, "spec: {parentRefs: [{name: edge, namespace: infra}], "+
+			"hostnames: ["+name+".example], rules: [{matches: [{path: {value: "+path+"}}], "+
+			"backendRefs: [{name: api, port: 80}]}]}")
 		_, policy := object("AccessPolicy", "shop", name, "spec: {targetRefs: [{group: gateway.networking.k8s.io, "+
 			"kind: HTTPRoute, name: "+name+"}], authentication: {basic: {secretRef: {name: users}}}}")
 		return route + policy
@@ -300,8 +303,9 @@ func TestASecretThatIsReadLateBringsItsOtherReaders(t *testing.T) {
 func TestWildcardsThatEndDividedRoutes(t *testing.T) {
 	routes := func(n int, host, matches string) (text string) {
 		for i := range n {
-			_, more := object("HTTPRoute", "shop", fmt.Sprint("r", len(host), "-", i), "spec: {parentRefs: [{name: edge, "+
-				"namespace: infra}], hostnames: ['"+fmt.Sprintf(host, i)+"'], rules: [{matches: ["+matches+"]}]}")
+			_, more := object("HTTPRoute", "shop", fmt.Sprint("r", len(host), "-", i),
+				"spec: {parentRefs: [{name: edge, namespace: infra}], hostnames: ['"+fmt.Sprintf(host, i)+
+					"'], rules: [{matches: ["+matches+"]}]}")
 			text += more
 		}
 		return text
@@ -312,7 +316,8 @@ func TestWildcardsThatEndDividedRoutes(t *testing.T) {
 	}
 	s := newSite(t, map[string]string{"east": fleet(t) + routes(1000, "h%d.example", matches[0])})
 	s.divided = true
-	if report := s.plan(t, routes(20, "*.w%d.example", strings.Join(matches, ", ")), "", ""); !report.Has("connections") {
+	report := s.plan(t, routes(20, "*.w%d.example", strings.Join(matches, ", ")), "", "")
+	if !report.Has("connections") {
 		t.Errorf("the plan does not say that connections close:\n%.500s", report.Text())
 	}
 }

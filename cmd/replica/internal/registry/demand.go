@@ -122,7 +122,8 @@ func (r *Registry) Visit(ctx context.Context, cluster string) {
 	ctx, cancel := context.WithTimeout(ctx, visit)
 	defer cancel()
 	lists := func() bool {
-		return time.Since(time.Unix(c.demand.woke.Load(), 0)) < visit && r.IsFollowing(cluster) && !r.manager.Synced(cluster)
+		woke := time.Unix(c.demand.woke.Load(), 0)
+		return time.Since(woke) < visit && r.IsFollowing(cluster) && !r.manager.Synced(cluster)
 	}
 	for !r.IsPaused(cluster) && (c.IsIdle() || lists()) && loop.Pause(ctx, 50*time.Millisecond) {
 	}

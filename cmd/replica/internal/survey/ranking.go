@@ -52,7 +52,8 @@ func (s *Survey) rank(v api.View, cluster string) (r *ranking, p page, unchecked
 	from := rankingInput{conditions: s.conditions, others: slices.Concat(failures, ofView), problems: v.Problems}
 	if s.ranking == nil || !reflect.DeepEqual(s.ranking.from, from) {
 		own := slices.AppendSeq(failures, maps.Values(s.troubles))
-		s.ranking = newRanking(from, slices.DeleteFunc(own, func(t *trouble) bool { return v.Repeats(t.Finding) }), ofView)
+		own = slices.DeleteFunc(own, func(t *trouble) bool { return v.Repeats(t.Finding) })
+		s.ranking = newRanking(from, own, ofView)
 	}
 	return s.ranking, s.ranking.page(cluster), unchecked
 }

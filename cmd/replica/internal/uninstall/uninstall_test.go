@@ -100,8 +100,8 @@ func TestWhoMayAddAFinalizer(t *testing.T) {
 func TestALeaderKeepsTheRightsUntilItHasReadAllClusters(t *testing.T) {
 	for _, unread := range []bool{true, false} {
 		installation := &fakeInstallation{stays: true}
-		err := Watcher{Installation: installation,
-			Clusters: func() []Cluster { return []Cluster{&fakeCluster{}, &fakeCluster{unread: unread}} }}.reconcile(t.Context())
+		clusters := func() []Cluster { return []Cluster{&fakeCluster{}, &fakeCluster{unread: unread}} }
+		err := Watcher{Installation: installation, Clusters: clusters}.reconcile(t.Context())
 		if err != nil || installation.released == unread {
 			t.Errorf("a cluster is unread: %t; the rights are released: %t (%v)", unread, installation.released, err)
 		}
