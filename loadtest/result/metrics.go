@@ -64,8 +64,6 @@ var Metrics = append([]Metric{
 	{Name: "proxy-cpu-per-change", Title: "CPU of one Envoy for each change", Unit: CPUSeconds},
 	{Name: "proxy-cpu-per-request", Title: "CPU of an Envoy for each request", Unit: CPUSeconds},
 	{Name: "harness-cpu", Title: "CPU of the harness itself for each change", Unit: CPUSeconds, Context: true},
-	{Name: "harness-cpu-per-request", Title: "CPU of the harness itself for each request", Unit: CPUSeconds,
-		Context: true},
 	{Name: "harness-memory", Title: "Resident memory of the harness itself", Unit: Bytes, Context: true},
 	{Name: "cpu", Title: "CPU of the control plane", Unit: Cores},
 	{Name: "memory", Title: "Resident memory of the control plane", Unit: Bytes},

@@ -20,8 +20,8 @@ import (
 )
 
 // requestCost creates a route for each of result.Policies, and measures what a request that it admits costs. The
-// policies take short turns in a random order, so that a slow spell of the machine hits all of them. The
-// harness does the same work for every subject, so its own CPU time shows whether the machine was as fast for each.
+// policies take short turns in a random order, so that a slow spell of the machine hits all of them. Subjects
+// run minutes apart, so they are compared by the CPU time of the client, whose work is the same for all.
 type requestCost struct {
 	Rounds      int
 	Turn        time.Duration
@@ -116,16 +116,16 @@ func (s *requestCost) turn(ctx context.Context, b *study.Bench, g guarded, count
 	if err != nil {
 		return err
 	}
-	times, end := make([][]time.Duration, s.Connections), time.Now().Add(s.Turn)
+	times, end, began := make([][]time.Duration, s.Connections), time.Now().Add(s.Turn), ownCPU()
 	var work errgroup.Group
 	for i := range times {
 		work.Go(func() error {
 			for len(times[i]) == 0 || time.Now().Before(end) {
-				began := time.Now()
+				sent := time.Now()
 				if code, err := g.client.Status(ctx, g.route.Host); err != nil || !isAdmitted(code) {
 					return errors.Join(fmt.Errorf("the route with the policy %s answered %d", g.policy, code), err)
 				}
-				times[i] = append(times[i], time.Since(began))
+				times[i] = append(times[i], time.Since(sent))
 			}
 			return nil
 		})
@@ -133,13 +133,14 @@ func (s *requestCost) turn(ctx context.Context, b *study.Bench, g guarded, count
 	if err := work.Wait(); err != nil || !counts {
 		return err
 	}
+	client := ownCPU() - began
 	since, _, err := m.read(ctx)
 	took := slices.Sorted(slices.Values(slices.Concat(times...)))
-	cpu, p99 := result.RequestMetrics(g.policy)
+	cpu, relative, p99 := result.RequestMetrics(g.policy)
 	if u, measured := since[study.Proxy]; measured {
 		b.Record(cpu, nil, u.CPU.Seconds()/float64(len(took)))
+		b.Record(relative, nil, 100*u.CPU.Seconds()/client.Seconds())
 	}
-	b.Record("harness-cpu-per-request", nil, (ownCPU()-m.harness).Seconds()/float64(len(took)))
 	b.Record(p99, nil, took[len(took)*99/100].Seconds())
 	return err
 }
