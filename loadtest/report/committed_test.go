@@ -25,6 +25,7 @@ const (
 	policyRun    = "full/policy-change"
 	thousandRun  = "full/thousand-routes"
 	requestsRun  = "full/requests"
+	costRun      = "full/request-cost"
 	outageRun    = "full/cluster-outage"
 	restartRun   = "quick/cold-restart"
 	largeRun     = "full/large"
@@ -33,7 +34,7 @@ const (
 )
 
 var usedRuns = []string{saasRun, saasLargeRun, changeRun, thousandRun, requestsRun, outageRun, restartRun, largeRun,
-	policyRun, fanoutRun, reconnectRun}
+	policyRun, costRun, fanoutRun, reconnectRun}
 
 // committed is a run in loadtest/results. A figure that it lacks fails the test, and then no page is rewritten.
 type committed struct {

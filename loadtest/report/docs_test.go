@@ -20,7 +20,8 @@ import (
 func TestDocsOfFigures(t *testing.T) {
 	parts := map[string]string{"targets": targetsPart(t), "tenants": tenantsTable(t, tenantFigures),
 		"most-tenants": mostTenantsTable(t), "peer": peerTable(t), "sizing": sizingTable(t), "size": sizeTable(t),
-		"kills": killsTable(t), "fanout": fanoutTable(t), "reconnect": reconnectTable(t), "runs": runsTable(t)}
+		"kills": killsTable(t), "fanout": fanoutTable(t), "reconnect": reconnectTable(t), "runs": runsTable(t),
+		"request-cost": requestCostTable(t)}
 	readme.Generated(t, "../../README.md", "headline", headline(t))
 	for part, text := range parts {
 		readme.Generated(t, "../../deploy/docs/performance.md", part, text)
@@ -198,6 +199,24 @@ func peerTable(t *testing.T) string {
 	for _, c := range comparisons {
 		ours, theirs, winner := c.cells(t)
 		rows = append(rows, []string{c.title, ours, theirs, winner, "`" + c.run + "`"})
+	}
+	return readme.Table(rows)
+}
+
+func requestCostTable(t *testing.T) string {
+	run := committedRun(t, costRun)
+	of := func(metric string) (ours, theirs float64) {
+		return median(run.of(result.Fleetgate, metric, nil)), median(run.of(peer, metric, nil))
+	}
+	rows := [][]string{{"a request with", "CPU: Fleetgate", "Envoy Gateway", "ratio, at the same speed of the machine",
+		"99th percentile: Fleetgate", "Envoy Gateway"}}
+	for _, policy := range result.Policies {
+		cpu, relative, p99 := result.RequestMetrics(policy.Name)
+		ourCPU, theirCPU := of(cpu)
+		ours, theirs := of(relative)
+		ourTime, theirTime := of(p99)
+		rows = append(rows, []string{policy.Title, format(ourCPU, result.CPUSeconds), format(theirCPU, result.CPUSeconds),
+			digits(ours / theirs), format(ourTime, result.Seconds), format(theirTime, result.Seconds)})
 	}
 	return readme.Table(rows)
 }

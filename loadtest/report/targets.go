@@ -15,7 +15,7 @@ import (
 //go:embed targets.yaml
 var targetsFile []byte
 
-// target is what Fleetgate should achieve within one run. targets.yaml describes its three forms.
+// target is what Fleetgate should achieve within one run. targets.yaml describes its forms.
 type target struct {
 	Name   string `json:"name"`
 	Study  string `json:"study"` // "" = any
@@ -26,7 +26,7 @@ type target struct {
 	Better  float64 `json:"better"`  // the factor by which Fleetgate must beat it
 
 	From size    `json:"from"` // a smaller size
-	Most float64 `json:"most"` // the largest ratio to the value there; without From, the largest value
+	Most float64 `json:"most"` // the largest ratio to the value there or of the peer; else the largest value
 }
 
 func readTargets() ([]target, error) {
@@ -65,6 +65,8 @@ func (t target) measure(run *result.Run) float64 {
 	switch {
 	case len(ours) == 0 || t.Study != "" && run.Study != t.Study:
 		return math.NaN()
+	case t.Against != "" && t.Most != 0:
+		ours, other = values(run, is(t.Against), t.Metric, t.At), ours
 	case t.Against != "":
 		other = values(run, is(t.Against), t.Metric, t.At)
 	case t.From != nil:
@@ -76,7 +78,7 @@ func (t target) measure(run *result.Run) float64 {
 }
 
 func (t target) met(figure float64) bool {
-	if t.Against != "" {
+	if t.Better != 0 {
 		return figure >= t.Better && figure > 1
 	}
 	return figure <= t.Most
@@ -84,7 +86,9 @@ func (t target) met(figure float64) bool {
 
 func (t target) wanted() string {
 	switch {
-	case t.Against != "" && t.Better == 1:
+	case t.Against != "" && t.Most != 0:
+		return "at most " + digits(t.Most) + "x that of " + title(t.Against)
+	case t.Better == 1:
 		return "better than " + title(t.Against)
 	case t.Against != "":
 		return times(t.Better) + " better than " + title(t.Against)
@@ -100,11 +104,11 @@ func (t target) describe(figure float64) string {
 	switch {
 	case math.IsInf(figure, 1) || t.Against != "" && figure == 0:
 		return "no ratio: one figure is 0"
-	case t.Against != "" && figure < 1:
+	case t.Better != 0 && figure < 1:
 		return digits(1/figure) + "x worse"
-	case t.Against != "":
+	case t.Better != 0:
 		return digits(figure) + "x better"
-	case t.From != nil:
+	case t.From != nil || t.Against != "":
 		return digits(figure) + "x that"
 	default:
 		return format(figure, result.Find(t.Metric).Unit)

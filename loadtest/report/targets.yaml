@@ -3,6 +3,7 @@
 # What Fleetgate should achieve. A target compares figures of one run, so it means the same on every machine:
 #
 #   against, better   the median at the size `at` is so many times better than that of a peer
+#   against, most     it is at most so many times that of a peer
 #   from, most        it is at most so many times the median at a smaller size
 #   most              no value is larger, in the unit of the metric; only where the machine's speed has no effect
 
@@ -60,6 +61,19 @@
    against: envoy-gateway, better: 10}
 - {name: "Changed policy: CPU of all replicas", metric: cpu-per-policy, at: {routes: 1000},
    against: envoy-gateway, better: 10}
+
+- {name: "Request with no policy: CPU of the proxy", metric: request-cost-plain,
+   against: envoy-gateway, most: 1.05}
+- {name: "Request with an address list: CPU of the proxy", metric: request-cost-addresses,
+   against: envoy-gateway, most: 1.05}
+- {name: "Request with a JWT: CPU of the proxy", metric: request-cost-jwt,
+   against: envoy-gateway, most: 1.05}
+- {name: "Request with a limit by address: CPU of the proxy", metric: request-cost-limit,
+   against: envoy-gateway, most: 1.25}
+- {name: "Request with a password: CPU of the proxy", metric: request-cost-password,
+   against: envoy-gateway, most: 1.25}
+- {name: "Request with an API key: CPU of the proxy", metric: request-cost-api-key,
+   against: envoy-gateway, most: 1.25}
 
 - {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},
    against: linear-cache, better: 1}
