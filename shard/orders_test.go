@@ -138,3 +138,15 @@ func TestAReplicaReadsAClusterThatTheLeaderDoesNotHave(t *testing.T) {
 		t.Errorf("its orders are %v", got)
 	}
 }
+
+func TestAListThatNeverEndsHoldsUpScoutsOnlyForAWhile(t *testing.T) {
+	live := map[string]Heartbeat{"a@1": {Report: &Report{Clusters: []ClusterReport{{Name: "c"}}}},
+		"b@1": {Report: &Report{Clusters: []ClusterReport{{Name: "c", Idle: true}}}}}
+	began := time.Now()
+	scouts := nextScouts(nil, []string{"c"}, live, began)
+	for after, want := range map[time.Duration]string{listPatience: "", listPatience + lostFor: "b"} {
+		if got := nextScouts(scouts, []string{"c"}, live, began.Add(after))["c"].replica; got != want {
+			t.Errorf("after %v, the scout is %q, want %q", after, got, want)
+		}
+	}
+}

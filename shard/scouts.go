@@ -34,12 +34,16 @@ func nextScouts(scouts map[string]scout, clusters []string, live map[string]Hear
 			}
 		}
 		s, known := scouts[cluster]
+		due := s.until
+		if listing {
+			due = due.Add(listPatience)
+		}
 		switch {
-		case read, listing && s.replica == "":
+		case read:
 			continue
 		case !known:
 			s.until = now.Add(lostFor)
-		case !listing && len(idle) > 0 && !now.Before(s.until):
+		case len(idle) > 0 && !now.Before(due):
 			after := slices.IndexFunc(idle, func(replica string) bool { return replica > s.replica })
 			s = scout{idle[max(after, 0)], now.Add(scoutTurn)}
 		}

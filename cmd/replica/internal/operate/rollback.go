@@ -58,8 +58,8 @@ func (o *Operator) PreviewRollback(ctx context.Context, q api.RollbackRequest) (
 	return o.askReader(ctx, rollbackOrder{q, true})
 }
 
-// askReader has an order carried out by a replica that has read its cluster, or else by this one. It never tries both,
-// unless the first has certainly done nothing.
+// askReader has an order carried out by a replica that has read its cluster, or else by this one. If the other one
+// does not answer, it may have done the work, so this one does not.
 func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.RollbackAnswer, error) {
 	q, s, reader := &order.Request, o.Membership.Session(), ""
 	if q.By = admin.User(ctx, q.By); o.Store.Level() < format.Resolving {
@@ -74,7 +74,7 @@ func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.Roll
 	limited, cancel := context.WithTimeout(ctx, passOnTimeout)
 	defer cancel()
 	switch out, err := rollbackCall.Ask(limited, s.Group, reader, order); {
-	case errors.Is(err, group.ErrNotReached), err != nil && strings.Contains(err.Error(), "has no handler"):
+	case err != nil && strings.Contains(err.Error(), "has no handler"):
 		return o.askVersions(ctx, order)
 	case err != nil:
 		return out.Answer, admin.Errorf(http.StatusServiceUnavailable, "replica %s: %w", reader, err)

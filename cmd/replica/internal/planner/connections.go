@@ -24,7 +24,7 @@ func (c *comparison) findClosings(gateway record.Key, old []resource.Resource) e
 		now, kept := c.after.Resource(fleetOf(gateway), r.Type, r.Name)
 		closing := plan.Closing{Gateway: c.name(gateway), Port: strings.TrimPrefix(r.Name, fleetOf(gateway)+"/")}
 		switch {
-		case kept && now.Version == r.Version && c.endsScopes(fleetOf(gateway), r.Name):
+		case kept && c.endsScopes(fleetOf(gateway), r.Name):
 			closing.Why = "its routes are no longer divided by host"
 			c.result.Connections.Add(closing)
 		case !kept:

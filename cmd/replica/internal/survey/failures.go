@@ -110,8 +110,8 @@ func (s *Survey) passTime(now time.Time) {
 // Its cost depends only on their number. The caller holds s.examining.
 func (s *Survey) failures(now time.Time) (all []*trouble) {
 	s.passTime(now)
-	known := map[api.Ref]*trouble{} // by Secret
-	for k := range s.suspect {
+	known := map[api.Ref]*trouble{}                                                 // by Secret
+	for _, k := range slices.SortedFunc(maps.Keys(s.suspect), record.Key.Compare) { // so that equal results are equal
 		l := s.listening[k]
 		for _, f := range l.findings(s.omitted.of(k), now) {
 			if t := known[f.Subject]; t != nil {
