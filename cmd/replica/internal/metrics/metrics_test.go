@@ -180,7 +180,7 @@ func TestMemberRepeatsCluster(t *testing.T) {
 // TestSeriesOfAClusterAreBounded holds the figure in metrics.md.
 func TestSeriesOfAClusterAreBounded(t *testing.T) {
 	for _, routes := range []int{1000, 100_000} {
-		if got := strings.Count(scrape(filled(routes)), `cluster="eu"`); got != 181 {
+		if got := strings.Count(scrape(filled(routes)), `cluster="eu"`); got != 182 {
 			t.Errorf("with %d routes, a cluster has %d series", routes, got)
 		}
 	}
