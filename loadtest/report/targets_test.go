@@ -29,8 +29,8 @@ func TestTargetsAreMetOrMissed(t *testing.T) {
 			"no ratio: one figure is 0|missed",
 		"Memory of one Envoy|2,000 tenants|better than Envoy Gateway|1x better|missed",
 		"Peak memory of one Envoy|10,000 tenants|at most 1.5 GiB|2 GiB|missed",
-		"Request with no policy: CPU of the proxy||at most 1.05x that of Envoy Gateway|1.04x that|met",
-		"Request with a limit by address: CPU of the proxy||at most 1.25x that of Envoy Gateway|1.3x that|missed",
+		"Request with no policy: CPU of the proxy|at most 1.05x that of Envoy Gateway|1.04x that|met",
+		"Request with a limit by address: CPU of the proxy|at most 1.25x that of Envoy Gateway|1.3x that|missed",
 	)
 }
 

@@ -46,6 +46,9 @@ deploy/docs/from-ingress-nginx.md:
 deploy/docs/global-policies.md:
   "## Block something now": TestHomeClusterIsLost
 
+deploy/docs/scaling.md:
+  "## Replicas without a vote": "not run: no lab has nine pods; TestMeasureScaleOut sets voters for processes"
+
 deploy/docs/high-availability.md:
   "## Edge replicas": TestHomeClusterIsLost
   "## Voters in three clusters": TestMeasureVoters
