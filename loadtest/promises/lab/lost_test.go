@@ -107,16 +107,24 @@ func (b bench) allWell(replicas int) {
 	})
 }
 
-var replicaID = regexp.MustCompile(`fleetgate-\d+-[0-9a-f]{8}`)
+var (
+	replicaID = regexp.MustCompile(`fleetgate-\d+-[0-9a-f]{8}`)
+	twoIdle   = regexp.MustCompile(`"idleOn":\s*\[[^],]+,[^],]+]`)
+)
 
-// scales: new replicas get their share of the work, and every change that is made meanwhile goes live.
+// scales: five replicas divide the clusters among them, and three divide the shards. Every change that is made
+// meanwhile goes live.
 func (y yard) scales() {
 	changes := 0
 	for _, n := range []int{5, 3} {
 		y.kubectl("-n", install.Namespace, "scale", "statefulset/fleetgate", fmt.Sprint("--replicas=", n))
-		y.until(fmt.Sprintf("%d replicas have shards", n), func() bool {
+		y.until(fmt.Sprintf("%d replicas divide the work", n), func() bool {
 			changes++
 			y.serves(fmt.Sprint("scaled-", changes))
+			if n > 3 {
+				out, _ := y.replica("fleetgate-0", "cluster", "list", "-o", "json")
+				return len(twoIdle.FindAllString(out, -1)) == len(y.r.State().Clusters)
+			}
 			out, _ := y.replica("fleetgate-0", "shard", "list")
 			owners := map[string]bool{}
 			for _, id := range replicaID.FindAllString(out, -1) {
