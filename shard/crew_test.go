@@ -55,7 +55,7 @@ func (w *crewWorld) kill(replica string) {
 	}
 }
 
-// elect gives the group a leader that knows no crews.
+// elect makes replica the leader. It clears the crews, which a new leader must compute again.
 func (w *crewWorld) elect(replica string) {
 	w.v.leader = replica
 	for cluster := range w.v.crews {

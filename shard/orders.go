@@ -128,7 +128,8 @@ func (l *Leader) formCrews(v *View) {
 const (
 	// listPatience is how long a replica that is connected to a cluster may take to read it, before its crew gives up.
 	listPatience = 2 * time.Minute
-	// unfitFor is how long it is then not chosen again. It stops reading, so nothing tells whether it would succeed.
+	// unfitFor is how long a replica that failed to read a cluster is kept out of its crew. A timeout is needed because
+	// the replica stops reading the cluster, and so cannot report that it has recovered.
 	unfitFor = 5 * time.Minute
 )
 
