@@ -85,7 +85,7 @@ func (c *comparison) compare(ctx context.Context, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, compareFor)
 	defer cancel()
 	mine := c.hashAt(index)
-	if mine == "" {
+	if mine == "" || c.damage() != nil { // A damaged replica and the others would keep asking each other.
 		return
 	}
 	for ; ctx.Err() == nil; pause(ctx, time.Second) {
@@ -115,7 +115,7 @@ func agreed(hashes []string, voters int) string {
 	return ""
 }
 
-// hashes returns the state hash of this replica and those of the voters that know theirs, and the number of voters.
+// hashes returns the state hashes of the voters that know theirs, and the number of voters.
 func (c *comparison) hashes(ctx context.Context, mine compared) (known []string, voters int) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -123,8 +123,12 @@ func (c *comparison) hashes(ctx context.Context, mine compared) (known []string,
 	if err != nil {
 		return nil, 0
 	}
-	known = []string{mine.Hash}
 	var mu sync.Mutex
+	add := func(hash string) {
+		mu.Lock()
+		defer mu.Unlock()
+		known = append(known, hash)
+	}
 	var wait sync.WaitGroup
 	for _, s := range c.servers() {
 		if s.Suffrage != raft.Voter {
@@ -132,17 +136,15 @@ func (c *comparison) hashes(ctx context.Context, mine compared) (known []string,
 		}
 		voters++
 		if string(s.ID) == c.id {
+			add(mine.Hash)
 			continue
 		}
 		wait.Go(func() {
 			out, err := c.calls.Call(ctx, peer.HostPort(string(s.Address)), string(s.ID), c.call, body)
 			var theirs string
-			if err != nil || json.Unmarshal(out, &theirs) != nil || theirs == "" {
-				return
+			if err == nil && json.Unmarshal(out, &theirs) == nil && theirs != "" {
+				add(theirs)
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			known = append(known, theirs)
 		})
 	}
 	wait.Wait()

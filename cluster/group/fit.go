@@ -170,6 +170,7 @@ var errUnfit = errors.New("this replica does not take part in the group because 
 func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
 	g.notifier.await(id, to, args)
+	g.emptyIfDeposed(args)
 	sent, err := time.Now(), errUnfit
 	if g.fit() {
 		g.notifier.sending(id, args)

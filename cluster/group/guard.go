@@ -38,6 +38,15 @@ func newGuard(of *Group) *guard {
 	return g
 }
 
+// emptyIfDeposed takes the entries and the commit index out of a message whose term has ended. They may have been read
+// after the next leader wrote to this replica. A follower that is still in the old term would take that index for its
+// own log, and apply entries that were never committed. A term changes before its leader writes, so call this last.
+func (g *guard) emptyIfDeposed(m *raft.AppendEntriesRequest) {
+	if r := g.raft.Load(); r != nil && r.CurrentTerm() != m.Term {
+		m.Entries, m.LeaderCommitIndex = nil, 0
+	}
+}
+
 // RequestVote implements raft.Transport.
 func (g *guard) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest,
 	resp *raft.RequestVoteResponse) error {

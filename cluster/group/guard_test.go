@@ -77,3 +77,17 @@ func TestEntriesOfAFormerLeaderAreNotCommitted(t *testing.T) {
 		t.Errorf("the follower committed up to %d, but the logs are known to agree only up to %d", got, last.Index)
 	}
 }
+
+func TestAMessageOfAnEndedTermCommitsNothing(t *testing.T) {
+	ns := nodes(t, 1)
+	startAll(t, ns)
+	l := leader(t, ns...)
+	for term, kept := range map[uint64]bool{l.Term(): true, l.Term() - 1: false} {
+		m := &raft.AppendEntriesRequest{Term: term, PrevLogEntry: 6, Entries: []*raft.Log{{Index: 7}},
+			LeaderCommitIndex: 7}
+		_ = l.guard.AppendEntries("another", raft.ServerAddress(l.addr), m, &raft.AppendEntriesResponse{})
+		if (m.LeaderCommitIndex > 0) != kept || (len(m.Entries) > 0) != kept {
+			t.Errorf("in term %d, this was sent: %+v", l.Term(), m)
+		}
+	}
+}

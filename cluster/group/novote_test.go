@@ -1,6 +1,7 @@
 package group
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -53,5 +54,26 @@ func TestTheLastVoterKeepsItsVote(t *testing.T) {
 	if got := plan([]memberStatus{only, {server: server{ID: "b"}, alive: true, caughtUp: true, declines: true}}); got !=
 		(change{}) {
 		t.Errorf("the plan is %+v", got)
+	}
+}
+
+func TestMembersWithoutAVoteCannotReplaceTheStateOfTheOnlyVoter(t *testing.T) {
+	ns := nodes(t, 2)
+	ns[1].cfg.NoVote = true
+	startAll(t, ns)
+	eventually(t, "one voter", func() bool { return slices.Equal(ns[1].Voters(), []string{ns[0].ID()}) })
+	ns[0].close()
+	if err := AwaitReplacement(within(t, time.Minute), ns[0].cfg, errors.New("damaged")); !errors.Is(err, ErrAlone) {
+		t.Errorf("got %v, want %v", err, ErrAlone)
+	}
+}
+
+func TestOnlyVotersDecideWhichStateIsRight(t *testing.T) {
+	ns := nodes(t, 2)
+	ns[1].cfg.NoVote = true
+	startAll(t, ns)
+	eventually(t, "one voter", func() bool { return slices.Equal(ns[1].Voters(), []string{ns[0].ID()}) })
+	if known, _ := ns[1].comparisons[0].hashes(t.Context(), compared{1 << 40, "own"}); len(known) > 0 {
+		t.Errorf("the hashes %q count, although no voter knows one", known)
 	}
 }

@@ -94,7 +94,7 @@ var ErrAlone = errors.New("there is no other replica to fetch the state from: st
 	"clusters again, and loses the history, the rollbacks and the registrations of clusters")
 
 // AwaitReplacement marks a state that cannot even be opened, and waits until the group can do without it, so that
-// SetAside moves it away. If there are no other replicas to fetch a state from, it returns reason and ErrAlone.
+// SetAside moves it away. If there are no other voters to fetch a state from, it returns reason and ErrAlone.
 func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -110,6 +110,9 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 		answers, silent := survey(ctx, c, c.others())
 		if dispensable(c.Pod, answers) {
 			return nil
+		}
+		if len(silent) == 0 && votesAlone(c.Pod, answers) {
+			return fmt.Errorf("%w; %w", reason, ErrAlone)
 		}
 		if ctx.Err() != nil {
 			return errors.Join(reason, ctx.Err())
@@ -186,6 +189,13 @@ func dispensable(pod string, answers []hello) bool {
 		}
 	}
 	return len(living) >= majority(len(group.Voters))
+}
+
+// votesAlone reports whether all answers are of replicas that want no vote, and know no voter but the given pod.
+func votesAlone(pod string, answers []hello) bool {
+	return len(answers) > 0 && !slices.ContainsFunc(answers, func(h hello) bool {
+		return !h.NoVote || len(h.Voters) != 1 || peer.PodOf(h.Voters[0]) != pod
+	})
 }
 
 // isOnlyMember reports whether this replica is the only member of its group, apart from some without a vote. Those can

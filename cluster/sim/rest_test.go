@@ -32,8 +32,8 @@ func (w *world) rest(ctx context.Context, unrest func() string) {
 	}
 }
 
-// unrest returns why the group is not at rest, or "". At rest there is one leader, every replica is a voter, and all
-// have the same index and state.
+// unrest returns why the group is not at rest, or "". At rest there is one leader, every replica that wants a vote
+// has one, and all have the same index and state.
 func (w *world) unrest() string {
 	leader, why := w.settled()
 	if why != "" {
@@ -52,9 +52,11 @@ func (w *world) unrest() string {
 	return ""
 }
 
-// settled returns the leader if the voters are exactly the running replicas. Otherwise it returns why they are not.
+// settled returns the leader if the members are exactly the running replicas, with the votes that they want. Otherwise
+// it returns why they are not.
 func (w *world) settled() (leader *process, why string) {
 	var ids []string
+	votes := map[string]bool{}
 	for _, r := range w.members() {
 		p := r.process.Load()
 		if p == nil {
@@ -64,7 +66,7 @@ func (w *world) settled() (leader *process, why string) {
 			}
 			return nil, why
 		}
-		ids = append(ids, p.ID())
+		ids, votes[p.ID()] = append(ids, p.ID()), !r.noVote.Load()
 		if !p.IsLeader() {
 			continue
 		}
@@ -84,7 +86,9 @@ func (w *world) settled() (leader *process, why string) {
 	}
 	slices.Sort(ids)
 	members := leader.Members()
-	if !slices.EqualFunc(members, ids, func(m group.Member, id string) bool { return m.ID == id && m.Voter }) {
+	if !slices.EqualFunc(members, ids, func(m group.Member, id string) bool {
+		return m.ID == id && m.Voter == votes[id]
+	}) {
 		return nil, fmt.Sprintf("running are %v, members are %v", ids, members)
 	}
 	for _, r := range w.members() {

@@ -96,6 +96,11 @@ func playRegisters(ctx context.Context, w *world) {
 			w.peers = append(w.peers, more.address())
 		}
 	}
+	w.runRegisters(ctx)
+}
+
+// runRegisters injects faults while clients read and write, and then waits for the group to come to rest.
+func (w *world) runRegisters(ctx context.Context) {
 	w.run(ctx)
 	cctx, quiet := context.WithCancel(ctx)
 	for id := range clients {

@@ -64,6 +64,7 @@ type replica struct {
 	pod    string      // also its host name
 	wanted atomic.Bool // the StatefulSet includes it
 	old    atomic.Bool // its next process runs the previous release
+	noVote atomic.Bool // its next process wants no vote
 	certs  *pki.Source
 	life   chan struct{} // holds a token while free; used as a lock, since a mutex would stop the virtual time
 	disk   *disk
@@ -157,7 +158,7 @@ func (r *replica) config() group.Config {
 	c := group.Config{Dir: filepath.Join(r.disk.dir, "raft"), StoreDir: filepath.Join(r.disk.dir, "store"),
 		Pod: r.pod, Advertise: r.address(), Peers: r.w.peers, Certs: r.certs, Logger: r.logger(),
 		Network: host{r.w.net, r.pod}, Files: r.disk, SegmentSize: segmentSize,
-		ScaledAway: r.w.scaledAway}
+		ScaledAway: r.w.scaledAway, NoVote: r.noVote.Load()}
 	if !r.w.backsOff {
 		c.MaxHeartbeat = time.Second
 	}

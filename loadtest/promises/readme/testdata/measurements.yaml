@@ -17,11 +17,13 @@ TestMeasureRemovalsAreFound: "not run: it compiles a changed copy of the tree"
 TestMeasureSeededFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededLastingFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededLevelFaults: "not run: it compiles the simulation for each fault"
+TestMeasureSeededNonVoterFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededServingFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededShardFaults: "not run: it compiles the simulation for each fault"
 TestMeasureStudiesShowFaults: "not run: it compiles the program with faults, and runs every study"
 
 # These download or build other programs.
+TestMeasureContour: "not run: it builds Contour"
 TestMeasureConversion: "not run: it builds Envoy Gateway; it reads its cases before it skips"
 TestMeasureEnvoyGateway: "not run: it builds Envoy Gateway"
 TestMeasureGoInstall: "not run: it compiles in a new module cache; TestModuleCanBeInstalled checks go.mod"
