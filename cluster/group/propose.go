@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -182,6 +183,12 @@ func asSentinel(err error) error {
 		return fmt.Errorf("%w: %w", errRetry, err)
 	}
 	return err
+}
+
+// IsUnknownCall reports whether a call failed because its receiver has no handler for it. Released replicas say so only
+// in the text of their error.
+func IsUnknownCall(err error) bool {
+	return err != nil && strings.Contains(err.Error(), " has no handler for call ")
 }
 
 // Call calls the replica with the given ID. A call to this replica is answered locally.

@@ -287,12 +287,10 @@ type Shard struct {
 type MemberCluster struct {
 	Name       string `json:"name"`
 	Configured bool   `json:"configured"` // at least one replica has it in its configuration
-	Synced     bool   `json:"synced"`     // every replica in Replicas has read it completely
+	Synced     bool   `json:"synced"`     // each of its Readers has read it completely
 	// part of it has not been compiled since the group was created; until then its proxies keep their configuration
 	Incomplete bool             `json:"incomplete"`
 	Replicas   []ClusterReplica `json:"replicas,omitempty"`
-	// live replicas that leave it to others, and are therefore not in Replicas
-	Idle []string `json:"idleOn,omitempty"`
 	// live replicas that do not have it configured, while others do
 	MissingOn  []string `json:"missingOn,omitempty"`
 	Namespaces []string `json:"namespaces,omitempty"`
@@ -319,6 +317,8 @@ type ClusterReplica struct {
 	Since   time.Time `json:"since"`
 	// Disconnected means that the replica receives no changes from the cluster.
 	Disconnected bool `json:"disconnected,omitempty"`
+	// Idle means that the replica leaves the cluster to others. Synced then says whether they have read it.
+	Idle bool `json:"idle,omitempty"`
 }
 
 // HeldDeletions is a set of deletions that wait for confirmation. The objects are deleted from their cluster, but still

@@ -46,27 +46,40 @@ func viewClusters(reports map[string]shard.Report, inStore []string) []MemberClu
 				found[c.Name] = m
 			}
 			m.Configured = true
-			if m.Edges += c.Edges; c.Idle || c.Spare && read[c.Name] {
-				m.Idle = append(m.Idle, id)
-				continue
-			}
-			m.Synced = c.Synced && (m.Synced || len(m.Replicas) == 0)
+			m.Edges += c.Edges
 			m.Replicas = append(m.Replicas, ClusterReplica{Replica: id, Synced: c.Synced, Reason: c.Reason,
-				Since: c.Since, Disconnected: c.Disconnected})
+				Since: c.Since, Disconnected: c.Disconnected, Idle: c.Idle || c.Spare && read[c.Name]})
 		}
 	}
 	out := []MemberCluster{}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		m := *found[name]
+		m.setSynced()
 		for _, id := range reporting {
 			if m.Configured &&
-				!slices.ContainsFunc(reports[id].Clusters, func(c shard.ClusterReport) bool { return c.Name == name }) {
+				!slices.ContainsFunc(m.Replicas, func(r ClusterReplica) bool { return r.Replica == id }) {
 				m.MissingOn = append(m.MissingOn, id)
 			}
 		}
 		out = append(out, m)
 	}
 	return out
+}
+
+// Readers returns the replicas that are not idle.
+func (c MemberCluster) Readers() []ClusterReplica {
+	return slices.DeleteFunc(slices.Clone(c.Replicas), func(r ClusterReplica) bool { return r.Idle })
+}
+
+// setSynced sets Synced of the cluster and of its idle replicas. Clients of earlier releases wait for all replicas.
+func (c *MemberCluster) setSynced() {
+	readers := c.Readers()
+	c.Synced = len(readers) > 0 && !slices.ContainsFunc(readers, func(r ClusterReplica) bool { return !r.Synced })
+	for i, r := range c.Replicas {
+		if r.Idle {
+			c.Replicas[i].Synced = c.Synced
+		}
+	}
 }
 
 // viewHeld merges the deletions that replicas hold back. Several replicas may hold the same ones.

@@ -359,7 +359,7 @@ func (s *summary) problem(p Problem) {
 func (v *View) otherProblems() []Problem {
 	unread, disconnected := map[[2]string]bool{}, map[[2]string]bool{}
 	for _, c := range v.Clusters {
-		for _, r := range c.Replicas {
+		for _, r := range c.Readers() {
 			if key := [2]string{c.Name, r.Reason}; !r.Synced {
 				unread[key] = true
 			} else if r.Disconnected {
@@ -401,7 +401,7 @@ func (s *summary) member(c MemberCluster) {
 				c.Name, c.Name)
 		}
 	}
-	for _, r := range alike(c.Replicas) {
+	for _, r := range alike(c.Readers()) {
 		if r.Synced && r.Disconnected {
 			s.find("", "member cluster %s is not being read by %s since %s%s", c.Name, r.Replica, clock(r.Since),
 				inParentheses(r.Reason))

@@ -8,15 +8,16 @@ import (
 // Unread returns why changes in a member cluster do not take effect, "" = they do. What the leader reports counts,
 // since it compares statuses with the objects that it has read.
 func (v *View) Unread(c MemberCluster) string {
-	i := slices.IndexFunc(c.Replicas, func(r ClusterReplica) bool { return r.Replica == v.Leader })
+	readers := c.Readers()
+	i := slices.IndexFunc(readers, func(r ClusterReplica) bool { return r.Replica == v.Leader })
 	why := ""
 	switch {
 	case !c.Configured:
 		why = "is not in the configuration of any replica"
 	case c.IsPaused():
 		why = "is paused"
-	case i >= 0 && (c.Replicas[i].Disconnected || !c.Replicas[i].Synced):
-		why = "is not being read" + inParentheses(c.Replicas[i].Reason)
+	case i >= 0 && (readers[i].Disconnected || !readers[i].Synced):
+		why = "is not being read" + inParentheses(readers[i].Reason)
 	default:
 		return ""
 	}

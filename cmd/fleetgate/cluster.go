@@ -86,13 +86,13 @@ func clusterState(c api.MemberCluster) (state string, since int64, why string) {
 		return "Removing", 0, "its records are being removed"
 	case c.Refused != "":
 		return "Refused", 0, c.Refused
-	case len(c.Replicas) == 0:
+	case len(c.Readers()) == 0:
 		return "Unread", 0, "no replica has reported reading it"
 	}
 	if c.IsPaused() {
 		return "Paused", 0, "its changes are not applied until you run fleetgate cluster resume " + c.Name
 	}
-	worst := slices.MinFunc(c.Replicas, func(a, b api.ClusterReplica) int {
+	worst := slices.MinFunc(c.Readers(), func(a, b api.ClusterReplica) int {
 		return cmp.Or(cmp.Compare(readState(a), readState(b)), b.Since.Compare(a.Since))
 	})
 	state, since = readState(worst).String(), worst.Since.Unix()

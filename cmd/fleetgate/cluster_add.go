@@ -324,9 +324,9 @@ func (a *replicaClient) awaitSync(ctx context.Context, f *addition) error {
 		synced, readers, why := 0, len(v.Replicas), ""
 		for _, c := range v.Clusters {
 			if c.Name == name {
-				readers -= len(c.Idle)
+				readers -= len(c.Replicas) - len(c.Readers())
 			}
-			for _, r := range c.Replicas {
+			for _, r := range c.Readers() {
 				if c.Name == name && r.Synced {
 					synced++
 				} else if c.Name == name {

@@ -78,20 +78,21 @@ func (w *watched) askIdleReplica(g *local.Group) {
 		w.change(g)
 	}
 	c := w.view(g, "an idle replica", api.Query{Only: api.Gateways}, func(v api.View) bool {
-		return len(v.Clusters[0].Idle) > 0
+		return len(v.Clusters[0].Readers()) < len(v.Clusters[0].Replicas)
 	}).Clusters[0]
+	idle := c.Replicas[slices.IndexFunc(c.Replicas, func(r api.ClusterReplica) bool { return r.Idle })].Replica
 	for _, q := range []struct{ path, body, want string }{
 		{"rollback", `"kind": "HTTPRoute", "namespace": "tenant-0", "name": "tenant-0"`, `"index"`},
 		{"plan", `"deleted": [{"Kind": "HTTPRoute", "Namespace": "tenant-1", "Name": "tenant-1"}]`, "answers 404"},
 	} {
-		resp, err := http.Post("http://"+replicaOf(g, c.Idle[0]).Admin+"/v1/"+q.path, "application/json",
+		resp, err := http.Post("http://"+replicaOf(g, idle).Admin+"/v1/"+q.path, "application/json",
 			strings.NewReader(`{"cluster": "`+c.Name+`", `+q.body+`}`))
 		if err != nil {
 			w.t.Fatal(err)
 		}
 		text, _ := io.ReadAll(resp.Body)
 		if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK || !strings.Contains(string(text), q.want) {
-			w.t.Errorf("%s of %s: %s", q.path, c.Idle[0], text)
+			w.t.Errorf("%s of %s: %s", q.path, idle, text)
 		}
 	}
 }

@@ -229,7 +229,7 @@ func (w *watched) settle(g *local.Group) api.View {
 		}
 		return len(v.Replicas) == len(g.Replicas) && !slices.ContainsFunc(v.Replicas, unsettled) &&
 			!slices.ContainsFunc(v.Clusters, func(c api.MemberCluster) bool {
-				return len(c.Replicas) != 3 || !c.Synced || len(c.MissingOn) > 0
+				return len(c.Readers()) != 3 || !c.Synced || len(c.MissingOn) > 0
 			})
 	})
 }

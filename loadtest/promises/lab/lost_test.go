@@ -109,7 +109,7 @@ func (b bench) allWell(replicas int) {
 
 var (
 	replicaID = regexp.MustCompile(`fleetgate-\d+-[0-9a-f]{8}`)
-	twoIdle   = regexp.MustCompile(`"idleOn":\s*\[[^],]+,[^],]+]`)
+	idleEntry = regexp.MustCompile(`"idle":\s*true`)
 )
 
 // scales: five replicas divide the clusters among them, and three divide the shards. Every change that is made
@@ -123,7 +123,7 @@ func (y yard) scales() {
 			y.serves(fmt.Sprint("scaled-", changes))
 			if n > 3 {
 				out, _ := y.replica("fleetgate-0", "cluster", "list", "-o", "json")
-				return len(twoIdle.FindAllString(out, -1)) == len(y.r.State().Clusters)
+				return len(idleEntry.FindAllString(out, -1)) == 2*len(y.r.State().Clusters)
 			}
 			out, _ := y.replica("fleetgate-0", "shard", "list")
 			owners := map[string]bool{}

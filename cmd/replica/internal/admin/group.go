@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -37,7 +36,7 @@ func OnLeader[Q, A any](member Membership, call string) func(context.Context, Q)
 		switch {
 		case errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached):
 			return answer, Errorf(http.StatusServiceUnavailable, "%w", err)
-		case err != nil && group.IsDryRun(ctx) && strings.Contains(err.Error(), "has no handler"):
+		case group.IsDryRun(ctx) && group.IsUnknownCall(err):
 			return answer, Errorf(http.StatusConflict, "the leader runs an earlier release, which has no dry run: %w",
 				err)
 		case err != nil:

@@ -230,7 +230,7 @@ func (a *Acks) send(ctx context.Context, session string,
 			return
 		case <-a.wake:
 		case <-changed:
-		case <-time.After(group.Tick(pause)):
+		case <-loop.After(pause):
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -46,7 +46,7 @@ func (v *Versions) Maintain(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-v.Acks.rejected:
-		case <-time.After(group.Tick(time.Second)): // for pins that could not be proposed, or are stale
+		case <-loop.After(time.Second): // for pins that could not be proposed, or are stale
 		}
 		v.removeStalePins(ctx)
 		contain.Do(v.Log, "ending rollbacks", func() { prepared = v.endRollbacks(ctx, prepared) })

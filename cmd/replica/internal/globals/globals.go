@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -80,7 +80,7 @@ func (t *Term) Run(ctx context.Context) {
 	defer cancel()
 	for t.Pipeline.Await(ctx, t.Store.Applied()) == nil {
 		home := t.Home()
-		due := time.After(group.Tick(t.reconcile(ctx, home, time.Now())))
+		due := loop.After(t.reconcile(ctx, home, time.Now()))
 		for waiting := true; waiting; {
 			select {
 			case <-ctx.Done():

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -74,7 +73,7 @@ func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.Roll
 	limited, cancel := context.WithTimeout(ctx, passOnTimeout)
 	defer cancel()
 	switch out, err := rollbackCall.Ask(limited, s.Group, reader, order); {
-	case err != nil && strings.Contains(err.Error(), "has no handler"):
+	case group.IsUnknownCall(err):
 		return o.askVersions(ctx, order)
 	case err != nil:
 		return out.Answer, admin.Errorf(http.StatusServiceUnavailable, "replica %s: %w", reader, err)

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cluster/group"
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/format"
 )
@@ -39,7 +38,7 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-elected: // A new leader moves no shard until it knows who has read which cluster.
-		case <-time.After(group.Tick(500 * time.Millisecond)):
+		case <-loop.After(500 * time.Millisecond):
 		}
 	}
 }
@@ -79,8 +78,10 @@ func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) {
 	orders, err := heartbeatCall.AskLeader(ctx, s.Group, b)
 	if err != nil {
 		s.Log.Debug("the heartbeat was not delivered", "err", err)
-	} else if orders == nil || !orders.Unchanged {
-		s.orders.Store(&orders)
+	} else if orders == nil {
+		s.orders.Store(&duty{all: true})
+	} else if !orders.Unchanged {
+		s.orders.Store(&duty{clusters: orders.Read})
 	}
 }
 
@@ -88,48 +89,4 @@ func (s *Session) takeHeartbeat(_ context.Context, b shard.Heartbeat) (*shard.Or
 	s.Leader.Beat(b)
 	s.Heard()
 	return s.Leader.Orders(b.Session), nil
-}
-
-// Needed returns a function that reports whether this replica must read a member cluster now. Until a leader has
-// answered, the replica of a large group reads only those of its former shards.
-func (s *Session) Needed() func(cluster string) bool {
-	var ordered []string
-	all := s.Group.IsLeader()
-	if orders := s.orders.Load(); orders == nil {
-		var known []string
-		for _, r := range s.Store.Replicas() {
-			known = append(known, r.ID)
-		}
-		all = all || !shard.IsLarge(known)
-	} else if all = all || *orders == nil; !all {
-		ordered = slices.Clone((*orders).Read)
-	}
-	if all {
-		return func(string) bool { return true }
-	}
-	_, shards := s.Store.Table()
-	for _, r := range shards {
-		if shard.Concerns(r, s.Group.ID()) {
-			ordered = append(ordered, r.Cluster)
-		}
-	}
-	return func(cluster string) bool { return slices.Contains(ordered, cluster) }
-}
-
-// isSpare reports whether this replica is one of a large group on which nothing of a cluster depends yet.
-func (s *Session) isSpare(cluster string) bool {
-	_, shards := s.Store.Table()
-	return !s.Group.IsLeader() && shard.IsLarge(s.memberIDs()) &&
-		!slices.ContainsFunc(shards, func(r store.Shard) bool { return r.Cluster == cluster && r.Owner == s.ID })
-}
-
-// ReaderFor returns the replica that should answer a question about an object in place of this one, "" = none. It is
-// the owner of the object's shard, if this replica belongs to a large group and has not read the cluster.
-func (s *Session) ReaderFor(k store.Key) string {
-	_, shards := s.Store.Table()
-	i := slices.IndexFunc(shards, func(r store.Shard) bool { return r.Covers(k) })
-	if i < 0 || s.Manager.Synced(k.Cluster) || shards[i].Owner == s.ID || !shard.IsLarge(s.memberIDs()) {
-		return ""
-	}
-	return shard.ReplicaOf(shards[i].Owner)
 }

@@ -56,7 +56,7 @@ type Session struct {
 
 	former   formerLeader
 	reporter reporter
-	orders   atomic.Pointer[*shard.Orders] // orders has the last answer of a leader, and is nil before the first.
+	orders   atomic.Pointer[duty] // orders has the last answer of a leader, and is nil before the first.
 }
 
 // New returns the session of a replica that has just opened g. Nothing of it runs yet.
