@@ -160,7 +160,8 @@ func (l *agentLog) check(t *testing.T) {
 type browser struct {
 	rig      *rig
 	provider *identityProvider
-	headers  []string // of each request to the rig
+	headers  []string          // of each request to the rig
+	secure   http.RoundTripper // nil = requests to the rig use no TLS
 
 	mu      sync.Mutex
 	cookies []*http.Cookie
@@ -192,7 +193,12 @@ func (b *browser) step(target string) (response, next string) {
 		}
 		return "provider " + resp.Status + "\n", next
 	}
-	response = send(b.rig.request("GET "+u.Host+u.RequestURI(), "", append(b.headers, b.cookie(), asBrowser)...))
+	line, headers := "GET "+u.Host+u.RequestURI(), append(b.headers, b.cookie(), asBrowser)
+	if b.secure != nil {
+		response = b.rig.sendBy(b.secure, line, headers...)
+	} else {
+		response = send(b.rig.request(line, "", headers...))
+	}
 	head, _, _ := strings.Cut(response, "\n\n")
 	for line := range strings.SplitSeq(head, "\n") {
 		if to, ok := strings.CutPrefix(line, "location: "); ok {

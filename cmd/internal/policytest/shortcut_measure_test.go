@@ -5,10 +5,13 @@ package policytest
 import (
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,7 +34,7 @@ type series struct {
 	r         *rig
 	client    *http.Transport
 	sent      int
-	cpu       []float64 // for a request, in each round
+	cpu, own  []float64 // for a request, in each round: Envoy's, and that of this process
 	latencies []time.Duration
 }
 
@@ -40,7 +43,7 @@ const measuredConnections = 16
 // round sends requests over connections that are kept.
 func (s *series) round(requests int) {
 	var sending sync.WaitGroup
-	took, before := make([]time.Duration, requests), s.r.envoyUsage().CPU
+	took, before, own := make([]time.Duration, requests), s.r.envoyUsage().CPU, processCPU()
 	for c := range measuredConnections {
 		sending.Go(func() {
 			for i := c; i < requests; i += measuredConnections {
@@ -54,22 +57,33 @@ func (s *series) round(requests int) {
 	}
 	sending.Wait()
 	s.cpu = append(s.cpu, float64(max(s.r.envoyUsage().CPU-before, 1))/float64(requests))
+	s.own = append(s.own, float64(processCPU()-own)/float64(requests))
 	s.sent, s.latencies = s.sent+requests, append(s.latencies, took...)
 }
 
-// against describes the CPU time as the median ratio to the same rounds of another series, and the 99th percentile.
+// processCPU returns the CPU time of this process, which has the clients, the backend, the agent and other servers.
+func processCPU() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// against describes Envoy's CPU time, and what this process needs more, as median ratios to Envoy's time in the same
+// rounds of another series. The 99th percentile follows.
 func (s *series) against(plain *series) string {
-	var ratios []float64
+	var ratios, more []float64
 	for i, cpu := range s.cpu {
-		ratios = append(ratios, cpu/plain.cpu[i])
+		ratios, more = append(ratios, cpu/plain.cpu[i]), append(more, (s.own[i]-plain.own[i])/plain.cpu[i])
 	}
 	slices.Sort(ratios)
+	slices.Sort(more)
 	slices.Sort(s.latencies)
-	return fmt.Sprintf("%.2f | %.1f ms", ratios[len(ratios)/2], s.latencies[len(s.latencies)*99/100].Seconds()*1000)
+	return fmt.Sprintf("%.2f | %+.2f | %.1f ms", ratios[len(ratios)/2], more[len(more)/2],
+		s.latencies[len(s.latencies)*99/100].Seconds()*1000)
 }
 
 // requestKinds returns the kinds of requests, each from several clients, and the manifests that they need.
-func requestKinds(t *testing.T, clients int) (kinds []requestKind, manifests string) {
+func requestKinds(t *testing.T, clients int, p *identityProvider) (kinds []requestKind, manifests string) {
 	key := newTokenKey(t, "k", jose.ES256)
 	var file strings.Builder
 	var keys, tokens []string
@@ -97,13 +111,41 @@ func requestKinds(t *testing.T, clients int) (kinds []requestKind, manifests str
 		{"limit-by-header", limit(byUser), user},
 		{"limit-of-new-clients", limit(byUser), func(i int) string { return fmt.Sprint("X-User: new", i) }},
 		{"global-limit", limit("scope: Global, " + byUser), user},
+		{"forward", "authentication: {forward: {backendRef: {name: auth, port: 80}}}", user},
+		{"session", p.login(""), nil},
 	}
+	auth := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(auth.Close)
 	manifests = textMap("keys", keySet(key)) + opaqueSecret("users", "auth", file.String()) +
-		opaqueSecret("clients", keys...)
+		opaqueSecret("clients", keys...) + p.objects() + serviceAt("auth", auth.Listener.Addr().(*net.TCPAddr).Port)
 	for _, k := range kinds {
 		manifests += protected(k.name, k.policy)
 	}
-	return kinds, manifests
+	return append(kinds, requestKind{name: "tenant", header: user}), manifests + measuredTenant +
+		strings.Replace(route("tenant"), "name: edge", "kind: ListenerSet, name: tenant", 1)
+}
+
+const measuredTenant = `---
+apiVersion: gateway.networking.k8s.io/v1
+kind: ListenerSet
+metadata: {name: tenant}
+spec:
+  parentRef: {name: edge}
+  listeners: [{name: https, port: $PORT, protocol: HTTPS, hostname: tenant.example,
+    tls: {certificateRefs: [{name: a}]}}]
+`
+
+// newSeries returns a series whose client has logged in, if its kind has no header of its own.
+func newSeries(k requestKind, r *rig, p *identityProvider) *series {
+	s := &series{requestKind: k, r: r,
+		client: &http.Transport{TLSClientConfig: clientOf(k.name), MaxIdleConnsPerHost: measuredConnections}}
+	if k.header == nil {
+		b := &browser{rig: r, provider: p, secure: s.client}
+		b.visits("200", "https://"+k.name+".example/")
+		cookie := b.cookie()
+		s.header = func(int) string { return cookie }
+	}
+	return s
 }
 
 // beforeShortcuts makes a rig compile the records of a group without shortcuts.
@@ -121,18 +163,19 @@ func beforeShortcuts(o options) options {
 // Short rounds in a random order cancel the changes of the machine's speed.
 func TestMeasureRequests(t *testing.T) {
 	clients := size(1000, 2)
-	kinds, manifests := requestKinds(t, clients)
+	p := startIdentityProvider(t)
+	kinds, manifests := requestKinds(t, clients, p)
 	_, secret := selfSigned(t, "a")
 	manifests += secret + fleetWith("") + edgeWith(httpsListener, "")
-	o := andAgent(usingLimits(t, "", "", fmt.Sprint("grpc://127.0.0.1:", startLimitService(t).port)))
+	o := usingLimits(t, "", "", fmt.Sprint("grpc://127.0.0.1:", startLimitService(t).port))
+	o.bootstrap = providerAgent(&p.ahead, nil).bootstrap
 	o.flags = []string{"--concurrency", "2"} // They contend for the bucket of a limit.
 	var all []*series
 	for _, r := range []*rig{start(t, manifests, o), start(t, manifests, beforeShortcuts(o))} {
-		client := &http.Transport{TLSClientConfig: clientOf("a"), MaxIdleConnsPerHost: measuredConnections}
 		for _, k := range kinds {
-			s := &series{requestKind: k, r: r, client: client}
+			s := newSeries(k, r, p)
 			s.round(size(8*clients, 2)) // The workers have seen the clients, and each password is hashed.
-			s.cpu, s.latencies, all = nil, nil, append(all, s)
+			s.cpu, s.own, s.latencies, all = nil, nil, nil, append(all, s)
 		}
 	}
 	for range size(41, 1) {
