@@ -231,7 +231,10 @@ func statsConfig() object {
 		".max_host_weight"} {
 		patterns = append(patterns, object{"contains": part})
 	}
-	return object{"stats_matcher": object{"exclusion_list": object{"patterns": patterns}}}
+	// Each worker has five histograms for each cluster that it uses. They grow as needed, so they can begin small.
+	small := object{"match": object{"prefix": "cluster."}, "bins": 8}
+	return object{"stats_matcher": object{"exclusion_list": object{"patterns": patterns}},
+		"histogram_bucket_settings": []any{small}}
 }
 
 func adminAddress(c BootstrapConfig) object {
