@@ -82,7 +82,7 @@ func newRunCommand() *cobra.Command {
 		"measure on a local Kubernetes, which is started if necessary; --local=DIR names its directory")
 	f.Lookup("local").NoOptDefVal = defaultDirectory
 	f.BoolVar(&r.peers, "peers", false,
-		"with --local: also measure Envoy Gateway (building it takes 15 minutes the first time)")
+		"with --local: also measure Envoy Gateway, and Contour in the study saas (the first builds take 20 minutes)")
 	f.StringVar(&r.where.Kubeconfig, "kubeconfig", "", "kubeconfig (default: the one that kubectl uses)")
 	f.StringVar(&r.where.Context, "context", "", "context of the kubeconfig")
 	f.StringVarP(&r.where.Namespace, "namespace", "n", "", "namespace for the routes (default: that of the context)")
@@ -177,7 +177,7 @@ func (r *runFlags) startLocal(ctx context.Context) (stop func() error, err error
 	if err != nil || !r.peers {
 		return stop, err
 	}
-	peer, err := peers.EnvoyGateway(ctx, r.where.Local, r.progress)
+	peer, err := peers.TunedEnvoyGateway(ctx, r.where.Local, r.progress)
 	if err != nil {
 		return nil, errors.Join(err, stop())
 	}
@@ -206,7 +206,8 @@ func (r *runFlags) starters() []study.Starter {
 	}
 	all := []study.Starter{r.fresh.Fleetgate()}
 	if r.peers {
-		all = append(all, r.fresh.Peer("envoy-gateway", peers.TunedEnvoyGateway))
+		all = append(all, r.fresh.Peer("envoy-gateway", peers.TunedEnvoyGateway),
+			r.fresh.Peer("contour", peers.Contour))
 	}
 	return all
 }
@@ -223,7 +224,7 @@ func (r *runFlags) estimate(s study.Study) time.Duration {
 	return s.Estimate(r.quick) * time.Duration(subjects)
 }
 
-// building is how long it may take to build Kubernetes and a peer for the first time.
+// building is how long it may take to build Kubernetes and the peers for the first time.
 const building = time.Hour
 
 // one runs a study and writes its measurements, even if it ends early.

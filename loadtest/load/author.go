@@ -32,6 +32,8 @@ type Target struct {
 	Gateway   types.NamespacedName
 	Port      int32   // of the Gateway's HTTP listener
 	Backend   Backend // in Namespace; answers GET / with 200
+	// HTTPProxies makes each tenant an HTTPProxy instead of a ListenerSet and a route. Contour has no ListenerSets.
+	HTTPProxies bool
 }
 
 // Client creates the objects of one run, and labels each with the run's mark.
@@ -114,6 +116,9 @@ func (a *Client) Create(ctx context.Context, r Route) error {
 
 // Change updates the backend and the version of an existing route.
 func (a *Client) Change(ctx context.Context, r Route) error {
+	if a.isHTTPProxy(r) {
+		return a.patch(ctx, r, httpProxies, fields{"routes": r.proxyRoutes()})
+	}
 	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"rules": r.rules()}})
 	if err != nil {
 		return err

@@ -15,9 +15,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
@@ -37,8 +35,6 @@ const (
 	// limit is the number of requests a second that a route admits from each address. No study reaches it.
 	limit = 100_000
 )
-
-type fields = map[string]any
 
 // Guards protects routes with the policies of Fleetgate or of Envoy Gateway.
 type Guards struct {
@@ -89,12 +85,7 @@ func (g *Guards) Create(ctx context.Context, r Route, audience string) error {
 // SetAudience changes the audience that a route admits.
 func (g *Guards) SetAudience(ctx context.Context, r Route, audience string) error {
 	resource, _, spec := g.login(audience)
-	patch, err := json.Marshal(fields{"spec": spec})
-	if err == nil {
-		_, err = g.client.any.Resource(resource).Namespace(r.Namespace).Patch(ctx, r.Name, types.MergePatchType, patch,
-			metav1.PatchOptions{})
-	}
-	return err
+	return g.client.patch(ctx, r, resource, spec)
 }
 
 // login returns the part of a policy that requires a token.
@@ -113,13 +104,5 @@ func (g *Guards) login(audience string) (_ schema.GroupVersionResource, kind str
 func (g *Guards) create(ctx context.Context, r Route, resource schema.GroupVersionResource, kind string,
 	spec fields) error {
 	spec["targetRefs"] = []any{fields{"group": gatewayv1.GroupName, "kind": "HTTPRoute", "name": r.Name}}
-	o := &unstructured.Unstructured{Object: fields{"spec": spec}}
-	o.SetGroupVersionKind(resource.GroupVersion().WithKind(kind))
-	o.SetName(r.Name)
-	g.client.mark(o)
-	_, err := g.client.any.Resource(resource).Namespace(r.Namespace).Create(ctx, o, metav1.CreateOptions{})
-	if err != nil {
-		return fmt.Errorf("creating a %s: %w", kind, err)
-	}
-	return nil
+	return g.client.create(ctx, r, resource, kind, spec)
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -23,9 +24,9 @@ import (
 func (g *Guards) Protect(ctx context.Context, r Route, kind string) (http.Header, error) {
 	switch kind {
 	case "addresses":
-		return nil, g.allow(ctx, r, "0.0.0.0/1", "128.0.0.0/1", "::/0")
+		return nil, g.SetAdmitted(ctx, r, true)
 	case "no-addresses":
-		return nil, g.allow(ctx, r, "192.0.2.0/24")
+		return nil, g.SetAdmitted(ctx, r, false)
 	case "limit":
 		return nil, g.limit(ctx, r, limit, "Second")
 	case "low-limit":
@@ -40,15 +41,31 @@ func (g *Guards) Protect(ctx context.Context, r Route, kind string) (http.Header
 	return nil, fmt.Errorf("there is no policy %q", kind)
 }
 
-// secure creates the policy of a route from the spec that suits the subject.
+// secure creates or changes the policy of a route, with the spec that suits the subject.
 func (g *Guards) secure(ctx context.Context, r Route, ofFleetgate, ofEnvoyGateway fields) error {
+	resource, kind, spec := accessPolicies, "AccessPolicy", ofFleetgate
 	if g.envoyGateway {
-		return g.create(ctx, r, securityPolicies, "SecurityPolicy", ofEnvoyGateway)
+		resource, kind, spec = securityPolicies, "SecurityPolicy", ofEnvoyGateway
 	}
-	return g.create(ctx, r, accessPolicies, "AccessPolicy", ofFleetgate)
+	if err := g.client.patch(ctx, r, resource, spec); !apierrors.IsNotFound(err) {
+		return err
+	}
+	return g.create(ctx, r, resource, kind, spec)
 }
 
-func (g *Guards) allow(ctx context.Context, r Route, ranges ...any) error {
+// SetAdmitted gives a route a list of addresses that has either every client or none. It also works for a tenant of
+// Contour.
+func (g *Guards) SetAdmitted(ctx context.Context, r Route, admitted bool) error {
+	ranges := []any{"192.0.2.0/24"}
+	if admitted {
+		ranges = []any{"0.0.0.0/1", "128.0.0.0/1", "::/0"}
+	}
+	if g.client.isHTTPProxy(r) {
+		for i, cidr := range ranges {
+			ranges[i] = fields{"cidr": cidr, "source": "Peer"}
+		}
+		return g.client.patch(ctx, r, httpProxies, fields{"virtualhost": fields{"ipAllowPolicy": ranges}})
+	}
 	rule := fields{"action": "Allow", "principal": fields{"clientCIDRs": ranges}}
 	return g.secure(ctx, r, fields{"addresses": fields{"allow": ranges}},
 		fields{"authorization": fields{"defaultAction": "Deny", "rules": []any{rule}}})

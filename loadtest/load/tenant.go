@@ -33,6 +33,9 @@ func (a *Client) CreateTenant(ctx context.Context, host, version string, e Endpo
 			return r, err
 		}
 	}
+	if a.isHTTPProxy(r) {
+		return r, a.createHTTPProxy(ctx, r)
+	}
 	set := a.listenerSet(tenantObject, gatewayv1.ListenerEntry{
 		Name: "https", Protocol: gatewayv1.HTTPSProtocolType, Port: HTTPSPort, Hostname: new(gatewayv1.Hostname(host)),
 		TLS: &gatewayv1.ListenerTLSConfig{CertificateRefs: []gatewayv1.SecretObjectReference{{Name: tenantObject}}},

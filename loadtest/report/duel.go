@@ -132,7 +132,8 @@ var comparatives = map[result.Unit]string{
 	result.Bytes: "smaller", result.Count: "fewer",
 }
 
-var titles = map[string]string{result.Fleetgate: "Fleetgate", "envoy-gateway": "Envoy Gateway"}
+var titles = map[string]string{result.Fleetgate: "Fleetgate", "envoy-gateway": "Envoy Gateway",
+	"contour": "Contour"}
 
 // title returns the name of a subject in sentences.
 func title(subject string) string { return cmp.Or(titles[subject], subject) }

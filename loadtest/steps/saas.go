@@ -13,7 +13,7 @@ import (
 )
 
 // saas grows a Gateway to several numbers of HTTPS tenants, and measures at each what it costs at rest, to renew a
-// certificate, to change a route or an endpoint, and to add a tenant. studies/saas.yaml says how.
+// certificate, to change a route, an endpoint or a policy, and to add a tenant. studies/saas.yaml says how.
 type saas struct {
 	Tenants   []int // ascending
 	Rounds    int   // for each kind of change, and at rest
@@ -38,7 +38,7 @@ func (s *saas) Estimate() time.Duration {
 		return 0
 	}
 	most := time.Duration(slices.Max(s.Tenants))
-	sum := clusterStart + most*tenantLoad + time.Duration(len(s.Tenants)*(4*s.Rounds+s.Additions))*s.Round
+	sum := clusterStart + most*tenantLoad + time.Duration(len(s.Tenants)*(5*s.Rounds+s.Additions))*s.Round
 	if s.Early > 0 {
 		sum += time.Duration(len(s.Tenants)*(4+s.Early)) * s.Round
 	}
@@ -108,7 +108,10 @@ func (p *platform) measure(ctx context.Context, n int) error {
 	if err := p.recordMemory(ctx); err != nil {
 		return err
 	}
-	return p.excuse(ctx, p.rounds(ctx, p.addition(), p.plan.Additions, 1))
+	if err := p.excuse(ctx, p.rounds(ctx, p.addition(), p.plan.Additions, 1)); err != nil {
+		return err
+	}
+	return p.excuse(ctx, p.changePolicies(ctx))
 }
 
 // excuse turns a peer's lateness into a note, so that its other measurements are still taken.

@@ -3,8 +3,8 @@
 # Envoy. loadtest/README.md says how each figure is taken.
 #
 # The tenants up to each number are created at once, and 20 s later a few early ones, one by one. Then come rounds at
-# rest, of renewals, of changed routes and of changed endpoints, and last single new tenants, whose Secret is written
-# when the subject has settled without it.
+# rest, of renewals, of changed routes and of changed endpoints, then single new tenants, whose Secret is written
+# when the subject has settled without it, and last the changes of one tenant's list of addresses.
 #
 # Times begin when the write of the last object has returned. CPU covers all objects of a change until the subject has
 # settled, statuses included, less its CPU at rest.

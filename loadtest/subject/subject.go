@@ -40,6 +40,7 @@ type Options struct {
 	Metrics             []string
 	Version             string
 	Peer                bool // see study.Subject
+	HTTPProxies         bool // see load.Target
 	// Local is the local Kubernetes cluster on which the installation runs, or nil. ControlPlane and Proxies select its
 	// pods there: NAMESPACE/POD, with * for any part.
 	Local                 *rig.Rig
@@ -122,6 +123,7 @@ func (w Options) local(gateway types.NamespacedName) *study.Installation {
 // target parses the Gateway and the backend.
 func (w Options) target() (load.Target, error) {
 	t := load.Target{Namespace: w.Namespace, Gateway: types.NamespacedName{Namespace: w.Namespace, Name: w.Gateway}}
+	t.HTTPProxies = w.HTTPProxies
 	if namespace, name, both := strings.Cut(w.Gateway, "/"); both {
 		t.Gateway = types.NamespacedName{Namespace: namespace, Name: name}
 	}

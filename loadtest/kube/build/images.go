@@ -20,8 +20,8 @@ import (
 // Images builds Fleetgate's image, and what stands for nginx, a gRPC server and the conformance suite's echo server. It
 // does not rebuild what is up to date.
 //
-// `gateway` is Envoy Gateway's image. Its program takes a quarter of an hour to build, so loadtest/peers builds it when
-// it installs Envoy Gateway.
+// `gateway` is Envoy Gateway's image, and `contour` is Contour's. Their programs take long to build, so loadtest/peers
+// builds each when it installs it.
 func Images(ctx context.Context, progress io.Writer) (kubelet.Images, error) {
 	fleetgate, err := fleetgateImage(ctx, progress)
 	if err != nil {
@@ -53,6 +53,10 @@ func Images(ctx context.Context, progress io.Writer) (kubelet.Images, error) {
 			Binary:     filepath.Join(bin, "envoy-gateway"),
 			Entrypoint: []string{programs + "envoy-gateway"}, Env: []string{programsPath}, User: image.Nonroot,
 			Group: image.Nonroot,
+		},
+		"contour": {
+			Binary:     filepath.Join(bin, "contour"),
+			Entrypoint: []string{programs + "contour"}, Env: []string{programsPath},
 		},
 		"grpc-app":   {Binary: calls, Entrypoint: []string{"/grpc-app"}},
 		"echo-basic": {Binary: echo, Entrypoint: []string{"/echo-basic"}},

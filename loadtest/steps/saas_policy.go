@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package steps
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/fleetgate/fleetgate/loadtest/load"
+	"github.com/fleetgate/fleetgate/loadtest/result"
+)
+
+// changePolicies gives one tenant a list of addresses, and measures how it changes to admit and refuse the client in
+// turn. The tenant is admitted in the end.
+func (p *platform) changePolicies(ctx context.Context) error {
+	guards, err := p.bench.Subject.Load.NewGuards(ctx, p.bench.Subject.Name != result.Fleetgate)
+	if err != nil {
+		return err
+	}
+	t, admitted := p.tenants[len(p.tenants)/2|1], true
+	toggle := func(ctx context.Context) (tenant, time.Duration, error) {
+		admitted = !admitted
+		took, err := p.setAdmitted(ctx, guards, t, admitted)
+		return t, took, err
+	}
+	if _, _, err := toggle(ctx); err != nil { // this creates the policy, which is not what is measured
+		return err
+	}
+	if err := p.settle(ctx, t); err != nil {
+		return err
+	}
+	c := change{"changing a policy", "policy-enforced", "cpu-per-policy", "proxy-cpu-per-policy", toggle}
+	if err := p.rounds(ctx, c, p.plan.Rounds, p.plan.Changes); err != nil {
+		return err
+	}
+	_, err = p.setAdmitted(ctx, guards, t, true)
+	return err
+}
+
+// setAdmitted changes the list of a tenant, and returns the time from that write until a response follows it.
+func (p *platform) setAdmitted(ctx context.Context, guards *load.Guards, t tenant, admit bool) (time.Duration, error) {
+	c, err := p.https.Open(ctx, t.route.Host)
+	if err != nil {
+		return 0, fmt.Errorf("connecting to %s: %w", t.route.Host, err)
+	}
+	defer c.Close()
+	if err := guards.SetAdmitted(ctx, t.route, admit); err != nil {
+		return 0, err
+	}
+	written, get := time.Now(), getter(c.Get)
+	err = poll(ctx, p.plan.Patience, closely, func() (string, error) {
+		got := outcomeOf(get(ctx))
+		if got.failure != "" { // a peer may close the connection for a new policy
+			get = anew(p.https, t)
+		}
+		if admit && isAdmitted(got.code) || !admit && isRefused(got.code) {
+			return "", nil
+		}
+		return fmt.Sprintf("%s does not follow its policy: %v", t.route.Host, got), nil
+	})
+	return time.Since(written), err
+}
