@@ -42,7 +42,7 @@ func frameEntry(t resource.Type, r resource.Resource) mem.BufferSlice {
 	pieces := append(append([][]byte{slices.Concat(head, body, any)}, r.Bytes...), name)
 	switch {
 	case length > copyBelow:
-	case t == resource.Route:
+	case t == resource.Route, t == resource.Extension:
 		pieces = joinSmall(pieces)
 	default:
 		return mem.BufferSlice{mem.SliceBuffer(slices.Concat(pieces...))}
@@ -58,8 +58,8 @@ func frameEntry(t resource.Type, r resource.Resource) mem.BufferSlice {
 // sending many buffers to each client.
 const copyBelow = 64 << 10
 
-// joinSmall joins the small pieces of a RouteConfiguration. It copies no others, because those of thousands of tenants
-// may share them.
+// joinSmall joins the small pieces of a RouteConfiguration or a connection manager. It copies no others, because those
+// of thousands of tenants may share them.
 func joinSmall(pieces [][]byte) (out [][]byte) {
 	isLarge := func(p []byte) bool { return len(p) > 2<<10 }
 	for at := slices.IndexFunc(pieces, isLarge); at >= 0; at = slices.IndexFunc(pieces, isLarge) {

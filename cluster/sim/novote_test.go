@@ -75,6 +75,11 @@ func strandLeader(w *world, r *rand.Rand) string {
 			w.after(back+upTo(r, 2*time.Second), func() { cut(a, false) })
 		}
 	}
+	w.faults.Go(func() {
+		ctx, cancel := context.WithTimeout(w.ctx, time.Second/2)
+		defer cancel()
+		w.newClient(clients, w.seed).register(ctx, leader)
+	})
 	return leader.r.pod
 }
 

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"golang.org/x/crypto/bcrypt"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,6 +22,7 @@ import (
 //   - addresses, which admits every client by a list, and no-addresses, whose list has none of them
 //   - limit, by address, which no study reaches, and low-limit, which admits one request an hour
 //   - jwt, password and api-key
+//   - bcrypt, which is password with that hash. Envoy Gateway knows only SHA-1, and gets that
 func (g *Guards) Protect(ctx context.Context, r Route, kind string) (http.Header, error) {
 	switch kind {
 	case "addresses":
@@ -33,8 +35,8 @@ func (g *Guards) Protect(ctx context.Context, r Route, kind string) (http.Header
 		return nil, g.limit(ctx, r, 1, "Hour")
 	case "jwt":
 		return g.requireToken(ctx, r)
-	case "password":
-		return g.requirePassword(ctx, r)
+	case "password", "bcrypt":
+		return g.requirePassword(ctx, r, kind == "bcrypt" && !g.envoyGateway)
 	case "api-key":
 		return g.requireKey(ctx, r)
 	}
@@ -95,13 +97,21 @@ func (g *Guards) requireToken(ctx context.Context, r Route) (http.Header, error)
 	return http.Header{"Authorization": {"Bearer " + token}}, g.create(ctx, r, resource, kind, spec)
 }
 
-func (g *Guards) requirePassword(ctx context.Context, r Route) (http.Header, error) {
+func (g *Guards) requirePassword(ctx context.Context, r Route, slow bool) (http.Header, error) {
 	password, key := rand.Text(), "auth"
 	if g.envoyGateway {
 		key = ".htpasswd"
 	}
 	sum := sha1.Sum([]byte(password)) //nolint:gosec // See the import.
-	if err := g.createSecret(ctx, r, key, "user:{SHA}"+base64.StdEncoding.EncodeToString(sum[:])); err != nil {
+	hash := []byte("{SHA}" + base64.StdEncoding.EncodeToString(sum[:]))
+	var err error
+	if slow {
+		hash, err = bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
+	}
+	if err == nil {
+		err = g.createSecret(ctx, r, key, "user:"+string(hash))
+	}
+	if err != nil {
 		return nil, err
 	}
 	header := http.Header{"Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte("user:"+password))}}

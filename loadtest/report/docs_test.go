@@ -208,15 +208,14 @@ func requestCostTable(t *testing.T) string {
 	of := func(metric string) (ours, theirs float64) {
 		return median(run.of(result.Fleetgate, metric, nil)), median(run.of(peer, metric, nil))
 	}
-	rows := [][]string{{"a request with", "CPU: Fleetgate", "Envoy Gateway", "ratio, at the same speed of the machine",
+	rows := [][]string{{"a request with", "CPU: Fleetgate", "Envoy Gateway", "ratio",
 		"99th percentile: Fleetgate", "Envoy Gateway"}}
 	for _, policy := range result.Policies {
-		cpu, relative, p99 := result.RequestMetrics(policy.Name)
+		cpu, p99 := result.RequestMetrics(policy.Name)
 		ourCPU, theirCPU := of(cpu)
-		ours, theirs := of(relative)
 		ourTime, theirTime := of(p99)
 		rows = append(rows, []string{policy.Title, format(ourCPU, result.CPUSeconds), format(theirCPU, result.CPUSeconds),
-			digits(ours / theirs), format(ourTime, result.Seconds), format(theirTime, result.Seconds)})
+			digits(ourCPU / theirCPU), format(ourTime, result.Seconds), format(theirTime, result.Seconds)})
 	}
 	return readme.Table(rows)
 }

@@ -62,17 +62,19 @@
 - {name: "Changed policy: CPU of all replicas", metric: cpu-per-policy, at: {routes: 1000},
    against: envoy-gateway, better: 10}
 
-- {name: "Request with no policy: CPU of the proxy", metric: request-cost-plain,
+- {name: "Request with no policy: CPU of the proxy", metric: request-cpu-plain,
    against: envoy-gateway, most: 1.05}
-- {name: "Request with an address list: CPU of the proxy", metric: request-cost-addresses,
+- {name: "Request with an address list: CPU of the proxy", metric: request-cpu-addresses,
    against: envoy-gateway, most: 1.05}
-- {name: "Request with a JWT: CPU of the proxy", metric: request-cost-jwt,
+- {name: "Request with a JWT: CPU of the proxy", metric: request-cpu-jwt,
    against: envoy-gateway, most: 1.05}
-- {name: "Request with a limit by address: CPU of the proxy", metric: request-cost-limit,
+- {name: "Request with a limit by address: CPU of the proxy", metric: request-cpu-limit,
    against: envoy-gateway, most: 1.25}
-- {name: "Request with a password: CPU of the proxy", metric: request-cost-password,
+- {name: "Request with a password: CPU of the proxy", metric: request-cpu-password,
    against: envoy-gateway, most: 1.25}
-- {name: "Request with an API key: CPU of the proxy", metric: request-cost-api-key,
+- {name: "Request with a password with bcrypt: CPU of the proxy", metric: request-cpu-bcrypt,
+   against: envoy-gateway, most: 1.25}
+- {name: "Request with an API key: CPU of the proxy", metric: request-cpu-api-key,
    against: envoy-gateway, most: 1.25}
 
 - {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},

@@ -16,7 +16,7 @@ func TestTargetsAreMetOrMissed(t *testing.T) {
 		versus("cpu-per-renewal", few, 1, 1), versus("cpu-per-renewal", many, 2, 1),
 		versus("cpu-per-change", few, 0, 1), versus("cpu-per-change", many, 1, 1),
 		versus("proxy-memory", many, 1, 1),
-		versus("request-cost-plain", nil, 1.04, 1), versus("request-cost-limit", nil, 1.3, 1),
+		versus("request-cpu-plain", nil, 1.04, 1), versus("request-cpu-limit", nil, 1.3, 1),
 		[]result.Series{{Subject: result.Fleetgate, Metric: "proxy-peak-memory", Size: size{"tenants": 10000},
 			Values: []float64{1 << 30, 2 << 30, 1 << 30}}},
 	)),

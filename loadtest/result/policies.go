@@ -10,19 +10,19 @@ const NoPolicy = "plain"
 
 // Policies lists them, in the order in which reports show them.
 var Policies = []Policy{{NoPolicy, "no policy"}, {"addresses", "an address list"}, {"jwt", "a JWT"},
-	{"limit", "a limit by address"}, {"password", "a password"}, {"api-key", "an API key"}}
+	{"limit", "a limit by address"}, {"password", "a password"}, {"bcrypt", "a password with bcrypt"},
+	{"api-key", "an API key"}}
 
-// RequestMetrics returns the names of the metrics of a request under a policy: the proxy's CPU time, that as a
-// percentage of the client's, and the 99th percentile.
-func RequestMetrics(policy string) (cpu, relative, p99 string) {
-	return "request-cpu-" + policy, "request-cost-" + policy, "request-p99-" + policy
+// RequestMetrics returns the names of the metrics of a request under a policy: the proxy's CPU time, and the 99th
+// percentile.
+func RequestMetrics(policy string) (cpu, p99 string) {
+	return "request-cpu-" + policy, "request-p99-" + policy
 }
 
 func metricsOfPolicies() (all []Metric) {
 	for _, p := range Policies {
-		cpu, relative, p99 := RequestMetrics(p.Name)
+		cpu, p99 := RequestMetrics(p.Name)
 		all = append(all, Metric{Name: cpu, Title: "Request with " + p.Title + ": CPU of the proxy", Unit: CPUSeconds},
-			Metric{Name: relative, Title: "Request with " + p.Title + ": the same in % of the client's", Unit: Count},
 			Metric{Name: p99, Title: "Request with " + p.Title + ": 99th percentile", Unit: Seconds})
 	}
 	return all

@@ -20,8 +20,8 @@ import (
 )
 
 // requestCost creates a route for each of result.Policies, and measures what a request that it admits costs. The
-// policies take short turns in a random order, so that a slow spell of the machine hits all of them. Subjects
-// run minutes apart, so they are compared by the CPU time of the client, whose work is the same for all.
+// policies take short turns in a random order, and all subjects get their requests at the same time. So a slow spell of
+// the machine hits all of them.
 type requestCost struct {
 	Rounds      int
 	Turn        time.Duration
@@ -30,6 +30,7 @@ type requestCost struct {
 
 // guarded is a route with a client that its policy admits.
 type guarded struct {
+	bench  *study.Bench
 	policy string
 	route  load.Route
 	client *probe.Client
@@ -43,32 +44,57 @@ func (s *requestCost) Estimate() time.Duration {
 }
 
 func (s *requestCost) Run(ctx context.Context, b *study.Bench) error {
+	return s.RunJointly(ctx, []*study.Bench{b})
+}
+
+func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) error {
 	if s.Rounds < 1 || s.Turn <= 0 || s.Connections < 1 {
 		return errors.New("want positive rounds, turn and connections")
 	}
-	guards, err := b.Subject.Load.NewGuards(ctx, b.Subject.Name != result.Fleetgate)
-	if err != nil {
-		return err
-	}
-	var all []guarded
-	for _, policy := range result.Policies {
-		client := probe.New(b.Subject.Address, b.Subject.Dial)
-		defer client.Close()
-		route, err := admitting(ctx, b, guards, policy.Name, client)
-		if err != nil {
-			return fmt.Errorf("%s: %w", policy.Title, err)
+	all := make([][]guarded, len(result.Policies))
+	for _, b := range benches {
+		guards, errGuards := b.Subject.Load.NewGuards(ctx, b.Subject.Name != result.Fleetgate)
+		address, err := oneProxy(ctx, b)
+		if err := errors.Join(errGuards, err); err != nil {
+			return err
 		}
-		all = append(all, guarded{policy.Name, route, client})
+		for i, policy := range result.Policies {
+			client := probe.New(address, b.Subject.Dial)
+			defer client.Close()
+			route, err := admitting(ctx, b, guards, policy.Name, client)
+			if err != nil {
+				return fmt.Errorf("%s with %s: %w", b.Subject.Name, policy.Title, err)
+			}
+			all[i] = append(all[i], guarded{b, policy.Name, route, client})
+		}
 	}
 	for round := range s.Rounds + 1 {
 		for _, i := range rand.Perm(len(all)) {
-			if err := s.turn(ctx, b, all[i], round > 0); err != nil { // the first round opens the connections
+			var subjects errgroup.Group
+			for _, g := range all[i] {
+				subjects.Go(func() error { return s.turn(ctx, g, round > 0) }) // the first round opens the connections
+			}
+			if err := subjects.Wait(); err != nil {
 				return err
 			}
 		}
-		b.Progress(float64(round+1) / float64(s.Rounds+1))
+		benches[0].Progress(float64(round+1) / float64(s.Rounds+1))
 	}
 	return nil
+}
+
+// oneProxy returns the address of one proxy of a local subject, and otherwise that of its Gateway. A request costs more
+// if the same connections are spread over more proxies, and subjects differ in how many they have.
+func oneProxy(ctx context.Context, b *study.Bench) (string, error) {
+	if b.Subject.Local == nil {
+		return b.Subject.Address, nil
+	}
+	pods, err := podsLike(ctx, b, b.Subject.Local.Proxies)
+	i := slices.IndexFunc(pods, isReady)
+	if i < 0 {
+		return "", errors.Join(err, fmt.Errorf("%s has no ready proxy", b.Subject.Name))
+	}
+	return podAddress(ctx, b, pods[i], b.Subject.Load.Target.Port, stepTimeout)
 }
 
 // admitting creates a route with a policy, and returns when the policy has refused a request and admits the client.
@@ -111,19 +137,20 @@ func untilRefusing(ctx context.Context, b *study.Bench, guards *load.Guards, pol
 }
 
 // turn sends requests to one route for a turn. Any response but 200 fails the run.
-func (s *requestCost) turn(ctx context.Context, b *study.Bench, g guarded, counts bool) error {
-	m, err := newMeter(ctx, b)
+func (s *requestCost) turn(ctx context.Context, g guarded, counts bool) error {
+	m, err := newMeter(ctx, g.bench)
 	if err != nil {
 		return err
 	}
-	times, end, began := make([][]time.Duration, s.Connections), time.Now().Add(s.Turn), ownCPU()
+	times, end := make([][]time.Duration, s.Connections), time.Now().Add(s.Turn)
 	var work errgroup.Group
 	for i := range times {
 		work.Go(func() error {
 			for len(times[i]) == 0 || time.Now().Before(end) {
 				sent := time.Now()
 				if code, err := g.client.Status(ctx, g.route.Host); err != nil || !isAdmitted(code) {
-					return errors.Join(fmt.Errorf("the route with the policy %s answered %d", g.policy, code), err)
+					return errors.Join(fmt.Errorf("the route of %s with the policy %s answered %d",
+						g.bench.Subject.Name, g.policy, code), err)
 				}
 				times[i] = append(times[i], time.Since(sent))
 			}
@@ -133,14 +160,12 @@ func (s *requestCost) turn(ctx context.Context, b *study.Bench, g guarded, count
 	if err := work.Wait(); err != nil || !counts {
 		return err
 	}
-	client := ownCPU() - began
 	since, _, err := m.read(ctx)
 	took := slices.Sorted(slices.Values(slices.Concat(times...)))
-	cpu, relative, p99 := result.RequestMetrics(g.policy)
+	cpu, p99 := result.RequestMetrics(g.policy)
 	if u, measured := since[study.Proxy]; measured {
-		b.Record(cpu, nil, u.CPU.Seconds()/float64(len(took)))
-		b.Record(relative, nil, 100*u.CPU.Seconds()/client.Seconds())
+		g.bench.Record(cpu, nil, u.CPU.Seconds()/float64(len(took)))
 	}
-	b.Record(p99, nil, took[len(took)*99/100].Seconds())
+	g.bench.Record(p99, nil, took[len(took)*99/100].Seconds())
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -68,10 +69,15 @@ func (p *platform) countUnready(ctx context.Context) {
 	})
 }
 
-// address waits until the Gateway's Service has a port, and returns where the pod of a proxy serves it.
-func (p *platform) address(ctx context.Context, proxy corev1.Pod, port int32) (address string, err error) {
-	err = poll(ctx, p.plan.Patience, leisurely, func() (string, error) {
-		services, err := p.bench.Subject.Load.Core.CoreV1().Services(proxy.Namespace).List(ctx, metav1.ListOptions{})
+func (p *platform) address(ctx context.Context, proxy corev1.Pod, port int32) (string, error) {
+	return podAddress(ctx, p.bench, proxy, port, p.plan.Patience)
+}
+
+// podAddress waits until the Gateway's Service has a port, and returns where the pod of a proxy serves it.
+func podAddress(ctx context.Context, b *study.Bench, proxy corev1.Pod, port int32,
+	limit time.Duration) (address string, err error) {
+	err = poll(ctx, limit, leisurely, func() (string, error) {
+		services, err := b.Subject.Load.Core.CoreV1().Services(proxy.Namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return "", err
 		}

@@ -47,16 +47,7 @@ func Run(ctx context.Context, s Study, o Options) (*result.Run, error) {
 		Versions: map[string]string{}}
 	r := &runner{study: s, options: o, run: run, log: newRecorder(run.Started),
 		total: s.Estimate(o.Quick) * time.Duration(len(starters))}
-	for _, starter := range starters {
-		err = r.measure(ctx, starter)
-		if err != nil && starter.Peer && ctx.Err() == nil {
-			r.log.note(fmt.Sprintf("%s was measured only in part: %v", starter.Name, err))
-			err = nil
-		}
-		if err != nil {
-			break
-		}
-	}
+	err = r.measureAll(ctx, starters)
 	if err != nil {
 		run.Partial = err.Error()
 		if ctx.Err() != nil {
@@ -114,18 +105,42 @@ type runner struct {
 // cleaning is how long the removal of a subject's objects may take.
 const cleaning = 5 * time.Minute
 
-func (r *runner) measure(ctx context.Context, starter Starter) (err error) {
-	subject, discard, err := starter.Start(ctx)
-	if err != nil {
-		return err
+func (r *runner) measureAll(ctx context.Context, starters []Starter) error {
+	plan := r.study.plan(r.options.Quick)
+	if step, joint := plan[0].Step.(Joint); joint && len(plan) == 1 && len(starters) > 1 && r.study.Needs == Gateway {
+		return r.measureJointly(ctx, starters, plan[0], step)
 	}
-	defer func() { err = errors.Join(err, discard()) }()
+	for _, starter := range starters {
+		err := r.measure(ctx, starter)
+		if err != nil && starter.Peer && ctx.Err() == nil {
+			r.log.note(fmt.Sprintf("%s was measured only in part: %v", starter.Name, err))
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// benchOf returns the bench of a subject, which may be nil, and records its version.
+func (r *runner) benchOf(subject *Subject) *Bench {
 	b := &Bench{Subject: subject, Seed: r.options.Seed, log: r.log}
 	if subject != nil {
 		b.name = subject.Name
 		if subject.Version != "" {
 			r.run.Versions[subject.Name] = subject.Version
 		}
+	}
+	return b
+}
+
+func (r *runner) measure(ctx context.Context, starter Starter) (err error) {
+	subject, discard, err := starter.Start(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, discard()) }()
+	b := r.benchOf(subject)
+	if subject != nil {
 		defer func() { err = errors.Join(err, r.clean(ctx, subject)) }()
 	}
 	for _, p := range r.study.plan(r.options.Quick) {

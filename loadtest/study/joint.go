@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package study
+
+import (
+	"context"
+	"errors"
+	"fmt"
+)
+
+// Joint is a Step that can measure subjects at the same time, so that a slow spell of the machine hits all of them. It
+// gets them all at once if it is the only step of its study.
+type Joint interface {
+	Step
+	// RunJointly is like Run, with a bench for each subject.
+	RunJointly(ctx context.Context, all []*Bench) error
+}
+
+// measureJointly runs the only step of a study for subjects that are running already.
+func (r *runner) measureJointly(ctx context.Context, starters []Starter, p Planned, step Joint) (err error) {
+	var all []*Bench
+	for _, starter := range starters {
+		subject, _, failed := starter.Start(ctx)
+		if failed != nil {
+			return failed
+		}
+		defer func() { err = errors.Join(err, r.clean(ctx, subject)) }()
+		all = append(all, r.benchOf(subject))
+	}
+	r.total = step.Estimate()
+	defer r.report("", p)()
+	if err := errors.Join(step.RunJointly(ctx, all), ctx.Err()); err != nil {
+		return fmt.Errorf("%s: %w", p.Kind, err)
+	}
+	return nil
+}
