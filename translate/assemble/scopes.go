@@ -95,16 +95,16 @@ func (g *gateway) formsFor(scopedFrom int) forms {
 	case exact >= scopedFrom && copied <= maxCopied:
 		return scopedFirst
 	case exact >= scopedFrom/2 && copied <= 2*maxCopied,
-		copied <= maxKept && g.config.KeepsScopes != nil && g.config.KeepsScopes(g.fleet):
+		copied <= maxKept && g.config.keepsScopes(g.fleet):
 		return plainFirst
 	}
 	return onlyPlain
 }
 
 // KeepsScopes reports whether a proxy of a fleet runs scoped listeners: see Config.KeepsScopes.
-func (s *State) KeepsScopes(fleet string) bool {
-	return s.config.KeepsScopes != nil && s.config.KeepsScopes(fleet)
-}
+func (s *State) KeepsScopes(fleet string) bool { return s.config.keepsScopes(fleet) }
+
+func (c Config) keepsScopes(fleet string) bool { return c.KeepsScopes != nil && c.KeepsScopes(fleet) }
 
 // Reform serves the listeners of a fleet in the forms that Config.KeepsScopes now calls for.
 func (s *State) Reform(fleet string) Delta {
