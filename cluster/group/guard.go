@@ -120,6 +120,23 @@ func (g *guard) pass() {
 	}
 }
 
+// SetHeartbeatHandler implements raft.Transport.
+func (g *guard) SetHeartbeatHandler(fast func(raft.RPC)) {
+	g.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) { g.passHeartbeat(rpc, fast) })
+}
+
+// passHeartbeat lets a heartbeat overtake other messages only if it changes neither the term nor the role. Raft handles
+// it beside its main loop, without a lock. A leader could thus write an entry under its successor's term, which it
+// would then take for the successor's entry, and a follower could go back to an earlier term.
+func (g *guard) passHeartbeat(rpc raft.RPC, fast func(raft.RPC)) {
+	m, _ := rpc.Command.(*raft.AppendEntriesRequest)
+	if r := g.raft.Load(); r != nil && m != nil && r.State() == raft.Follower && m.Term == r.CurrentTerm() {
+		fast(rpc)
+	} else {
+		g.forward(rpc)
+	}
+}
+
 // lastCovered returns the index of the last entry that a leader's message shows to be the same in both logs. A follower
 // must commit nothing after it (Raft paper, figure 2, AppendEntries, step 5): the rest of its log may be entries of a
 // former leader that never reached a majority. hashicorp/raft commits up to the end of the follower's log instead.

@@ -91,3 +91,18 @@ func TestAMessageOfAnEndedTermCommitsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheMainLoopChangesTermAndRole(t *testing.T) {
+	ns := nodes(t, 1)
+	startAll(t, ns)
+	l := leader(t, ns...)
+	term, answer := l.Term(), make(chan raft.RPCResponse, 1)
+	m := &raft.AppendEntriesRequest{Term: term + 1, RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax,
+		ID: []byte("another"), Addr: []byte("another:1#1")}}
+	l.guard.passHeartbeat(raft.RPC{Command: m, RespChan: answer}, func(rpc raft.RPC) {
+		rpc.Respond(nil, errors.New("the heartbeat of a new leader has overtaken the main loop"))
+	})
+	if got := <-answer; got.Error != nil || l.Term() <= term {
+		t.Errorf("the term is %d after %d: %v", l.Term(), term, got.Error)
+	}
+}

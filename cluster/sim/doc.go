@@ -12,7 +12,7 @@
 // there is one leader, every replica is a voter and reaches all others, and all have the same state. In a fifth of the
 // histories, timeouts may back off, and time limits are four times as long.
 //
-// TestNonVoterHistories adds replicas that want no vote, or change their minds. At rest each has the vote that it wants.
+// TestNonVoterHistories adds replicas that want no vote, or change their minds. At rest, each has what it wants.
 //
 // TestShardHistories adds the shard table and the compilers of every replica, while the objects of a member cluster
 // change. No replica writes a shard that it does not own. Under whichever epoch, no record goes back to an older
