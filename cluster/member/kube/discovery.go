@@ -115,13 +115,14 @@ func (r *runner) setMissing(k *kind, missing bool) {
 }
 
 // relevant reports whether an object is to be processed: all are, except the CRDs of other projects. A relevant CRD
-// triggers discovery.
+// triggers discovery, and a list of its kind if it has changed.
 func (r *runner) relevant(k *kind, o member.Object) bool {
 	if k.name != kindCRD {
 		return true
 	}
 	ours := isOurDefinition(o.GetName())
 	if ours {
+		r.redefined.note(o, time.Now())
 		r.rediscover()
 	}
 	return ours

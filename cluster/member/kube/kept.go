@@ -41,18 +41,18 @@ func newKept(b *kubeclient.Budget) *kept {
 }
 
 // upsert stores an object and reports whether it differs from the version that was delivered. If the cluster's budget
-// is exhausted it returns an error, and the previous version stays.
+// is exhausted it returns an error, and the previous version stays. With the same resourceVersion, only an object
+// that has grown counts: a CRD has shown fields that it hid. One that it hides now may restrict access, so it stays.
 func (k *kept) upsert(o member.Object) (changed bool, err error) {
 	id := keyOf(o)
-	old := k.objects[id]
+	old, size := k.objects[id], kubeclient.SizeOf(o)
 	_, doubted := k.gone[id]
 	if old != nil {
 		delete(k.gone, id)
-		if old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID() {
+		if old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID() && size <= old.Size {
 			return doubted, nil
 		}
 	}
-	size := kubeclient.SizeOf(o)
 	if err := k.budget.Exchange(k.sizeOf(id), size); err != nil {
 		return false, err
 	}

@@ -45,6 +45,8 @@ type runner struct {
 	relisted time.Time            // time of their last relist
 	flooding map[*follower]bool   // followers whose changes are delayed
 	failing  map[string]time.Time // by follower.what: when a proof first found that it cannot be listed
+
+	redefined redefinitions
 }
 
 // Run implements member.Source.
@@ -88,9 +90,9 @@ func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synce
 
 // recheck returns a channel that fires when the loop must run without a new event: to check the identity of the cluster
 // or unconfirmed deletions again, to find a watch that holds up a proof, or to relist objects that did not fit into the
-// budget.
+// budget or whose CRD has changed.
 func (r *runner) recheck() <-chan time.Time {
-	if r.wrongCluster || len(r.openProofs()) > 0 {
+	if r.wrongCluster || len(r.openProofs()) > 0 || len(r.redefined.due) > 0 {
 		return time.After(reconfirm)
 	}
 	for _, k := range kinds {
@@ -158,6 +160,7 @@ func (r *runner) waitAndProcess() {
 		}
 	}
 	r.relistCrowded(time.Now())
+	r.relistRedefined(time.Now())
 	r.checkFloods()
 	if r.wrongCluster {
 		r.reconnect()

@@ -254,6 +254,8 @@ func explain(err error) string {
 		remedy = "Give this cluster's kubeconfig a valid token or certificate"
 	case apierrors.IsNotFound(err):
 		remedy = "Install the CRD again"
+	case apierrors.IsTooManyRequests(err) && strings.Contains(err.Error(), "initializing"):
+		remedy = "That is usual for a moment after a CRD or an API server has started"
 	case apierrors.IsTooManyRequests(err):
 		remedy = "Apply deploy/flowschema.yaml, or give the API server more capacity"
 	}
