@@ -29,6 +29,7 @@ type runFlags struct {
 	where    subject.Options
 	local    string // directory of a local Kubernetes; "" = measure another one
 	peers    bool
+	release  string // an earlier commit to compare with
 	gateways []string
 	quick    bool
 	seed     uint64
@@ -82,7 +83,9 @@ func newRunCommand() *cobra.Command {
 		"measure on a local Kubernetes, which is started if necessary; --local=DIR names its directory")
 	f.Lookup("local").NoOptDefVal = defaultDirectory
 	f.BoolVar(&r.peers, "peers", false,
-		"with --local: also measure Envoy Gateway, and Contour in the study saas (the first builds take 20 minutes)")
+		"with --local: also measure Envoy Gateway, and Contour in the study saas (first build: 20 minutes)")
+	f.StringVar(&r.release, "release", "",
+		"with --local: in the study saas, also measure this earlier commit of Fleetgate")
 	f.StringVar(&r.where.Kubeconfig, "kubeconfig", "", "kubeconfig (default: the one that kubectl uses)")
 	f.StringVar(&r.where.Context, "context", "", "context of the kubeconfig")
 	f.StringVarP(&r.where.Namespace, "namespace", "n", "", "namespace for the routes (default: that of the context)")
@@ -122,6 +125,9 @@ func (r *runFlags) override(all []study.Study) error {
 func (r *runFlags) run(ctx context.Context, all []study.Study) (failed error) {
 	if r.peers && r.local == "" {
 		return usageError{errors.New("--peers needs --local: peers are installed on a local Kubernetes only")}
+	}
+	if r.release != "" && r.local == "" {
+		return usageError{errors.New("--release needs --local: it is installed on a local Kubernetes only")}
 	}
 	if r.out == "" {
 		r.out = filepath.Join("loadtest-results", time.Now().UTC().Format("20060102-150405"))
@@ -205,6 +211,9 @@ func (r *runFlags) starters() []study.Starter {
 		return nil
 	}
 	all := []study.Starter{r.fresh.Fleetgate()}
+	if r.release != "" {
+		all = append(all, r.fresh.Release(r.release))
+	}
 	if r.peers {
 		all = append(all, r.fresh.Peer("envoy-gateway", peers.TunedEnvoyGateway),
 			r.fresh.Peer("contour", peers.Contour))

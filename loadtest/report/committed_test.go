@@ -15,6 +15,8 @@ import (
 const (
 	results = "../results"
 	peer    = "envoy-gateway"
+	second  = "contour"
+	release = "796809f4"
 )
 
 // The runs that the manual uses.
@@ -24,7 +26,6 @@ const (
 	changeRun    = "full/route-change"
 	policyRun    = "full/policy-change"
 	thousandRun  = "full/thousand-routes"
-	requestsRun  = "full/requests"
 	costRun      = "full/request-cost"
 	outageRun    = "full/cluster-outage"
 	restartRun   = "quick/cold-restart"
@@ -33,7 +34,7 @@ const (
 	reconnectRun = "full/reconnect-1000"
 )
 
-var usedRuns = []string{saasRun, saasLargeRun, changeRun, thousandRun, requestsRun, outageRun, restartRun, largeRun,
+var usedRuns = []string{saasRun, saasLargeRun, changeRun, thousandRun, outageRun, restartRun, largeRun,
 	policyRun, costRun, fanoutRun, reconnectRun}
 
 // committed is a run in loadtest/results. A figure that it lacks fails the test, and then no page is rewritten.
@@ -125,7 +126,7 @@ func (c committed) arguments() string {
 	} else if shared, _ := filepath.Glob("../studies/" + study + ".yaml"); shared == nil {
 		c.t.Errorf("%s cannot be repeated: put its study beside it, as study.yaml", c.name)
 	}
-	for _, flag := range []string{" --quick", " --local", " --peers"} {
+	for _, flag := range []string{" --quick", " --local", " --peers", " --release " + release} {
 		if strings.Contains(c.Command, flag) {
 			study += flag
 		}

@@ -21,7 +21,7 @@ func TestDocsOfFigures(t *testing.T) {
 	parts := map[string]string{"targets": targetsPart(t), "tenants": tenantsTable(t, tenantFigures),
 		"most-tenants": mostTenantsTable(t), "peer": peerTable(t), "sizing": sizingTable(t), "size": sizeTable(t),
 		"kills": killsTable(t), "fanout": fanoutTable(t), "reconnect": reconnectTable(t), "runs": runsTable(t),
-		"request-cost": requestCostTable(t)}
+		"request-cost": requestCostTable(t), "others": othersTable(t)}
 	readme.Generated(t, "../../README.md", "headline", headline(t))
 	for part, text := range parts {
 		readme.Generated(t, "../../deploy/docs/performance.md", part, text)
@@ -79,6 +79,11 @@ var tenantFigures = []quantity{
 	{"changed endpoint: until it is live", "endpoint-visible", false},
 	{"changed endpoint: CPU of the control plane", "cpu-per-endpoint", false},
 	{"changed endpoint: CPU of one Envoy", "proxy-cpu-per-endpoint", false},
+	{"changed policy: until it is enforced", "policy-enforced", false},
+	{"changed policy: CPU of the control plane", "cpu-per-policy", false},
+	{"one more tenant, soon after many: until it answers", "early-tenant-ready", false},
+	{"CPU of the control plane meanwhile", "cpu-per-early-tenant", false},
+	{"statuses that are written meanwhile", "writes-per-early-tenant", false},
 	{"growing to that size at once: until all answer", "burst", false},
 	{"closed connections of other tenants", "closed-connections", false},
 	{"CPU of the control plane at rest", "cpu", true},
@@ -93,6 +98,24 @@ func tenantsTable(t *testing.T, figures []quantity) string {
 		ours, theirs, _ := comparison{q.title, saasRun, q.metric, few, every}.cells(t)
 		oursMany, theirsMany, winner := comparison{q.title, saasRun, q.metric, many, every}.cells(t)
 		rows = append(rows, []string{q.title, ours, theirs, oursMany, theirsMany, winner})
+	}
+	return readme.Table(rows)
+}
+
+// othersTable compares Fleetgate with the second peer and with its own last release.
+func othersTable(t *testing.T) string {
+	run := committedRun(t, saasRun)
+	rows := [][]string{{"", "Contour, " + few.String(), "v0.3.0", "Contour, " + many.String(), "v0.3.0",
+		"against Contour, with " + many.String()}}
+	for _, q := range tenantFigures {
+		row, metric := []string{q.title}, result.Find(q.metric)
+		for _, at := range []size{few, many} {
+			for _, subject := range []string{second, release} {
+				row = append(row, format(median(run.of(subject, q.metric, at)), metric.Unit))
+			}
+		}
+		both := pair{run.of(result.Fleetgate, q.metric, many), run.of(second, q.metric, many)}
+		rows = append(rows, append(row, newDuel(second, metric, []pair{both}).String()))
 	}
 	return readme.Table(rows)
 }
@@ -185,7 +208,6 @@ var comparisons = []comparison{
 	{"writes to the Gateway for them", thousandRun, "status-writes", at1000, every},
 	{"CPU at rest with 1,000 routes, mean", thousandRun, "cpu", at1000, atRest},
 	{"CPU at 1.5 changes a second, mean", thousandRun, "cpu", at1000, inChurn},
-	{"CPU of an Envoy for each request", requestsRun, "proxy-cpu-per-request", nil, every},
 	{"the API server is back after an outage: until a change is live", outageRun, "recovery", nil, every},
 	{"all processes restart while the API server is down: until requests are answered", restartRun,
 		"recovery", nil, every},
@@ -214,8 +236,9 @@ func requestCostTable(t *testing.T) string {
 		cpu, p99 := result.RequestMetrics(policy.Name)
 		ourCPU, theirCPU := of(cpu)
 		ourTime, theirTime := of(p99)
-		rows = append(rows, []string{policy.Title, format(ourCPU, result.CPUSeconds), format(theirCPU, result.CPUSeconds),
-			digits(ourCPU / theirCPU), format(ourTime, result.Seconds), format(theirTime, result.Seconds)})
+		rows = append(rows, []string{policy.Title, format(ourCPU, result.CPUSeconds),
+			format(theirCPU, result.CPUSeconds), digits(ourCPU / theirCPU),
+			format(ourTime, result.Seconds), format(theirTime, result.Seconds)})
 	}
 	return readme.Table(rows)
 }

@@ -11,6 +11,14 @@
    against: envoy-gateway, better: 8}
 - {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 2000},
    against: envoy-gateway, better: 8}
+- {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 200},
+   against: contour, better: 1}
+- {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 2000},
+   against: contour, better: 1}
+- {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 200},
+   against: "796809f4", most: 1}
+- {name: "One more tenant: until it answers", metric: tenant-ready, at: {tenants: 2000},
+   against: "796809f4", most: 1}
 
 - {name: "One more tenant: CPU of one Envoy", metric: proxy-cpu-per-tenant, at: {tenants: 200},
    against: envoy-gateway, better: 8}
@@ -25,6 +33,10 @@
    from: {tenants: 200}, most: 3}
 
 - {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 2000},
+   against: envoy-gateway, better: 10}
+- {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 2000},
+   against: contour, better: 1}
+- {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
 - {name: "Renewed certificate: CPU of all replicas", metric: cpu-per-renewal, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
@@ -32,12 +44,20 @@
    from: {tenants: 200}, most: 1.5}
 
 - {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 2000},
+   against: envoy-gateway, better: 10}
+- {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 2000},
+   against: contour, better: 1}
+- {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
 - {name: "Changed route: CPU of all replicas", metric: cpu-per-change, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
 - {name: "Changed route: CPU of one Envoy", metric: proxy-cpu-per-change, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
 
+- {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 2000},
+   against: envoy-gateway, better: 10}
+- {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 2000},
+   against: contour, better: 1}
 - {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
 - {name: "Changed endpoint: CPU of all replicas", metric: cpu-per-endpoint, at: {tenants: 2000},
@@ -57,6 +77,10 @@
 - {name: "Changed route on plain HTTP: until it is live", metric: change-visible, at: {routes: 1000},
    study: route-change, against: envoy-gateway, better: 10}
 
+- {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {tenants: 2000},
+   against: envoy-gateway, better: 10}
+- {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {tenants: 2000},
+   against: contour, better: 1}
 - {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {routes: 1000},
    against: envoy-gateway, better: 10}
 - {name: "Changed policy: CPU of all replicas", metric: cpu-per-policy, at: {routes: 1000},
@@ -72,7 +96,7 @@
    against: envoy-gateway, most: 1.25}
 - {name: "Request with a password: CPU of the proxy", metric: request-cpu-password,
    against: envoy-gateway, most: 1.25}
-- {name: "Request with a password with bcrypt: CPU of the proxy", metric: request-cpu-bcrypt,
+- {name: "Request with bcrypt (the peer has SHA-1): CPU of the proxy", metric: request-cpu-bcrypt,
    against: envoy-gateway, most: 1.25}
 - {name: "Request with an API key: CPU of the proxy", metric: request-cpu-api-key,
    against: envoy-gateway, most: 1.25}

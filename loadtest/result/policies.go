@@ -10,7 +10,7 @@ const NoPolicy = "plain"
 
 // Policies lists them, in the order in which reports show them.
 var Policies = []Policy{{NoPolicy, "no policy"}, {"addresses", "an address list"}, {"jwt", "a JWT"},
-	{"limit", "a limit by address"}, {"password", "a password"}, {"bcrypt", "a password with bcrypt"},
+	{"limit", "a limit by address"}, {"password", "a password"}, {"bcrypt", "a bcrypt password (the peer has SHA-1)"},
 	{"api-key", "an API key"}}
 
 // RequestMetrics returns the names of the metrics of a request under a policy: the proxy's CPU time, and the 99th

@@ -51,36 +51,70 @@ func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) er
 	if s.Rounds < 1 || s.Turn <= 0 || s.Connections < 1 {
 		return errors.New("want positive rounds, turn and connections")
 	}
-	all := make([][]guarded, len(result.Policies))
+	var subjects [][]guarded
 	for _, b := range benches {
-		guards, errGuards := b.Subject.Load.NewGuards(ctx, b.Subject.Name != result.Fleetgate)
-		address, err := oneProxy(ctx, b)
-		if err := errors.Join(errGuards, err); err != nil {
-			return err
+		routes, err := guardedRoutes(ctx, b)
+		for _, g := range routes {
+			defer g.client.Close()
 		}
-		for i, policy := range result.Policies {
-			client := probe.New(address, b.Subject.Dial)
-			defer client.Close()
-			route, err := admitting(ctx, b, guards, policy.Name, client)
-			if err != nil {
-				return fmt.Errorf("%s with %s: %w", b.Subject.Name, policy.Title, err)
-			}
-			all[i] = append(all[i], guarded{b, policy.Name, route, client})
+		if err == nil {
+			subjects = append(subjects, routes)
+		} else if err = excusePeer(ctx, b, err); err != nil {
+			return err
 		}
 	}
 	for round := range s.Rounds + 1 {
-		for _, i := range rand.Perm(len(all)) {
-			var subjects errgroup.Group
-			for _, g := range all[i] {
-				subjects.Go(func() error { return s.turn(ctx, g, round > 0) }) // the first round opens the connections
-			}
-			if err := subjects.Wait(); err != nil {
+		for _, policy := range rand.Perm(len(result.Policies)) {
+			var err error
+			if subjects, err = s.turns(ctx, subjects, policy, round > 0); err != nil { // the first only warms up
 				return err
 			}
 		}
 		benches[0].Progress(float64(round+1) / float64(s.Rounds+1))
 	}
 	return nil
+}
+
+// turns gives one policy of all subjects a turn, and returns the subjects without the peers that have failed.
+func (s *requestCost) turns(ctx context.Context, subjects [][]guarded, policy int, counts bool) ([][]guarded, error) {
+	var work errgroup.Group
+	for i, routes := range subjects {
+		work.Go(func() error {
+			err := s.turn(ctx, routes[policy], counts)
+			if err != nil {
+				subjects[i] = nil
+			}
+			return excusePeer(ctx, routes[policy].bench, err)
+		})
+	}
+	err := work.Wait()
+	return slices.DeleteFunc(subjects, func(routes []guarded) bool { return routes == nil }), err
+}
+
+// excusePeer turns the failure of a peer into a note.
+func excusePeer(ctx context.Context, b *study.Bench, err error) error {
+	if err == nil || !b.Subject.Peer || ctx.Err() != nil {
+		return err
+	}
+	b.Note("%s was measured only in part: %v", b.Subject.Name, err)
+	return nil
+}
+
+// guardedRoutes creates a route for each policy. The caller must close their clients, also after an error.
+func guardedRoutes(ctx context.Context, b *study.Bench) (all []guarded, err error) {
+	guards, errGuards := b.Subject.Load.NewGuards(ctx, b.Subject.Name != result.Fleetgate)
+	address, err := oneProxy(ctx, b)
+	if err := errors.Join(errGuards, err); err != nil {
+		return nil, err
+	}
+	for _, policy := range result.Policies {
+		client := probe.New(address, b.Subject.Dial)
+		route, err := admitting(ctx, b, guards, policy.Name, client)
+		if all = append(all, guarded{b, policy.Name, route, client}); err != nil {
+			return all, fmt.Errorf("%s: %w", policy.Title, err)
+		}
+	}
+	return all, nil
 }
 
 // oneProxy returns the address of one proxy of a local subject, and otherwise that of its Gateway. A request costs more

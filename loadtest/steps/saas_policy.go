@@ -4,17 +4,17 @@ package steps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/fleetgate/fleetgate/loadtest/load"
-	"github.com/fleetgate/fleetgate/loadtest/result"
 )
 
 // changePolicies gives one tenant a list of addresses, and measures how it changes to admit and refuse the client in
 // turn. The tenant is admitted in the end.
-func (p *platform) changePolicies(ctx context.Context) error {
-	guards, err := p.bench.Subject.Load.NewGuards(ctx, p.bench.Subject.Name != result.Fleetgate)
+func (p *platform) changePolicies(ctx context.Context) (err error) {
+	guards, err := p.bench.Subject.Load.NewGuards(ctx, p.bench.Subject.Name == "envoy-gateway")
 	if err != nil {
 		return err
 	}
@@ -24,6 +24,10 @@ func (p *platform) changePolicies(ctx context.Context) error {
 		took, err := p.setAdmitted(ctx, guards, t, admitted)
 		return t, took, err
 	}
+	defer func() {
+		_, again := p.setAdmitted(ctx, guards, t, true)
+		err = errors.Join(err, again)
+	}()
 	if _, _, err := toggle(ctx); err != nil { // this creates the policy, which is not what is measured
 		return err
 	}
@@ -31,11 +35,7 @@ func (p *platform) changePolicies(ctx context.Context) error {
 		return err
 	}
 	c := change{"changing a policy", "policy-enforced", "cpu-per-policy", "proxy-cpu-per-policy", toggle}
-	if err := p.rounds(ctx, c, p.plan.Rounds, p.plan.Changes); err != nil {
-		return err
-	}
-	_, err = p.setAdmitted(ctx, guards, t, true)
-	return err
+	return p.rounds(ctx, c, p.plan.Rounds, p.plan.Changes)
 }
 
 // setAdmitted changes the list of a tenant, and returns the time from that write until a response follows it.

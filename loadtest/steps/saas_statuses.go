@@ -5,6 +5,7 @@ package steps
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -70,10 +71,11 @@ func (s *statuses) ofRoute(t tenant) []metav1.Condition {
 	return nil
 }
 
-// ofProxy returns the conditions of a tenant's HTTPProxy.
+// ofProxy returns the conditions of a tenant's HTTPProxy, unless they are about an earlier generation.
 func (s *statuses) ofProxy(t tenant) []metav1.Condition {
 	var proxy struct {
-		Status struct {
+		Metadata metav1.ObjectMeta `json:"metadata"`
+		Status   struct {
 			Conditions []metav1.Condition `json:"conditions"`
 		} `json:"status"`
 	}
@@ -82,7 +84,9 @@ func (s *statuses) ofProxy(t tenant) []metav1.Condition {
 		&proxy) != nil {
 		return nil
 	}
-	return proxy.Status.Conditions
+	return slices.DeleteFunc(proxy.Status.Conditions, func(c metav1.Condition) bool {
+		return c.ObservedGeneration != proxy.Metadata.Generation
+	})
 }
 
 // unnoticed returns "" once the subject has written any status for the tenant's ListenerSet, whose default conditions

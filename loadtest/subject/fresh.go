@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path/filepath"
 
 	"github.com/fleetgate/fleetgate/loadtest/kube/build"
@@ -50,6 +51,36 @@ func (c *Clusters) Peer(name string, in Installer) study.Starter {
 	return s
 }
 
+// Release returns a starter of an earlier commit of Fleetgate, with its own manifests. It counts as a peer, and has the
+// name of the commit.
+func (c *Clusters) Release(commit string) study.Starter {
+	start := func(ctx context.Context) (*study.Subject, func() error, error) {
+		o, err := c.options(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		release, err := build.Earlier(ctx, commit, o.Images["fleetgate"], c.Progress)
+		if err != nil {
+			return nil, nil, err
+		}
+		o.Images = maps.Clone(o.Images)
+		o.Images["fleetgate"] = release.Image
+		earlier := &Clusters{Progress: c.Progress, built: &o}
+		s, stop, err := earlier.starter(commit, func(ctx context.Context, r *rig.Rig, w io.Writer) (Options, error) {
+			manifest := filepath.Join(release.Source, "deploy", "install.yaml")
+			if err := install.Fleetgate(ctx, r, manifest, w); err != nil {
+				return Options{}, err
+			}
+			return Options{Local: r, Peer: true, Version: commit}, prepare(ctx, r, w, freshManifest)
+		}).Start(ctx)
+		if err == nil {
+			s.Name = commit
+		}
+		return s, stop, err
+	}
+	return study.Starter{Name: commit, Peer: true, Start: start}
+}
+
 func (c *Clusters) starter(name string, in Installer) study.Starter {
 	return study.Starter{Name: name, Start: func(ctx context.Context) (*study.Subject, func() error, error) {
 		_, _ = fmt.Fprintf(c.Progress, "\nstarting a new local Kubernetes for %s\n", name)
@@ -66,21 +97,30 @@ func (c *Clusters) starter(name string, in Installer) study.Starter {
 }
 
 func (c *Clusters) up(ctx context.Context) (*rig.Rig, error) {
-	if c.built == nil {
-		dir, err := directory(ctx, c.Beside)
-		if err == nil {
-			dir, err = filepath.Abs(dir)
-		}
-		if err != nil {
-			return nil, err
-		}
-		o := rig.Options{Dir: dir + "-fresh", Clusters: 1, Channel: "standard", Env: lessGarbageCollection}
-		if o, err = build.Options(ctx, o, c.Progress); err != nil {
-			return nil, err
-		}
+	o, err := c.options(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return rig.Up(ctx, o)
+}
+
+// options builds what the clusters run, once.
+func (c *Clusters) options(ctx context.Context) (o rig.Options, err error) {
+	if c.built != nil {
+		return *c.built, nil
+	}
+	dir, err := directory(ctx, c.Beside)
+	if err == nil {
+		dir, err = filepath.Abs(dir)
+	}
+	if err != nil {
+		return o, err
+	}
+	o = rig.Options{Dir: dir + "-fresh", Clusters: 1, Channel: "standard", Env: lessGarbageCollection}
+	if o, err = build.Options(ctx, o, c.Progress); err == nil {
 		c.built = &o
 	}
-	return rig.Up(ctx, *c.built)
+	return o, err
 }
 
 func (c *Clusters) install(ctx context.Context, r *rig.Rig, in Installer) (*study.Subject, error) {
