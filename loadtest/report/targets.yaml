@@ -32,8 +32,12 @@
 - {name: "One more tenant: CPU of all replicas", metric: cpu-per-tenant, at: {tenants: 2000},
    from: {tenants: 200}, most: 3}
 
+- {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 200},
+   against: envoy-gateway, better: 10}
 - {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 2000},
    against: envoy-gateway, better: 10}
+- {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 200},
+   against: contour, better: 1}
 - {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 2000},
    against: contour, better: 1}
 - {name: "Renewed certificate: until it is live", metric: renewal-visible, at: {tenants: 2000},
@@ -43,8 +47,12 @@
 - {name: "Renewed certificate: CPU of one Envoy", metric: proxy-cpu-per-renewal, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
 
+- {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 200},
+   against: envoy-gateway, better: 10}
 - {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 2000},
    against: envoy-gateway, better: 10}
+- {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 200},
+   against: contour, better: 1}
 - {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 2000},
    against: contour, better: 1}
 - {name: "Changed route: until it is live", metric: change-visible, at: {tenants: 2000},
@@ -54,8 +62,12 @@
 - {name: "Changed route: CPU of one Envoy", metric: proxy-cpu-per-change, at: {tenants: 2000},
    from: {tenants: 200}, most: 1.5}
 
+- {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 200},
+   against: envoy-gateway, better: 10}
 - {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 2000},
    against: envoy-gateway, better: 10}
+- {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 200},
+   against: contour, better: 1}
 - {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 2000},
    against: contour, better: 1}
 - {name: "Changed endpoint: until it is live", metric: endpoint-visible, at: {tenants: 2000},
@@ -77,8 +89,12 @@
 - {name: "Changed route on plain HTTP: until it is live", metric: change-visible, at: {routes: 1000},
    study: route-change, against: envoy-gateway, better: 10}
 
+- {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {tenants: 200},
+   against: envoy-gateway, better: 10}
 - {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {tenants: 2000},
    against: envoy-gateway, better: 10}
+- {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {tenants: 200},
+   against: contour, better: 1}
 - {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {tenants: 2000},
    against: contour, better: 1}
 - {name: "Changed policy: until it is enforced", metric: policy-enforced, at: {routes: 1000},
