@@ -5,7 +5,6 @@ package load
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -119,13 +118,7 @@ func (a *Client) Change(ctx context.Context, r Route) error {
 	if a.isHTTPProxy(r) {
 		return a.patch(ctx, r, httpProxies, fields{"routes": r.proxyRoutes()})
 	}
-	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"rules": r.rules()}})
-	if err != nil {
-		return err
-	}
-	_, err = a.API.GatewayV1().HTTPRoutes(r.Namespace).Patch(ctx, r.Name, types.MergePatchType, patch,
-		metav1.PatchOptions{})
-	if err != nil {
+	if err := a.patch(ctx, r, httpRoutes, fields{"rules": r.rules()}); err != nil {
 		return fmt.Errorf("changing a route: %w", err)
 	}
 	return nil
@@ -157,10 +150,12 @@ func (a *Client) mark(o metav1.Object) {
 	o.SetAnnotations(annotations)
 }
 
+var httpRoutes = schema.GroupVersionResource{Group: gatewayv1.GroupName, Version: "v1", Resource: "httproutes"}
+
 // kinds lists the resources that a run may create in a namespace, in the order in which they are deleted: routes before
 // the Services to which they refer.
 var kinds = []schema.GroupVersionResource{
-	{Group: gatewayv1.GroupName, Version: "v1", Resource: "httproutes"},
+	httpRoutes,
 	{Group: gatewayv1.GroupName, Version: "v1", Resource: "listenersets"},
 	{Version: "v1", Resource: "services"},
 	{Group: "discovery.k8s.io", Version: "v1", Resource: "endpointslices"},

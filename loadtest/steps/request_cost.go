@@ -59,7 +59,7 @@ func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) er
 		}
 		if err == nil {
 			subjects = append(subjects, routes)
-		} else if err = excusePeer(ctx, b, err); err != nil {
+		} else if err = b.Excuse(ctx, err); err != nil {
 			return err
 		}
 	}
@@ -75,7 +75,7 @@ func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) er
 	return nil
 }
 
-// turns gives one policy of all subjects a turn, and returns the subjects without the peers that have failed.
+// turns runs one turn of the given policy on all subjects concurrently. It returns the subjects that did not fail.
 func (s *requestCost) turns(ctx context.Context, subjects [][]guarded, policy int, counts bool) ([][]guarded, error) {
 	var work errgroup.Group
 	for i, routes := range subjects {
@@ -84,20 +84,11 @@ func (s *requestCost) turns(ctx context.Context, subjects [][]guarded, policy in
 			if err != nil {
 				subjects[i] = nil
 			}
-			return excusePeer(ctx, routes[policy].bench, err)
+			return routes[policy].bench.Excuse(ctx, err)
 		})
 	}
 	err := work.Wait()
 	return slices.DeleteFunc(subjects, func(routes []guarded) bool { return routes == nil }), err
-}
-
-// excusePeer turns the failure of a peer into a note.
-func excusePeer(ctx context.Context, b *study.Bench, err error) error {
-	if err == nil || !b.Subject.Peer || ctx.Err() != nil {
-		return err
-	}
-	b.Note("%s was measured only in part: %v", b.Subject.Name, err)
-	return nil
 }
 
 // guardedRoutes creates a route for each policy. The caller must close their clients, also after an error.

@@ -11,8 +11,8 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/load"
 )
 
-// changePolicies gives one tenant a list of addresses, and measures how it changes to admit and refuse the client in
-// turn. The tenant is admitted in the end.
+// changePolicies measures how long a policy change takes to be enforced. It toggles one tenant's address list between
+// admitting and refusing the client, and leaves the client admitted.
 func (p *platform) changePolicies(ctx context.Context) (err error) {
 	guards, err := p.bench.Subject.Load.NewGuards(ctx, p.bench.Subject.Name == "envoy-gateway")
 	if err != nil {

@@ -3,6 +3,7 @@
 package study
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,6 +42,11 @@ func (b *Bench) Event(format string, args ...any) { b.log.event(fmt.Sprintf(form
 
 // Note records what readers of the results must know, such as what could not be measured. Duplicate notes are dropped.
 func (b *Bench) Note(format string, args ...any) { b.log.note(fmt.Sprintf(format, args...)) }
+
+// Excuse returns err, unless the subject is a peer and ctx is not done. Then it records err as a note and returns nil.
+func (b *Bench) Excuse(ctx context.Context, err error) error {
+	return b.log.excuse(ctx, b.Subject.Name, b.Subject.Peer, err)
+}
 
 // Trial records the judgement of an injected fault.
 func (b *Bench) Trial(t result.Trial) {
@@ -100,6 +106,14 @@ func (r *recorder) note(text string) {
 	if !slices.Contains(r.notes, text) {
 		r.notes = append(r.notes, text)
 	}
+}
+
+func (r *recorder) excuse(ctx context.Context, subject string, peer bool, err error) error {
+	if err == nil || !peer || ctx.Err() != nil {
+		return err
+	}
+	r.note(fmt.Sprintf("%s was measured only in part: %v", subject, err))
+	return nil
 }
 
 func (r *recorder) progress(part float64) {

@@ -111,10 +111,7 @@ func (r *runner) measureAll(ctx context.Context, starters []Starter) error {
 		return r.measureJointly(ctx, starters, plan[0], step)
 	}
 	for _, starter := range starters {
-		err := r.measure(ctx, starter)
-		if err != nil && starter.Peer && ctx.Err() == nil {
-			r.log.note(fmt.Sprintf("%s was measured only in part: %v", starter.Name, err))
-		} else if err != nil {
+		if err := r.log.excuse(ctx, starter.Name, starter.Peer, r.measure(ctx, starter)); err != nil {
 			return err
 		}
 	}
