@@ -155,14 +155,13 @@ func (l *Lifecycle) Keep(ctx context.Context, holding bool) (stays bool, err err
 	if err != nil || !stays {
 		return false, err
 	}
-	role := grantedRole{binding.GetUID(), keptByHelm(binding)}
-	if role.kept { // An earlier release may have added finalizers.
-		return true, errors.Join(l.release(ctx, account, binding), l.grantOnce(ctx, role))
+	if keptByHelm(binding) {
+		return true, l.prepareKept(ctx, account, binding)
 	}
 	if !holding {
 		return true, l.release(ctx, account, binding)
 	}
-	if err := l.grantOnce(ctx, role); err != nil {
+	if err := l.grantOnce(ctx, grantedRole{owner: binding.GetUID()}); err != nil {
 		return false, err
 	}
 	for _, o := range []struct {
@@ -174,6 +173,20 @@ func (l *Lifecycle) Keep(ctx context.Context, holding bool) (stays bool, err err
 		}
 	}
 	return true, nil
+}
+
+// Prepare does the part of Keep that does not depend on whether a class is held.
+func (l *Lifecycle) Prepare(ctx context.Context) (stays bool, err error) {
+	account, binding, stays, err := l.inspect(ctx)
+	if err != nil || !stays || !keptByHelm(binding) {
+		return stays, err
+	}
+	return true, l.prepareKept(ctx, account, binding)
+}
+
+// prepareKept grants the rights for an uninstall with Helm. An earlier release may have added finalizers.
+func (l *Lifecycle) prepareKept(ctx context.Context, account, binding *unstructured.Unstructured) error {
+	return errors.Join(l.release(ctx, account, binding), l.grantOnce(ctx, grantedRole{binding.GetUID(), true}))
 }
 
 func (l *Lifecycle) grantOnce(ctx context.Context, role grantedRole) error {

@@ -86,7 +86,11 @@ func keptWithoutFinalizers(t *testing.T, s *apiserver.Server, install *Lifecycle
 		`{"metadata":{"annotations":{"meta.helm.sh/release-name":"fleetgate"}}}`, nil); err != nil {
 		t.Fatal(err)
 	}
-	if !holds() || strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) {
+	if stays, err := install.Prepare(t.Context()); !stays || err != nil {
+		t.Fatalf("preparing: the install stays: %t (%v)", stays, err)
+	}
+	if strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) || !holds() ||
+		strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) {
 		t.Fatalf("the finalizers remain:\n%s\n%s", s.Read(accountPath), s.Read(bindingPath))
 	}
 	scale(s, 0)

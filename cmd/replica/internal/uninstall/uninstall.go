@@ -9,16 +9,21 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 )
 
 const (
 	checkInterval = 5 * time.Second // how often the leader checks whether the installation is being deleted
+	// settleTime is how long a finalizer can be on its way to a class and back to this replica's copy: one request, and
+	// as long again for the watch.
+	settleTime = 2 * kubeclient.RequestTimeout
 	// releaseTimeout limits the removal of all finalizers, and lastTimeout a last attempt for those of the installation.
 	// Both are within the pod's grace period, and the minute for which the token of a deleted account is accepted.
 	releaseTimeout = 30 * time.Second
@@ -33,6 +38,7 @@ const (
 // Installation is the set of Kubernetes objects that a replica was installed with, as in installation.Lifecycle.
 type Installation interface {
 	Stays(ctx context.Context) (bool, error)
+	Prepare(ctx context.Context) (stays bool, err error)
 	Keep(ctx context.Context, holding bool) (stays bool, err error)
 	Release(ctx context.Context) error
 	ScaledAway(pod string) bool
@@ -56,22 +62,31 @@ type Watcher struct {
 	Controllers []string
 	Clusters    func() []Cluster
 	Log         *slog.Logger
+
+	mu      sync.Mutex // keeps MayHold from coming between the decision to release the installation and the release
+	settles time.Time  // until then, a class may have a finalizer that Clusters does not show
 }
 
 // MayHold reports whether a finalizer may be added to a GatewayClass.
-func (w Watcher) MayHold(ctx context.Context) (bool, error) {
+func (w *Watcher) MayHold(ctx context.Context) (bool, error) {
 	if w.Voter || w.Installation == nil {
 		return !w.Voter, nil
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settles = time.Now().Add(settleTime)
 	return w.Installation.Keep(ctx, true)
 }
 
 // Lead maintains the finalizers of the installation, and removes all finalizers once it is being deleted. It runs while
 // this replica leads.
-func (w Watcher) Lead(ctx context.Context) {
+func (w *Watcher) Lead(ctx context.Context) {
 	if w.Installation == nil {
 		return
 	}
+	w.mu.Lock()
+	w.settles = time.Now().Add(settleTime) // The last leader may just have added a finalizer.
+	w.mu.Unlock()
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
@@ -86,22 +101,30 @@ func (w Watcher) Lead(ctx context.Context) {
 	}
 }
 
-func (w Watcher) reconcile(ctx context.Context) error {
-	unknown := slices.ContainsFunc(w.Clusters(), func(c Cluster) bool { return !c.HasListed() })
-	holding := slices.ContainsFunc(w.Clusters(), func(c Cluster) bool { return c.Holding(w.Controllers) })
-	check := w.Installation.Stays // A cluster that has not been read may have a class that is held.
-	if holding || !unknown {
-		check = func(ctx context.Context) (bool, error) { return w.Installation.Keep(ctx, holding) }
-	}
-	stays, err := check(ctx)
+func (w *Watcher) reconcile(ctx context.Context) error {
+	stays, err := w.keep(ctx)
 	if err != nil || stays {
 		return err
 	}
 	return w.release(ctx)
 }
 
+// keep holds the installation if a class is held, and releases it if it is certain that none is.
+func (w *Watcher) keep(ctx context.Context) (stays bool, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	clusters := w.Clusters()
+	unknown := time.Now().Before(w.settles) ||
+		slices.ContainsFunc(clusters, func(c Cluster) bool { return !c.HasListed() })
+	holding := slices.ContainsFunc(clusters, func(c Cluster) bool { return c.Holding(w.Controllers) })
+	if unknown && !holding {
+		return w.Installation.Prepare(ctx)
+	}
+	return w.Installation.Keep(ctx, holding)
+}
+
 // release removes the finalizer from every GatewayClass, and then from the objects that grant the permission to do so.
-func (w Watcher) release(ctx context.Context) error {
+func (w *Watcher) release(ctx context.Context) error {
 	var errs []error
 	for _, c := range w.Clusters() {
 		errs = append(errs, c.Release(ctx, w.Controllers))
@@ -113,13 +136,13 @@ func (w Watcher) release(ctx context.Context) error {
 }
 
 // ScaledAway reports whether a replica's pod was removed by scaling the StatefulSet down.
-func (w Watcher) ScaledAway(pod string) bool {
+func (w *Watcher) ScaledAway(pod string) bool {
 	return w.Installation != nil && w.Installation.ScaledAway(pod)
 }
 
 // Retire calls leaveGroup if this replica's pod does not come back. Otherwise two of three replicas that are removed at
 // once would cost the group its quorum.
-func (w Watcher) Retire(leaveGroup func(context.Context) error) {
+func (w *Watcher) Retire(leaveGroup func(context.Context) error) {
 	if w.Installation == nil {
 		return
 	}
@@ -145,7 +168,7 @@ const findLeftovers = "fleetgate --context NAME check lists what remains in a cl
 //
 // Nobody tries again after the last replica has stopped, and the deletion of a namespace makes an API server slow. So
 // Leave ends early only if the installation stays, or if the API server is down or has revoked our rights.
-func (w Watcher) Leave() {
+func (w *Watcher) Leave() {
 	if w.Installation == nil {
 		return
 	}

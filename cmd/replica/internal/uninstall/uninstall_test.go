@@ -34,6 +34,8 @@ func (f *fakeInstallation) Keep(_ context.Context, holding bool) (bool, error) {
 	return f.stays, f.err
 }
 
+func (f *fakeInstallation) Prepare(ctx context.Context) (bool, error) { return f.Stays(ctx) }
+
 func (f *fakeInstallation) Release(context.Context) error { f.released = true; return nil }
 func (f *fakeInstallation) ScaledAway(string) bool        { return false }
 
@@ -71,8 +73,9 @@ func TestLeave(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			member := &fakeCluster{held: true}
-			Watcher{Installation: &c.installation, Log: slog.New(slog.DiscardHandler),
-				Clusters: func() []Cluster { return []Cluster{&fakeCluster{held: true, err: c.home}, member} }}.Leave()
+			w := Watcher{Installation: &c.installation, Log: slog.New(slog.DiscardHandler),
+				Clusters: func() []Cluster { return []Cluster{&fakeCluster{held: true, err: c.home}, member} }}
+			w.Leave()
 			if member.held != c.memberHeld || c.installation.released != c.rightsReleased {
 				t.Errorf("%s: the member is held: %t, the rights are released: %t", name, member.held,
 					c.installation.released)
@@ -83,13 +86,13 @@ func TestLeave(t *testing.T) {
 
 func TestWhoMayAddAFinalizer(t *testing.T) {
 	for name, c := range map[string]struct {
-		Watcher
+		*Watcher
 		want bool
 	}{
-		"outside of a Pod":           {Watcher{}, true},
-		"a voter in another cluster": {Watcher{Voter: true}, false},
-		"installed":                  {Watcher{Installation: &fakeInstallation{stays: true}}, true},
-		"being deleted":              {Watcher{Installation: &fakeInstallation{}}, false},
+		"outside of a Pod":           {&Watcher{}, true},
+		"a voter in another cluster": {&Watcher{Voter: true}, false},
+		"installed":                  {&Watcher{Installation: &fakeInstallation{stays: true}}, true},
+		"being deleted":              {&Watcher{Installation: &fakeInstallation{}}, false},
 	} {
 		if got, err := c.MayHold(t.Context()); got != c.want || err != nil {
 			t.Errorf("%s: got %t (%v)", name, got, err)
@@ -101,7 +104,7 @@ func TestALeaderKeepsTheRightsUntilItHasReadAllClusters(t *testing.T) {
 	for _, unread := range []bool{true, false} {
 		installation := &fakeInstallation{stays: true}
 		clusters := func() []Cluster { return []Cluster{&fakeCluster{}, &fakeCluster{unread: unread}} }
-		err := Watcher{Installation: installation, Clusters: clusters}.reconcile(t.Context())
+		err := (&Watcher{Installation: installation, Clusters: clusters}).reconcile(t.Context())
 		if err != nil || installation.released == unread {
 			t.Errorf("a cluster is unread: %t; the rights are released: %t (%v)", unread, installation.released, err)
 		}
