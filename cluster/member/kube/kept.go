@@ -41,18 +41,24 @@ func newKept(b *kubeclient.Budget) *kept {
 }
 
 // upsert stores an object and reports whether it differs from the version that was delivered. If the cluster's budget
-// is exhausted it returns an error, and the previous version stays. With the same resourceVersion, only an object
-// that has grown counts: a CRD has shown fields that it hid. One that it hides now may restrict access, so it stays.
-func (k *kept) upsert(o member.Object) (changed bool, err error) {
+// is exhausted it returns an error, and the previous version stays.
+func (k *kept) upsert(o member.Object) (changed bool, err error) { return k.take(o, false) }
+
+// take is upsert for an object that may come from a list. With the same resourceVersion, such an object counts as
+// changed if it has grown: a CRD has shown fields that it hid. One that it hides now may restrict access, and stays.
+// An event of a watch never counts so, because it may bring a status that this replica wrote and has stored already.
+func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 	id := keyOf(o)
-	old, size := k.objects[id], kubeclient.SizeOf(o)
+	old := k.objects[id]
 	_, doubted := k.gone[id]
 	if old != nil {
 		delete(k.gone, id)
-		if old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID() && size <= old.Size {
+		same := old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID()
+		if same && (!listed || kubeclient.SizeOf(o) <= old.Size) {
 			return doubted, nil
 		}
 	}
+	size := kubeclient.SizeOf(o)
 	if err := k.budget.Exchange(k.sizeOf(id), size); err != nil {
 		return false, err
 	}
@@ -106,7 +112,7 @@ func (k *kept) replace(list []member.Object, covers func(key) bool, held func(lo
 	there := make(map[key]bool, len(list))
 	for _, o := range list {
 		there[keyOf(o)] = true
-		differs, full := k.upsert(o)
+		differs, full := k.take(o, true)
 		if differs {
 			changed = append(changed, o)
 		}

@@ -10,7 +10,7 @@ import (
 
 // An API server hides the stored fields that the present CRD lacks. So an object changes with its CRD, without an event
 // and without a new resourceVersion. A Source therefore lists a kind again after its CRD has changed. It takes the
-// fields that appear, and keeps those that disappear: see kept.upsert.
+// fields that appear, and keeps those that disappear: see kept.take.
 
 // schemaDelay is how long the API servers of a cluster get to load a changed CRD.
 const schemaDelay = 5 * time.Second

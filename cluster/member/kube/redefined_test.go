@@ -47,8 +47,22 @@ func TestAFieldThatACRDHidesIsKept(t *testing.T) {
 		route   *gatewayv1.HTTPRoute
 		changed bool
 	}{{hidden, true}, {whole, true}, {whole, false}, {hidden, false}} {
-		if changed, err := k.upsert(step.route); err != nil || changed != step.changed {
+		if changed, err := k.take(step.route, true); err != nil || changed != step.changed {
 			t.Errorf("step %d: changed is %v, %v", i, changed, err)
 		}
+	}
+}
+
+func TestAnOwnStatusIsNoChange(t *testing.T) {
+	k, route := newKept(kubeclient.NewBudget(0, 0)), &gatewayv1.HTTPRoute{}
+	if _, err := k.upsert(route); err != nil {
+		t.Fatal(err)
+	}
+	written := route.DeepCopy()
+	written.ResourceVersion = "2"
+	written.Status.Parents = []gatewayv1.RouteParentStatus{{ControllerName: "fleetgate.io/gateway-controller"}}
+	k.store(written, k.sizeOf(keyOf(route))) // Source.keepWritten does that.
+	if changed, err := k.upsert(written); changed || err != nil {
+		t.Errorf("the watch delivers the written status: changed is %v, %v", changed, err)
 	}
 }
