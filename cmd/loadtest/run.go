@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/fleetgate/fleetgate/loadtest/kube/build"
 	"github.com/fleetgate/fleetgate/loadtest/load"
 	"github.com/fleetgate/fleetgate/loadtest/peers"
 	"github.com/fleetgate/fleetgate/loadtest/result"
@@ -128,6 +129,13 @@ func (r *runFlags) run(ctx context.Context, all []study.Study) (failed error) {
 	}
 	if r.release != "" && r.local == "" {
 		return usageError{errors.New("--release needs --local: it is installed on a local Kubernetes only")}
+	}
+	if r.release != "" {
+		commit, err := build.Commit(ctx, r.release)
+		if err != nil {
+			return usageError{fmt.Errorf("--release %q is no commit of this repository: %w", r.release, err)}
+		}
+		r.release = commit
 	}
 	if r.out == "" {
 		r.out = filepath.Join("loadtest-results", time.Now().UTC().Format("20060102-150405"))

@@ -72,6 +72,15 @@ func EarlierProgram(ctx context.Context, commit string, progress io.Writer) (str
 	return program, goBuild(ctx, source, program, "-X "+mainModule+"/cmd/api.release="+commit, "./cmd/fleetgate")
 }
 
+// Commit returns the short hash of a revision. Earlier keeps its builds by name, so a name must not move.
+func Commit(ctx context.Context, revision string) (string, error) {
+	root, err := Root(ctx)
+	if err != nil {
+		return "", err
+	}
+	return output(ctx, root, "git", "rev-parse", "--verify", "--short=8", "--end-of-options", revision+"^{commit}")
+}
+
 // checkOut writes the files of a commit to a directory.
 func checkOut(ctx context.Context, commit, dir string) error {
 	root, err := Root(ctx)
