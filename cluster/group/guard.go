@@ -127,7 +127,9 @@ func (g *guard) SetHeartbeatHandler(fast func(raft.RPC)) {
 
 // passHeartbeat lets a heartbeat overtake other messages only if it changes neither the term nor the role. Raft handles
 // it beside its main loop, without a lock. A leader could thus write an entry under its successor's term, which it
-// would then take for the successor's entry, and a follower could go back to an earlier term.
+// would then take for the successor's entry, and a follower could go back to an earlier term. One window remains: Raft
+// reads the role again, and a follower may have become a candidate since this check. Its term goes back only if a later
+// one also arrives before the heartbeat is handled. Closing that would make all heartbeats wait for the disk.
 func (g *guard) passHeartbeat(rpc raft.RPC, fast func(raft.RPC)) {
 	m, _ := rpc.Command.(*raft.AppendEntriesRequest)
 	if r := g.raft.Load(); r != nil && m != nil && r.State() == raft.Follower && m.Term == r.CurrentTerm() {

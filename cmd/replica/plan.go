@@ -28,7 +28,7 @@ func (r *replica) liveState(ctx context.Context, cluster string) (live planner.L
 	}
 	if !read && r.registry.IsPaused(cluster) {
 		return live, planner.Errorf(http.StatusServiceUnavailable, "cluster %q is paused, and this replica has not "+
-			"read it: ask the leader with --server, or resume the cluster", cluster)
+			"read it: resume the cluster, or ask a replica that read it before the pause, with --server", cluster)
 	}
 	if !read || !r.registry.IsFollowing(cluster) || !r.pipe.IsComplete(cluster) {
 		return live, planner.Errorf(http.StatusServiceUnavailable,

@@ -161,7 +161,7 @@ func untilRefusing(ctx context.Context, b *study.Bench, guards *load.Guards, pol
 	return err
 }
 
-// turn sends requests to one route for a turn. Any response but 200 fails the run.
+// turn sends requests to one route for a turn. Any response but 200 is an error.
 func (s *requestCost) turn(ctx context.Context, g guarded, counts bool) error {
 	m, err := newMeter(ctx, g.bench)
 	if err != nil {
