@@ -111,6 +111,11 @@ func (c committed) commit() string {
 	if commit := c.Versions[result.Fleetgate]; commit != "" {
 		return "`" + commit + "`"
 	}
+	for _, note := range c.Notes { // A study that starts its own replicas records what their program prints.
+		if _, hash, found := strings.Cut(note, "\ncommit "); found && len(hash) >= 8 {
+			return "`" + hash[:8] + "`"
+		}
+	}
 	return "not recorded"
 }
 

@@ -25,8 +25,9 @@ type target struct {
 	Against string  `json:"against"` // a peer
 	Better  float64 `json:"better"`  // the factor by which Fleetgate must beat it
 
-	From size    `json:"from"` // a smaller size
-	Most float64 `json:"most"` // the largest ratio to the value there or of the peer; else the largest value
+	From  size    `json:"from"`  // a smaller size
+	Floor string  `json:"floor"` // the metric of the part that is Envoy's own work
+	Most  float64 `json:"most"`  // the largest ratio to one of these or to the peer; else the largest value
 }
 
 func readTargets() ([]target, error) {
@@ -71,6 +72,8 @@ func (t target) measure(run *result.Run) float64 {
 		other = values(run, is(t.Against), t.Metric, t.At)
 	case t.From != nil:
 		ours, other = values(run, isFleetgate, t.Metric, t.From), ours
+	case t.Floor != "":
+		ours, other = values(run, isFleetgate, t.Floor, t.At), ours
 	default:
 		return summarize(ours).max
 	}
@@ -94,6 +97,8 @@ func (t target) wanted() string {
 		return times(t.Better) + " better than " + title(t.Against)
 	case t.From != nil:
 		return "at most " + times(t.Most) + " that with " + t.From.String()
+	case t.Floor != "":
+		return "at most " + digits(t.Most) + "x Envoy's CPU time for it"
 	default:
 		return "at most " + format(t.Most, result.Find(t.Metric).Unit)
 	}
@@ -108,7 +113,7 @@ func (t target) describe(figure float64) string {
 		return digits(1/figure) + "x worse"
 	case t.Better != 0:
 		return digits(figure) + "x better"
-	case t.From != nil || t.Against != "":
+	case t.From != nil || t.Against != "" || t.Floor != "":
 		return digits(figure) + "x that"
 	default:
 		return format(figure, result.Find(t.Metric).Unit)
