@@ -86,12 +86,19 @@ func keptWithoutFinalizers(t *testing.T, s *apiserver.Server, install *Lifecycle
 		`{"metadata":{"annotations":{"meta.helm.sh/release-name":"fleetgate"}}}`, nil); err != nil {
 		t.Fatal(err)
 	}
-	if stays, err := install.Prepare(t.Context()); !stays || err != nil {
-		t.Fatalf("preparing: the install stays: %t (%v)", stays, err)
-	}
-	if strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) || !holds() ||
-		strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) {
+	if !holds() || strings.Contains(s.Read(accountPath)+s.Read(bindingPath), releaseFinalizer) {
 		t.Fatalf("the finalizers remain:\n%s\n%s", s.Read(accountPath), s.Read(bindingPath))
+	}
+	for _, path := range []string{accountPath, bindingPath} {
+		if err := s.Do("PATCH", path, "application/merge-patch+json",
+			`{"metadata":{"finalizers":["`+releaseFinalizer+`"]}}`, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stays, err := install.Prepare(t.Context())
+	both := s.Read(accountPath) + s.Read(bindingPath)
+	if !stays || err != nil || strings.Contains(both, releaseFinalizer) {
+		t.Fatalf("preparing: the install stays: %t (%v)\n%s", stays, err, both)
 	}
 	scale(s, 0)
 	if err := install.Release(t.Context()); err != nil || s.Do("GET", bindingPath, "", "", nil) != nil {
