@@ -78,6 +78,5 @@ func (v *view) readPolicies(policies attach.Candidates) attach.Candidates {
 
 // unreadableProblem returns the problem of a policy that has a stand-in.
 func unreadableProblem(p *attach.Policy) record.Problem {
-	return accepted(string(gatewayv1.PolicyReasonInvalid), "the policy cannot be read: "+p.Unreadable+
-		". Correct that field")
+	return accepted(string(gatewayv1.PolicyReasonInvalid), "the policy cannot be read: "+p.Unreadable)
 }

@@ -89,7 +89,8 @@ func describe(t reflect.Type) string {
 }
 
 // AnnotationUnreadable marks a stand-in: what a source delivers in place of an object that exists, but that Decode
-// fails for. A stand-in has only the metadata, the status and a policy's targets. The value says what is wrong.
+// fails for or that has lost a field. A stand-in has only the metadata, the status and a policy's targets. The value
+// says what is wrong, and what to do.
 const AnnotationUnreadable = "fleetgate.io/unreadable"
 
 // Unreadable returns why the object of an event is only a stand-in, or "" if it is none.

@@ -72,9 +72,9 @@ func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into ru
 	return into, gvk, nil
 }
 
-// decodeList takes a list apart only if it cannot be decoded as a whole, which is cheaper.
+// decodeList decodes a list as a whole, which is cheaper, unless that fails or its objects can lose fields.
 func (k *kind) decodeList(text []byte) (runtime.Object, error) {
-	if list := k.list(); event.Decode(text, list) == nil {
+	if list := k.list(); laterFields[k.name] == nil && event.Decode(text, list) == nil {
 		return list, nil
 	}
 	var parts struct {
@@ -102,13 +102,21 @@ func (k *kind) decodeList(text []byte) (runtime.Object, error) {
 func (k *kind) decode(text []byte) (member.Object, error) {
 	o := k.object()
 	cause := event.Decode(text, o)
-	if cause == nil {
-		delete(o.GetAnnotations(), event.AnnotationUnreadable)
-		return o, nil
-	}
-	if !k.custom {
+	switch {
+	case cause != nil && !k.custom:
 		return nil, fmt.Errorf("the API server's answer has an invalid %s: %w", k.name, cause)
+	case cause != nil:
+		return k.standIn(text, kubeclient.Shorten(cause.Error(), noteSize/4)+". Correct that field")
 	}
+	if why := k.lostField(o.GetManagedFields(), text); why != "" {
+		return k.standIn(text, why)
+	}
+	delete(o.GetAnnotations(), event.AnnotationUnreadable)
+	return o, nil
+}
+
+// standIn returns the stand-in for an object. why says what is wrong, and what to do.
+func (k *kind) standIn(text []byte, why string) (member.Object, error) {
 	var parts struct {
 		Metadata, Status json.RawMessage
 		Spec             struct{ TargetRefs json.RawMessage }
@@ -121,10 +129,10 @@ func (k *kind) decode(text []byte) (member.Object, error) {
 			known += part
 		}
 	}
-	o = k.object()
+	o := k.object()
 	if err := event.Decode([]byte(known+"}"), o); err != nil {
-		return nil, fmt.Errorf("the API server's answer has a %s without valid metadata: %w", k.name, cause)
+		return nil, fmt.Errorf("the API server's answer has a %s without valid metadata: %w", k.name, err)
 	}
-	o.SetAnnotations(map[string]string{event.AnnotationUnreadable: kubeclient.Shorten(cause.Error(), noteSize/4)})
+	o.SetAnnotations(map[string]string{event.AnnotationUnreadable: why})
 	return o, nil
 }

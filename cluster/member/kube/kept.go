@@ -45,8 +45,8 @@ func newKept(b *kubeclient.Budget) *kept {
 func (k *kept) upsert(o member.Object) (changed bool, err error) { return k.take(o, false) }
 
 // take is upsert for an object that may come from a list. With the same resourceVersion, such an object counts as
-// changed if it has grown: a CRD has shown fields that it hid. One that it hides now may restrict access, and stays.
-// An event of a watch never counts so, because it may bring a status that this replica wrote and has stored already.
+// changed if it reveals something. An event of a watch never counts so, because it may bring a status that this replica
+// wrote and has stored already.
 func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 	id := keyOf(o)
 	old := k.objects[id]
@@ -54,7 +54,7 @@ func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 	if old != nil {
 		delete(k.gone, id)
 		same := old.ResourceVersion == o.GetResourceVersion() && old.UID == o.GetUID()
-		if same && (!listed || kubeclient.SizeOf(o) <= old.Size) {
+		if same && (!listed || !reveals(o, old)) {
 			return doubted, nil
 		}
 	}
@@ -65,6 +65,16 @@ func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 	delete(k.gone, id)
 	k.store(o, size)
 	return true, nil
+}
+
+// reveals reports whether a CRD shows fields of an object that it hid when the same version was read before. One that
+// it hides now may restrict access, so it stays.
+func reveals(o member.Object, old *member.Compact) bool {
+	was, is := member.Event{Packed: old}.Unreadable(), member.Event{Object: o}.Unreadable()
+	if was != "" || is != "" {
+		return was != "" && was != is
+	}
+	return kubeclient.SizeOf(o) > old.Size
 }
 
 // store packs an object for which size is charged to the budget.

@@ -37,7 +37,7 @@ func adviseUnreadable(kind, why string) string {
 	if kind == access.name {
 		effect = "Nobody may enter its targets"
 	}
-	return fmt.Sprintf("Fleetgate cannot read this object: %s. %s. Correct that field", why, effect)
+	return fmt.Sprintf("Fleetgate cannot read this object: %s. %s", why, effect)
 }
 
 // unreadableProblems names the first objects that cannot be decoded. The caller holds mu.
