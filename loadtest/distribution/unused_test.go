@@ -50,8 +50,9 @@ func (w *watched) heaps(g *local.Group) (out []float64) {
 	return out
 }
 
-// churn changes the endpoints of unused Services 50 times a second, until the returned function is called.
-func (w *watched) churn(services, namespaces int) (stop func()) {
+// churn changes the endpoints of unused Services 50 times a second, until the returned function is called. With
+// the query dryRun, the API server has most of that work, and the replicas have none.
+func (w *watched) churn(services, namespaces int, query string) (stop func()) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var running errgroup.Group
 	running.Go(func() error {
@@ -59,9 +60,9 @@ func (w *watched) churn(services, namespaces int) (stop func()) {
 			n := int(w.churned.Add(1))
 			i := n * 7 % services
 			running.Go(func() error {
-				return w.Do("PATCH", fmt.Sprintf("%s/service-%d-x7k2p", slicesIn(fmt.Sprint("tenant-", i%namespaces)), i),
-					"application/json-patch+json", fmt.Sprintf(`[{"op": "replace", "path": "/endpoints/0/addresses/0", `+
-						`"value": "10.9.%d.%d"}]`, n/250%250, 1+n%250), nil)
+				path := fmt.Sprintf("%s/service-%d-x7k2p", slicesIn(fmt.Sprint("tenant-", i%namespaces)), i)
+				return w.Do("PATCH", path+query, "application/json-patch+json", fmt.Sprintf(`[{"op": "replace", `+
+					`"path": "/endpoints/0/addresses/0", "value": "10.9.%d.%d"}]`, n/250%250, 1+n%250), nil)
 			})
 		}
 		return nil
@@ -105,7 +106,7 @@ func TestMeasureUnusedServices(t *testing.T) {
 	}
 	services, tenants, events, changes := 50, 2, 40.0, 1
 	if measuring() {
-		services, tenants, events, changes = 20_000, 100, 1000, 15
+		services, tenants, events, changes = 20_000, 100, 1000, 30
 	}
 	w := newWatched(t, 1, tenants)
 	g := w.start("", 3)
@@ -123,7 +124,7 @@ func TestMeasureUnusedServices(t *testing.T) {
 		w.WaitFor("all Services", func() bool { return read(r, objectsMetric) >= had+2*float64(services) })
 	}
 	seen, index := read(g.Replicas[0], eventsMetric), read(g.Replicas[0], "fleetgate_store_applied_index")
-	stop := w.churn(services, tenants)
+	stop := w.churn(services, tenants, "")
 	w.WaitFor("changes of endpoints", func() bool { return read(g.Replicas[0], eventsMetric) >= seen+events })
 	entries := read(g.Replicas[0], "fleetgate_store_applied_index") - index
 	stop()
@@ -134,14 +135,16 @@ func TestMeasureUnusedServices(t *testing.T) {
 	for i := range each {
 		each[i] = math.Round((each[i] - before[i]) / float64(services))
 	}
-	var quiet, busy []time.Duration
+	during := func(query string) []time.Duration {
+		defer w.churn(services, tenants, query)()
+		return w.timeChanges(proxy, changes)
+	}
+	var quiet, dry, busy []time.Duration
 	for range 6 {
 		quiet = append(quiet, w.timeChanges(proxy, changes)...)
-		stop := w.churn(services, tenants)
-		busy = append(busy, w.timeChanges(proxy, changes)...)
-		stop()
+		dry, busy = append(dry, during("?dryRun=All")...), append(busy, during("")...)
 	}
 	t.Logf("%d unused Services: %v bytes of heap for each; %v log entries for %v changes; a route's change takes %v "+
-		"without them, %v with them, and %v while they change", services, each, entries, events, median(without),
-		median(quiet), median(busy))
+		"without them, %v with them, %v while their changes are dry runs, and %v while they change", services, each,
+		entries, events, median(without), median(quiet), median(dry), median(busy))
 }
