@@ -117,19 +117,3 @@ func TestUnreadableGatewayStaysUntilItIsDeleted(t *testing.T) {
 			}
 		})
 }
-
-func TestUnreadableEnvoyFleetKeepsItsSettings(t *testing.T) {
-	const others = `{kind: GatewayClass, metadata: {name: c}, spec: {controllerName: fleetgate.io/gatewayclass-controller}}
----
-{kind: Gateway, metadata: {namespace: shop, name: g}, spec: {gatewayClassName: c,
-  infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: f}}}}`
-	const fleet = `{kind: EnvoyFleet, metadata: {namespace: shop, name: f},
-  spec: {clientIPDetection: {trust: Address, xForwardedFor: {numTrustedHops: 1}}}}`
-	k := keyInShop(record.KindGateway, "g")
-	whenUnreadable(t, []string{others}, fleet, standIn("EnvoyFleet", "f", ""),
-		func(t *testing.T, c *Compiler, before map[record.Key]Put) {
-			if d := differences(swept(c, before), before); d != "" || before[k].Payload == nil {
-				t.Errorf("the stand-in changed %s", d)
-			}
-		})
-}

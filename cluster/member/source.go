@@ -109,6 +109,8 @@ var (
 	ErrNotFound = errors.New("the object no longer exists")
 	// ErrUnavailable means that no status in the cluster can be read or written at the moment, regardless of the object.
 	ErrUnavailable = errors.New("the cluster does not answer")
+	// ErrHidden means that a status cannot be written until somebody has repaired the object or its CRD.
+	ErrHidden = errors.New("the write would drop a field that the CRD of an earlier release hides")
 )
 
 // Status is one status write.

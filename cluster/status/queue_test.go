@@ -178,6 +178,34 @@ func TestUnreachableClusterIsNotTriedForEachObject(t *testing.T) {
 	})
 }
 
+// TestAWriteThatNeedsARepairWaits: otherwise 50 such objects would use up all writes of their cluster.
+func TestAWriteThatNeedsARepairWaits(t *testing.T) {
+	tried, repaired := atomic.Int64{}, atomic.Bool{}
+	synctest.Test(t, func(t *testing.T) {
+		c := &crowd{world: newWorld(), takes: func(string) time.Duration { return 0 },
+			fails: func() error {
+				if tried.Add(1); repaired.Load() {
+					return nil
+				}
+				return fmt.Errorf("writing: %w", member.ErrHidden)
+			}}
+		adoptBy(t, c, 100, func(_ *crowd, wr *Writer) {
+			time.Sleep(time.Minute)
+			if n := tried.Load(); n != 100 {
+				t.Errorf("%d attempts in a minute for 100 objects", n)
+			}
+			repaired.Store(true)
+			wr.Touch(old(1))
+			if time.Sleep(time.Second); !c.wrote("old-0") {
+				t.Error("an object that has changed still waits")
+			}
+			if time.Sleep(repairDelay); !c.wrote("old-99") {
+				t.Error("an object that has not changed is never tried again")
+			}
+		})
+	})
+}
+
 // TestNamespacesTakeTurns: a namespace whose 10,000 routes all change at once delays neither the one change of another
 // namespace, even if that is older, nor its own oldest changes forever.
 func TestNamespacesTakeTurns(t *testing.T) {

@@ -34,6 +34,8 @@ const (
 	lagTimeout = 45 * time.Second
 	interval   = time.Second / 2 // in the long run, an object is written at most once per interval
 	outage     = time.Second     // pause after a member cluster did not answer
+	// The pause after a write that needs a repair first. A change of the object or of its record ends it.
+	repairDelay = 5 * time.Minute
 	// Number of writes of an object that need not be an interval apart: when it is pending, when it is live, and when its
 	// author changes it again.
 	burst    = 3
@@ -291,6 +293,9 @@ func (w *Writer) process(ctx context.Context, l *lane, j job) outcome {
 		return outcome{want.waits, patience}
 	}
 	w.noteWrite(l, j.mark, wrote, err)
+	if errors.Is(err, member.ErrHidden) {
+		return outcome{again: repairDelay}
+	}
 	if err != nil {
 		return outcome{want.waits, interval}
 	}

@@ -72,9 +72,9 @@ func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into ru
 	return into, gvk, nil
 }
 
-// decodeList decodes a list as a whole, which is cheaper, unless that fails or its objects can lose fields.
+// decodeList decodes a list as a whole, which is cheaper, unless that fails or lostField needs each object.
 func (k *kind) decodeList(text []byte) (runtime.Object, error) {
-	if list := k.list(); laterFields[k.name] == nil && event.Decode(text, list) == nil {
+	if list := k.list(); k != access && event.Decode(text, list) == nil {
 		return list, nil
 	}
 	var parts struct {

@@ -5,40 +5,31 @@ package kube
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 )
 
 // If somebody puts the CRD of an earlier release back, the API server hides the fields that it lacks, and the next
-// write of an object drops them for good. What remains is valid, and may admit more than its author meant. But the
-// object's managedFields still name those fields. So such an object gets a stand-in, and its status is not written.
+// write of an object drops them for good. What remains of an AccessPolicy is valid, and may admit more than its author
+// meant. But its managedFields still name those fields. So it gets a stand-in, and its status is not written. For other
+// kinds, a stand-in would take away more settings than the CRD does.
 
-// laterFields lists, by kind, the fields that the CRD of v0.3.0 or of a later release lacks. Other fields are not
-// checked, because a mutating webhook that removes one leaves the same trace. Those inside a list leave none.
-var laterFields = map[string][]string{
-	policyv1.KindAccess: {"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
-		"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
-		"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime"},
-	policyv1.KindTraffic: {"spec.sendTo", "spec.unverifiedTLS"},
-	fleetv1.Kind: {"spec.clientIPDetection.trust", "spec.headers.keepRequestID", "spec.headers.setForwarded",
-		"spec.http3.bypassProxies", "spec.unverifiedBackendTLS"},
-}
-
-// lostPrefix begins the reason of a stand-in for an object that has lost a field.
-const lostPrefix = "it has lost "
+// laterFields are those of an AccessPolicy that the CRD of a release lacks. Other fields are not checked, because a
+// mutating webhook that removes one leaves the same trace. Those inside a list leave none.
+var laterFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
+	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
+	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime"}
 
 // lostField returns why an object is not what its author wrote, or "" if it is. text is its JSON.
 func (k *kind) lostField(managed []metav1.ManagedFieldsEntry, text []byte) string {
-	for _, field := range laterFields[k.name] {
+	if k != access {
+		return ""
+	}
+	for _, field := range laterFields {
 		if isManaged(managed, field) && !hasPath(text, strings.Split(field, ".")) {
-			return fmt.Sprintf(lostPrefix+"%s, which the CRD of an earlier release hides or has dropped. Apply the "+
-				"newer CRD, as `fleetgate cluster upgrade` does, and then the object's manifest if the field is still "+
-				"missing", field)
+			return "it has lost " + field + " to the CRD of an earlier release. Apply the newer CRD, as `fleetgate " +
+				"cluster upgrade` does. If the field is still missing then, set it again, even if only to remove it"
 		}
 	}
 	return ""

@@ -14,7 +14,6 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
@@ -23,10 +22,24 @@ import (
 	"github.com/fleetgate/fleetgate/translate/event"
 )
 
-// newIn returns the outermost fields below path, and outside of lists, that a release does not have.
+// accessSchema returns the schema of an AccessPolicy.
+func accessSchema(t *testing.T) *node {
+	for _, s := range schemas(t) {
+		if s.kind == access {
+			return s.root
+		}
+	}
+	t.Fatal("no CRD of AccessPolicy")
+	return nil
+}
+
+// newIn returns the outermost fields below path that a release does not have.
 func (n *node) newIn(released func(path string) bool, path string) (out []string) {
 	if !released(path) {
 		return []string{path}
+	}
+	if n.Items != nil {
+		n, path = n.Items, path+"[]"
 	}
 	for name, field := range n.Properties {
 		out = append(out, field.newIn(released, path+"."+name)...)
@@ -34,44 +47,40 @@ func (n *node) newIn(released func(path string) bool, path string) (out []string
 	return out
 }
 
+// TestLaterFieldsAreThoseThatAReleaseLacks also fails for a new field inside a list, whose loss cannot be seen. Such a
+// field must not restrict access.
 func TestLaterFieldsAreThoseThatAReleaseLacks(t *testing.T) {
 	lists, _ := filepath.Glob("../../../loadtest/internal/surface/released/*.txt")
-	lacked := map[string][]string{}
+	var lacked []string
 	for _, list := range lists {
 		text, err := os.ReadFile(list)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(string(text), "\ncrd AccessPolicy ") { // It is from before v0.3.0.
-			continue
+		released := func(path string) bool {
+			return strings.Contains(string(text), "\ncrd AccessPolicy v1alpha1 ."+path+"\n")
 		}
-		for _, s := range schemas(t) {
-			released := func(path string) bool {
-				return strings.Contains(string(text), fmt.Sprintf("\ncrd %s %s .%s\n", s.name, s.versions[0], path))
-			}
-			if s.group == fleetv1.Group && released("spec") {
-				lacked[s.name] = append(lacked[s.name], s.root.Properties["spec"].newIn(released, "spec")...)
-			}
+		if released("spec") {
+			lacked = append(lacked, accessSchema(t).Properties["spec"].newIn(released, "spec")...)
 		}
 	}
-	for _, k := range kinds {
-		slices.Sort(lacked[k.name])
-		want, got := slices.Compact(lacked[k.name]), slices.Sorted(slices.Values(laterFields[k.name]))
-		if !slices.Equal(got, want) {
-			t.Errorf("laterFields of %s are %q, want %q", k.name, got, want)
-		}
+	slices.Sort(lacked)
+	known := append(slices.Clone(laterFields), "spec.rateLimits[].match") // Without it, a limit applies to all requests.
+	slices.Sort(known)
+	if lacked = slices.Compact(lacked); !slices.Equal(known, lacked) {
+		t.Errorf("the known fields are %q, and releases lack %q", known, lacked)
+	}
+	if strings.Contains(strings.Join(laterFields, " "), "[]") {
+		t.Error("managedFields do not name the fields inside a list")
 	}
 }
 
-// downgrade is an API server whose CRD of one kind loses and regains the later fields.
-type downgrade struct {
-	*apiserver.Server
-	*kind
-}
+// downgrade is an API server whose CRD of AccessPolicy loses and regains the later fields.
+type downgrade struct{ *apiserver.Server }
 
 // define applies the CRD without some fields. It has no rules and patterns, so that any value of a type is valid.
 func (d downgrade) define(without []string) {
-	text, _ := deploy.CRDs.ReadFile("crds/" + d.group + "_" + d.resource + ".yaml")
+	text, _ := deploy.CRDs.ReadFile("crds/fleetgate.io_accesspolicies.yaml")
 	var crd map[string]any
 	if err := yaml.Unmarshal(text, &crd); err != nil {
 		d.T.Fatal(err)
@@ -94,23 +103,15 @@ func (d downgrade) define(without []string) {
 	version := crd["spec"].(map[string]any)["versions"].([]any)[0].(map[string]any)
 	strip(version["schema"].(map[string]any)["openAPIV3Schema"].(map[string]any), "")
 	text, _ = json.Marshal(crd)
-	d.Apply("/apis/"+crdGroup+"/v1/customresourcedefinitions/"+d.definition(), string(text))
+	d.Apply("/apis/"+crdGroup+"/v1/customresourcedefinitions/"+access.definition(), string(text))
 }
 
 func (d downgrade) path(name string) string {
-	return "/apis/fleetgate.io/v1alpha1/namespaces/default/" + d.resource + "/" + name
+	return "/apis/fleetgate.io/v1alpha1/namespaces/default/accesspolicies/" + name
 }
 
-func (d downgrade) id(name string) string { return d.name + " default/" + name }
-
 // valueOf returns a value for a field, as JSON. It is empty where that is possible, which the Go types do not show.
-func (d downgrade) valueOf(field string) string {
-	var schema *node
-	for _, s := range schemas(d.T) {
-		if s.kind == d.kind {
-			schema = s.root
-		}
-	}
+func valueOf(schema *node, field string) string {
 	for name := range strings.SplitSeq(field, ".") {
 		schema = schema.Properties[name]
 	}
@@ -128,8 +129,8 @@ func nested(field, value string) string {
 // apply sends an object with these fields by server-side apply. Without its label, an API server would not track what
 // others add.
 func (d downgrade) apply(name, fields string) {
-	d.Apply(d.path(name), fmt.Sprintf(`{"apiVersion":"fleetgate.io/v1alpha1","kind":%q,`+
-		`"metadata":{"name":%q,"labels":{"c":"d"}},%s}`, d.name, name, fields))
+	d.Apply(d.path(name), fmt.Sprintf(`{"apiVersion":"fleetgate.io/v1alpha1","kind":"AccessPolicy",`+
+		`"metadata":{"name":%q,"labels":{"c":"d"}},%s}`, name, fields))
 }
 
 // set gives an object its field, by server-side apply or as a client-side apply does.
@@ -163,84 +164,76 @@ type subject struct {
 // CRD of a real API server, and puts them back. One source runs throughout, and one starts in between.
 func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 	t.Parallel()
-	s := apiserver.Start(t)
-	s.Install(t, "rbac.yaml")
-	subjects := map[downgrade][]subject{}
-	for _, k := range kinds {
-		d := downgrade{s, k}
-		for i, field := range laterFields[k.name] {
-			value := d.valueOf(field)
-			for j := range 6 {
-				subjects[d] = append(subjects[d], subject{fmt.Sprintf("o-%d-%d", i, j), field, value, j%2 == 0,
-					j/2 == 1, j/2 == 2})
+	d, schema := downgrade{apiserver.Start(t)}, accessSchema(t)
+	d.Install(t, "rbac.yaml")
+	d.define(nil)
+	var subjects []subject
+	for i, field := range laterFields {
+		for j := range 6 {
+			o := subject{fmt.Sprintf("o-%d-%d", i, j), field, valueOf(schema, field), j%2 == 0, j/2 == 1, j/2 == 2}
+			d.apply(o.name, `"spec":{}`)
+			if d.set(o); o.removed {
+				d.patch(o.name, "{"+nested(o.field, "null")+"}")
 			}
+			subjects = append(subjects, o)
 		}
 	}
-	each := func(f func(d downgrade, o subject)) {
-		for d, all := range subjects {
-			for _, o := range all {
-				f(d, o)
-			}
-		}
+	null := `{"apiVersion":"fleetgate.io/v1alpha1","kind":"AccessPolicy","metadata":{"name":"n"},"spec":{"rules":null}}`
+	if err := d.Do("PATCH", d.path("n")+"?fieldManager=m", "application/apply-patch+yaml", null, nil); err == nil {
+		t.Errorf("the API server accepts a null, which may leave the trace of a lost field: %s", d.Read(d.path("n")))
 	}
-	redefine := func(whole bool) {
-		for d, all := range subjects {
-			d.define(map[bool][]string{false: laterFields[d.name]}[whole])
-			s.WaitFor("the CRD", func() bool { return d.shows(all[0].name, all[0].field) == whole })
-		}
+	redefine := func(without []string) {
+		d.define(without)
+		d.WaitFor("the CRD", func() bool { return d.shows(subjects[0].name, subjects[0].field) == (without == nil) })
 	}
 	expect := func(v *apiserver.View, when string, lost func(subject) bool) {
-		each(func(d downgrade, o subject) {
-			v.Until(fmt.Sprintf("%s: %s %+v", when, d.name, o), func() bool {
-				why := v.Last[d.id(o.name)].Unreadable()
-				return v.Exists(d.id(o.name)) && (why != "") == lost(o) && strings.Contains(why, o.field) == lost(o)
+		for _, o := range subjects {
+			v.Until(fmt.Sprintf("%s: %+v", when, o), func() bool {
+				id := "AccessPolicy default/" + o.name
+				why := v.Last[id].Unreadable()
+				return v.Exists(id) && (why != "") == lost(o) && strings.Contains(why, o.field) == lost(o)
 			})
-		})
-	}
-	for d := range subjects {
-		d.define(nil)
-	}
-	each(func(d downgrade, o subject) {
-		d.apply(o.name, `"spec":{}`)
-		if d.set(o); o.removed {
-			d.patch(o.name, "{"+nested(o.field, "null")+"}")
 		}
-	})
-	running, before := follow(t, s.Config(apiserver.FleetgateToken))
-	expect(before, "at first", func(subject) bool { return false })
-
-	redefine(false)
-	started, after := follow(t, s.Config(apiserver.FleetgateToken))
-	expect(after, "while hidden", func(o subject) bool { return !o.removed })
-	each(func(d downgrade, o subject) {
-		for _, src := range []*Source{running, started} {
-			if !d.status {
-				continue
-			}
-			_, err := src.WriteStatus(t.Context(), member.Status{Kind: d.name, Namespace: "default", Name: o.name,
+	}
+	writeStatuses := func(src *Source, refused func(subject) bool) {
+		for _, o := range subjects {
+			_, err := src.WriteStatus(t.Context(), member.Status{Kind: access.name, Namespace: "default", Name: o.name,
 				Status: []byte(`{"ancestors":[]}`)})
-			if o.removed && err != nil || !o.removed && !errors.Is(err, errLost) {
-				t.Errorf("writing the status of %s %+v: %v", d.name, o, err)
+			if refused(o) && !errors.Is(err, member.ErrHidden) || !refused(o) && err != nil {
+				t.Errorf("writing the status of %+v: %v", o, err)
 			}
 		}
+	}
+	none, hidden := func(subject) bool { return false }, func(o subject) bool { return !o.removed }
+	written := func(o subject) bool { return o.written }
+	running, before := follow(t, d.Config(apiserver.FleetgateToken))
+	expect(before, "at first", none)
+	writeStatuses(running, none)
+
+	redefine(laterFields)
+	started, after := follow(t, d.Config(apiserver.FleetgateToken))
+	expect(after, "while hidden", hidden)
+	writeStatuses(running, hidden)
+	writeStatuses(started, hidden)
+	for _, o := range subjects {
 		if o.written {
 			d.patch(o.name, `{"metadata":{"labels":{"a":"b"}}}`)
 		}
-	})
-	expect(before, "after a write", func(o subject) bool { return o.written })
+	}
+	expect(before, "after a write", written)
 
-	redefine(true)
-	expect(after, "with the newer CRD", func(o subject) bool { return o.written })
-	each(func(d downgrade, o subject) {
+	redefine(nil)
+	expect(after, "with the newer CRD", written)
+	for _, o := range subjects {
 		if o.written {
 			d.set(o)
 		}
 		if d.shows(o.name, o.field) == o.removed {
-			t.Errorf("%s %+v is %s", d.name, o, d.Read(d.path(o.name)))
+			t.Errorf("%+v is %s", o, d.Read(d.path(o.name)))
 		}
-	})
-	expect(before, "in the end", func(subject) bool { return false })
-	expect(after, "in the end", func(subject) bool { return false })
+	}
+	expect(before, "in the end", none)
+	expect(after, "in the end", none)
 }
 
 func TestAListReplacesAStandInButBringsNone(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"reflect"
 	"slices"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -64,11 +63,8 @@ func (s *Source) WriteStatus(ctx context.Context, want member.Status) (resourceV
 		return want.ResourceVersion, s.keepStatus(k, want)
 	}
 	s.mu.Lock()
-	version, why := s.versions[k], s.unreadable[member.Ref{Kind: want.Kind, Namespace: want.Namespace, Name: want.Name}]
+	version := s.versions[k]
 	s.mu.Unlock()
-	if strings.HasPrefix(why, lostPrefix) { // The writer keeps trying, which must cost no requests.
-		return "", errLost
-	}
 	if version == "" {
 		return "", fmt.Errorf("writing the status of %s %s/%s: member cluster %s does not serve this kind: %w",
 			want.Kind, want.Namespace, want.Name, s.name, member.ErrNotFound)
@@ -87,9 +83,6 @@ func (s *Source) WriteStatus(ctx context.Context, want member.Status) (resourceV
 	return written.Metadata.ResourceVersion, nil
 }
 
-// errLost refuses a write until the object is whole again. It counts as a conflict, which the writer does not log.
-var errLost = fmt.Errorf("writing would drop a field that the CRD hides: %w", member.ErrConflict)
-
 // write reads the current object, and replaces its status if the UID and the resourceVersion are the expected ones.
 func (s *Source) write(ctx context.Context, k *kind, version string, want member.Status) (base string, written object,
 	err error) {
@@ -103,7 +96,7 @@ func (s *Source) write(ctx context.Context, k *kind, version string, want member
 	case want.ResourceVersion != "" && want.ResourceVersion != now.Metadata.ResourceVersion:
 		return "", object{}, member.ErrConflict
 	case k.lostField(now.Metadata.ManagedFields, now.raw) != "":
-		return "", object{}, errLost
+		return "", object{}, member.ErrHidden
 	}
 	status, err := overlay(k, now.Status, want.Status)
 	if err != nil {
