@@ -172,9 +172,13 @@ func (a *api) readObject(ctx context.Context, k *kind, version, namespace, name 
 		name).Do(ctx).Into(o)
 }
 
-// putStatus replaces the status of an object, provided that its UID and resourceVersion still match.
-func (a *api) putStatus(ctx context.Context, k *kind, version string, of metav1.ObjectMeta, status []byte) (object,
-	error) {
+// putStatus replaces the status of an object, provided that its UID and resourceVersion still match. It refuses
+// an object that has lost a field, which the write would drop for good.
+func (a *api) putStatus(ctx context.Context, k *kind, version string, now object, status []byte) (object, error) {
+	of := now.Metadata
+	if k.lostField(of.ManagedFields, now.raw) != "" {
+		return object{}, member.ErrHidden
+	}
 	body, err := json.Marshal(map[string]any{
 		"apiVersion": k.gvk(version).GroupVersion().String(), "kind": k.name, "status": json.RawMessage(status),
 		"metadata": map[string]any{"name": of.Name, "namespace": of.Namespace, "uid": of.UID,

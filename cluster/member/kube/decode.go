@@ -75,7 +75,10 @@ func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into ru
 // decodeList decodes a list as a whole, which is cheaper, unless that fails or lostField needs each object.
 func (k *kind) decodeList(text []byte) (runtime.Object, error) {
 	if list := k.list(); k != access && event.Decode(text, list) == nil {
-		return list, nil
+		return list, meta.EachListItem(list, func(o runtime.Object) error {
+			delete(o.(member.Object).GetAnnotations(), event.AnnotationUnreadable) // Only a source may set it.
+			return nil
+		})
 	}
 	var parts struct {
 		Metadata metav1.ListMeta   `json:"metadata"`

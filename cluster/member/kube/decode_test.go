@@ -153,6 +153,16 @@ func checkList(t *testing.T, k *kind, items []string, odd int) (standIn bool) {
 	return why != ""
 }
 
+func TestAUserCannotMakeAStandIn(t *testing.T) {
+	for _, s := range schemas(t) {
+		item := strings.Replace(itemOf(s.kind, "odd", ""), `"name"`,
+			`"annotations":{"`+event.AnnotationUnreadable+`":"x"},"name"`, 1)
+		if checkList(t, s.kind, []string{item}, 0) {
+			t.Errorf("an annotation makes a %s a stand-in", s.name)
+		}
+	}
+}
+
 // BenchmarkList compares the decoding of 1,000 routes with that of client-go.
 func BenchmarkList(b *testing.B) {
 	k := kindOf("HTTPRoute")

@@ -70,7 +70,11 @@ func (s *Source) changeStatus(ctx context.Context, k *kind, version string, o me
 		if next, err = overlay(k, now.Status, next); err != nil {
 			return err
 		}
-		_, err = s.api.putStatus(ctx, k, version, now.Metadata, next)
+		_, err = s.api.putStatus(ctx, k, version, now, next)
+		if errors.Is(err, member.ErrHidden) { // What ends does not wait for a repair.
+			s.log.Warn("an object keeps its status", "object", o.String(), "why", err)
+			return nil
+		}
 		if err = sentinel(err); !errors.Is(err, member.ErrConflict) {
 			return err
 		}

@@ -70,12 +70,15 @@ func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 // reveals reports whether a CRD shows fields of an object that it hid when the same version was read before. One that
 // it hides now may restrict access, so it stays.
 func reveals(o member.Object, old *member.Compact) bool {
-	was, is := member.Event{Packed: old}.Unreadable(), member.Event{Object: o}.Unreadable()
+	was, is := unreadableOf(old), member.Event{Object: o}.Unreadable()
 	if was != "" || is != "" {
 		return was != "" && was != is
 	}
 	return kubeclient.SizeOf(o) > old.Size
 }
+
+// unreadableOf returns why a kept object is only a stand-in, or "" if it is none.
+func unreadableOf(o *member.Compact) string { return member.Event{Packed: o}.Unreadable() }
 
 // store packs an object for which size is charged to the budget.
 func (k *kept) store(o member.Object, size int) {

@@ -16,7 +16,8 @@ import (
 // kinds, a stand-in would take away more settings than the CRD does.
 
 // laterFields are those of an AccessPolicy that the CRD of a release lacks. Other fields are not checked, because a
-// mutating webhook that removes one leaves the same trace. Those inside a list leave none.
+// mutating webhook that removes one leaves the same trace. Those inside a list leave none. Without some of them, a
+// policy admits fewer, but they count too: otherwise nothing would say why, or why its status stays as it is.
 var laterFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
 	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime"}
@@ -29,7 +30,7 @@ func (k *kind) lostField(managed []metav1.ManagedFieldsEntry, text []byte) strin
 	for _, field := range laterFields {
 		if isManaged(managed, field) && !hasPath(text, strings.Split(field, ".")) {
 			return "it has lost " + field + " to the CRD of an earlier release. Apply the newer CRD, as `fleetgate " +
-				"cluster upgrade` does. If the field is still missing then, set it again, even if only to remove it"
+				"cluster upgrade` does. If the field is still missing then, set it again as it was"
 		}
 	}
 	return ""

@@ -179,8 +179,9 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 		}
 	}
 	null := `{"apiVersion":"fleetgate.io/v1alpha1","kind":"AccessPolicy","metadata":{"name":"n"},"spec":{"rules":null}}`
-	if err := d.Do("PATCH", d.path("n")+"?fieldManager=m", "application/apply-patch+yaml", null, nil); err == nil {
-		t.Errorf("the API server accepts a null, which may leave the trace of a lost field: %s", d.Read(d.path("n")))
+	err := d.Do("PATCH", d.path("n")+"?fieldManager=m", "application/apply-patch+yaml", null, nil)
+	if err == nil || !strings.Contains(err.Error(), "must be of type array") {
+		t.Errorf("the API server does not refuse a null, which may leave the trace of a lost field: %v", err)
 	}
 	redefine := func(without []string) {
 		d.define(without)
@@ -216,6 +217,11 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 	writeStatuses(running, hidden)
 	writeStatuses(started, hidden)
 	for _, o := range subjects {
+		last := func(string, int64, []byte) ([]byte, error) { return []byte(`{"ancestors":[]}`), nil }
+		if err := started.ChangeStatuses(t.Context(), []member.Ref{{Kind: access.name, Namespace: "default",
+			Name: o.name}}, last); err != nil {
+			t.Errorf("writing the last status of %+v: %v", o, err)
+		}
 		if o.written {
 			d.patch(o.name, `{"metadata":{"labels":{"a":"b"}}}`)
 		}
@@ -234,6 +240,23 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 	}
 	expect(before, "in the end", none)
 	expect(after, "in the end", none)
+}
+
+func TestAnOwnStatusDoesNotSwallowARepair(t *testing.T) {
+	standIn, err := access.standIn([]byte(itemOf(access, "p", "")), "it has lost a field")
+	if err != nil {
+		t.Fatal(err)
+	}
+	policies := newKept(kubeclient.NewBudget(0, 0))
+	if _, err := policies.upsert(standIn); err != nil {
+		t.Fatal(err)
+	}
+	written := []byte(strings.Replace(itemOf(access, "p", ""), `"7"`, `"8"`, 1))
+	(&Source{kept: map[*kind]*kept{access: policies}}).keepWritten(access, "7", object{raw: written})
+	watched, _ := access.decode(written)
+	if changed, err := policies.upsert(watched); !changed || err != nil {
+		t.Errorf("the watch brings the whole policy: changed is %v, %v", changed, err)
+	}
 }
 
 func TestAListReplacesAStandInButBringsNone(t *testing.T) {

@@ -95,14 +95,12 @@ func (s *Source) write(ctx context.Context, k *kind, version string, want member
 		return "", object{}, member.ErrNotFound
 	case want.ResourceVersion != "" && want.ResourceVersion != now.Metadata.ResourceVersion:
 		return "", object{}, member.ErrConflict
-	case k.lostField(now.Metadata.ManagedFields, now.raw) != "":
-		return "", object{}, member.ErrHidden
 	}
 	status, err := overlay(k, now.Status, want.Status)
 	if err != nil {
 		return "", object{}, err
 	}
-	written, err = s.api.putStatus(ctx, k, version, now.Metadata, status)
+	written, err = s.api.putStatus(ctx, k, version, now, status)
 	return now.Metadata.ResourceVersion, written, err
 }
 
@@ -132,7 +130,9 @@ func (s *Source) keepWritten(k *kind, base string, written object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := keyOf(shaped)
-	if old := s.kept[k].objects[id]; old != nil && old.ResourceVersion == base {
+	old := s.kept[k].objects[id]
+	// If a CRD has made the object readable meanwhile, the watch must still deliver it as a change.
+	if old != nil && old.ResourceVersion == base && unreadableOf(old) == event.Of(shaped).Unreadable() {
 		s.kept[k].store(shaped, old.Size)
 	}
 }
