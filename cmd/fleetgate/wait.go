@@ -250,7 +250,7 @@ func (a *replicaClient) waitFor(ctx context.Context, t rollout.Target, f waitFla
 	case errors.Is(err, errNotYet) && leaderless:
 		return "", fmt.Errorf("%s after %s: %s: %w", t, f.timeout, last, errNoLeader)
 	case errors.Is(err, errNotYet) && misapplied:
-		return "", fmt.Errorf("%w: %s is not in effect: %s", errFindings, t, last)
+		return "", fmt.Errorf("%w: %s is not in effect as written: %s", errFindings, t, last)
 	case errors.Is(err, errNotYet) && t.Deleted:
 		return "", fmt.Errorf("%s still exists after %s: %s; see fleetgate status", t, f.timeout, last)
 	case errors.Is(err, errNotYet):

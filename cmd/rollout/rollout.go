@@ -218,6 +218,13 @@ func (o served) judgeConditions(conditions []api.Condition) (Outcome, string) {
 		if isFinal(o.kind, c.Reason) && c.Status != "True" {
 			return Impossible, c.Reason + ": " + c.Message
 		}
+		if o.kind == "AccessPolicy" && !o.global && bad.Type == "PartiallyInvalid" { // A locked user causes that.
+			rest := "; proxies have yet to acknowledge the rest: "
+			if c.Status == "True" {
+				rest = "; the rest is in effect: "
+			}
+			return Pending, bad.Reason + ": " + bad.Message + rest + c.Message
+		}
 		if o.global && bad.Type != c.Type { // The message says which version stays in force.
 			return Pending, bad.Reason + ": " + bad.Message + "; " + c.Message
 		}

@@ -95,3 +95,14 @@ func TestAnInvalidGlobalPolicyNamesTheVersionInForce(t *testing.T) {
 		}
 	}
 }
+
+func TestAPolicyWithALockedUserSaysWhetherTheRestIsInEffect(t *testing.T) {
+	o := served{kind: "AccessPolicy", programmed: "Programmed"}
+	for status, want := range map[string]string{"True": "the rest is in effect", "False": "have yet to acknowledge"} {
+		_, why := o.judgeConditions([]api.Condition{{Type: "PartiallyInvalid", Status: "True", Reason: "InvalidDataRef"},
+			{Type: "Programmed", Status: status, Reason: "Pending"}})
+		if !strings.Contains(why, want) || !strings.Contains(why, "InvalidDataRef") {
+			t.Errorf("with Programmed %s: %s", status, why)
+		}
+	}
+}

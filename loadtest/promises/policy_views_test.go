@@ -59,7 +59,7 @@ func TestCommandsShowPolicies(t *testing.T) {
 	r.save("typo.yaml", rangesPolicy("typo", "shpo", "192.0.2.0/24"))
 	r.says("at HTTPRoute default/shpo: TargetNotFound", "status")
 	ends(2, "AccessPolicy default/typo", "status")
-	ends(2, "is not in effect: TargetNotFound", "wait", "accesspolicy/typo", "--timeout", "0")
+	ends(2, "is not in effect as written: TargetNotFound", "wait", "accesspolicy/typo", "--timeout", "0")
 	r.save("typo.yaml", rangesPolicy("typo", "shop", "192.0.2.0/24"))
 	ends(0, "is live", "wait", "-f", filepath.Join(r.dir, "typo.yaml")) // beside the other policy of that route
 }

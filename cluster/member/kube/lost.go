@@ -29,8 +29,8 @@ func (k *kind) lostField(managed []metav1.ManagedFieldsEntry, text []byte) strin
 	}
 	for _, field := range laterFields {
 		if isManaged(managed, field) && !hasPath(text, strings.Split(field, ".")) {
-			return "it has lost " + field + " to the CRD of an earlier release. Apply the newer CRD, as `fleetgate " +
-				"cluster upgrade` does. If the field is still missing then, set it again as it was"
+			return "it has lost " + field + " to the CRD of an earlier release. Apply the newer CRD, in a member " +
+				"cluster with `fleetgate cluster upgrade`. If the field is still missing then, set it again as it was"
 		}
 	}
 	return ""
