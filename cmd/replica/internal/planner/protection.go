@@ -100,7 +100,7 @@ func (s side) edge(gateway record.Key) *record.Edge {
 
 // lostSettings describes the settings of AccessPolicies that no setting after the change is as strict as.
 func lostSettings(before, after passage) (out []string) {
-	earlier, values := valuesOf(before.Answer, record.AccessPolicy), valuesOf(after.Answer, record.AccessPolicy)
+	values := valuesOf(after.Answer, record.AccessPolicy)
 	for _, p := range before.Policies {
 		if p.Kind != record.AccessPolicy || p.ReplacedBy != "" || onlyReports(p) {
 			continue
@@ -114,23 +114,28 @@ func lostSettings(before, after passage) (out []string) {
 		out = append(out, newWaysIn(p, before, after)...)
 		for _, s := range p.Settings {
 			now := values[s.Field]
-			// What another policy has had all along does not take the place of this setting.
-			instead := slices.DeleteFunc(slices.Clone(now), func(v string) bool {
-				return slices.Contains(earlier[s.Field], v)
-			})
 			switch {
 			case s.Field == "public" || admitsMore(s) || closesWay(p, s, after):
 			case s.Field == fieldRules && keepsRules(p, before, after):
 			case slices.ContainsFunc(now, func(v string) bool { return asStrict(s, v) }):
-			case len(instead) == 0:
-				out = append(out, fmt.Sprintf("%s: %s (%s)", p, s.Field, s.Value))
 			default:
-				out = append(out, fmt.Sprintf("%s: %s (%s) becomes %s", p, s.Field, s.Value,
-					strings.Join(instead, "; ")))
+				out = append(out, describeLoss(p, s, before.Answer, now))
 			}
 		}
 	}
 	return out
+}
+
+// describeLoss describes a lost setting of a policy, given the values of its field after the change. What another
+// policy has had all along does not take its place.
+func describeLoss(p explain.Policy, s explain.Setting, before explain.Answer, now []string) string {
+	earlier := valuesOf(before, record.AccessPolicy)[s.Field]
+	instead := slices.DeleteFunc(slices.Clone(now), func(v string) bool { return slices.Contains(earlier, v) })
+	text := fmt.Sprintf("%s: %s (%s)", p, s.Field, s.Value)
+	if len(instead) > 0 {
+		text += " becomes " + strings.Join(instead, "; ")
+	}
+	return text
 }
 
 // onlyReports reports whether a policy has the mode Report. Its other settings then have names of their own.
