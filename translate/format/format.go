@@ -113,8 +113,22 @@ const (
 	GlobalPolicies = 9
 	// Overflowing lets an endpoints record count the pods that are not ready, whose requests other clusters take.
 	Overflowing = 9
+	// NormalRequests refuses a request that has two readings, before any route or policy sees it.
+	NormalRequests = 10
+	// HeaderPlans lets a record say which check sets and reads each header, and orders the checks by that.
+	HeaderPlans = 10
+	// ClientAddresses lets a Gateway say that the addresses of its clients are unknown or hidden.
+	ClientAddresses = 10
+	// RequestBudgets bounds the work that a namespace's settings cost each request, and their copies for hostnames.
+	RequestBudgets = 10
+	// SingleTokens refuses a request with several tokens.
+	SingleTokens = 10
+	// RequiredClaims lets a rule refuse a session that lacks a claim.
+	RequiredClaims = 10
+	// Challenges lets a policy with several ways to enter name them all in a 401, and try a session beside a token.
+	Challenges = 10
 	// Newest is the highest level that this build supports.
-	Newest = 9
+	Newest = 10
 )
 
 // Reported returns the level of a replica or proxy that reported n. Those that report none support Oldest.
