@@ -13,10 +13,9 @@ func TestMeasureRest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: make lab runs it")
 	}
-	const release = "796809f4"
-	routes, period := 2, time.Second
+	release, routes, period := "d03a56da", 2, time.Second // Other tests build the last release too.
 	if measuring() {
-		routes, period = 1000, 30*time.Second
+		release, routes, period = "796809f4", 1000, 30*time.Second
 	}
 	old, err := build.EarlierProgram(t.Context(), release, t.Output())
 	if err != nil {

@@ -56,10 +56,9 @@ func cost(t *testing.T, program string, n int) (float64, int64) {
 }
 
 func TestMeasureConvertCost(t *testing.T) {
-	const release = "796809f4"
-	n, rounds := 12, 1
+	release, n, rounds := "d03a56da", 12, 1 // Other tests build the last release too.
 	if os.Getenv("FLEETGATE_MEASURE") == "1" {
-		n, rounds = 3000, 3
+		release, n, rounds = "796809f4", 3000, 3
 	}
 	earlier, err := build.EarlierProgram(t.Context(), release, t.Output())
 	if err != nil {

@@ -27,7 +27,7 @@ func TestDocsOfFaults(t *testing.T) {
 	}
 	readme.Generated(t, page, "runs", summary(trials)+"\n"+runsTable(runs)+failures(runs))
 	readme.Generated(t, page, "faults", faultsTable(trials))
-	if runs, err = result.ReadAll("../../results/faults-" + previousRelease); err != nil {
+	if runs, err = result.ReadAll("../../results/faults-796809f4"); err != nil {
 		t.Fatal(err)
 	}
 	readme.Generated(t, page, "previous", strings.TrimPrefix(failures(runs), "\n"))

@@ -16,7 +16,7 @@ import (
 )
 
 // previousRelease is the commit from which upgrades begin.
-const previousRelease = "796809f4"
+const previousRelease = "d03a56da"
 
 // programs has the absolute paths of what a site runs.
 type programs struct {
