@@ -896,7 +896,7 @@ spec:
                       from:
                         description: |-
                           from lists where a token may be. The default is the header Authorization, after "Bearer ". If a request has
-                          several tokens, all must be valid.
+                          different tokens, it is refused.
                         items:
                           description: TokenSource is one place in a request.
                           properties:

@@ -121,8 +121,6 @@ const (
 	ClientAddresses = 10
 	// RequestBudgets bounds the work that a namespace's settings cost each request, and their copies for hostnames.
 	RequestBudgets = 10
-	// SingleTokens refuses a request with several tokens.
-	SingleTokens = 10
 	// RequiredClaims lets a rule refuse a session that lacks a claim.
 	RequiredClaims = 10
 	// Challenges lets a policy with several ways to enter name them all in a 401, and try a session beside a token.

@@ -27,7 +27,7 @@ type JWT struct {
 	// optional lets a request without a token pass, without the headers of claimHeaders. An invalid one gets 401.
 	Optional bool `json:"optional,omitempty"`
 	// from lists where a token may be. The default is the header Authorization, after "Bearer ". If a request has
-	// several tokens, all must be valid.
+	// different tokens, it is refused.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=4
 	// +listType=atomic

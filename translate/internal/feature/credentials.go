@@ -63,6 +63,9 @@ func addAPIKey(g *Guard) error {
 		return err
 	}
 	g.describe("authentication.apiKey", "keys of Secret "+in.SecretRef.Name)
+	if in.ForwardCredentials && !g.Reports {
+		requireSingleKey(g, from)
+	}
 	return g.askAgent(credential.CheckAPIKey, g.Seal("keys", keys.Bytes()), settings, headers...)
 }
 

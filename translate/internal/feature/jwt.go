@@ -22,7 +22,7 @@ func addJWT(g *Guard) (err error) {
 		return nil
 	}
 	shared := &jwtv3.JwtProvider{RequireExpiration: !in.AllowNoExpiry,
-		Forward: in.ForwardToken == nil || *in.ForwardToken, PayloadInMetadata: g.payloadKey(),
+		Forward: forwardsToken(in), PayloadInMetadata: g.payloadKey(),
 		JwtCacheConfig: &jwtv3.JwtCacheConfig{}}
 	isScope := func(name string) bool { return slices.Contains(login.ScopeClaims, name) }
 	if slices.ContainsFunc(comparedClaims(g.Spec), isScope) {
@@ -43,6 +43,7 @@ func addJWT(g *Guard) (err error) {
 	if err != nil {
 		return err
 	}
+	requireSingleToken(g, shared)
 	if slices.ContainsFunc(issuersOf(in), func(i v1alpha1.Issuer) bool { return i.Keys.ConfigMapRef == nil }) {
 		g.await(requireToken(g, providers)...)
 	} else {

@@ -142,6 +142,7 @@ func chooseWay(g *Guard) error {
 	if g.Reports {
 		return nil
 	}
+	refuseUnchecked(g)
 	return removeIdentity(g)
 }
 

@@ -1,0 +1,107 @@
+package policytest
+
+import (
+	"encoding/base64"
+	"strings"
+	"testing"
+
+	"github.com/go-jose/go-jose/v4"
+)
+
+const threePlaces = "from: [{header: Authorization, prefix: 'Bearer '}, {cookie: t}, {query: access_token}]"
+
+// unsignedToken names the user root.
+var unsignedToken = base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." +
+	base64.RawURLEncoding.EncodeToString([]byte(`{"sub":"root","iss":"`+tokenIssuer+`"}`)) + "."
+
+// answersEach sends requests to a host. Each is a path and headers between "|", in which a replacer fills in values.
+func (r *rig) answersEach(want, host string, values *strings.Replacer, requests ...string) {
+	r.t.Helper()
+	for _, request := range requests {
+		parts := strings.Split(values.Replace(request), "|")
+		r.answers(want, "GET "+host+".example"+parts[0], parts[1:]...)
+	}
+}
+
+func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
+	t.Parallel()
+	key := newTokenKey(t, "k", jose.ES256)
+	values := strings.NewReplacer("VALID", key.token(nil), "OTHER", key.token(tokenClaims{"sub": "eve"}),
+		"UNSIGNED", unsignedToken)
+	const skip = ", skipAuthentication: [{paths: [{exact: /open}]}]"
+	r := start(t, textMap("keys", keySet(key))+protected("usual", localJWT(userFromToken))+
+		protected("skips", localJWT(userFromToken)+skip)+
+		protected("places", localJWT(threePlaces+", "+userFromToken)+onlyAnn)+
+		protected("optional", localJWT(threePlaces+", optional: true, "+userFromToken)+skip)+
+		protected("prefix", localJWT("from: [{header: X-Token, prefix: 'jwt='}]"))+
+		protected("bare", localJWT("from: [{header: X-Token}]"))+
+		protected("report", "mode: Report, "+localJWT(threePlaces)), withAgent)
+	inAuthorization := []string{"/|authorization: bEARER UNSIGNED Bearer VALID", "/|authorization: xBearer VALID",
+		"/|authorization: Bearer VALID UNSIGNED", "/|authorization: Bearer VALID|authorization: Bearer UNSIGNED",
+		"/|authorization: Token UNSIGNED|authorization: Bearer VALID"}
+	for _, host := range []string{"usual", "skips"} {
+		r.answersEach("403", host, values, inAuthorization...)
+		r.answersEach("401", host, values, "/|authorization: Bearer [object Object]", "/|authorization: Bearer UNSIGNED")
+		r.answersEach("200|> x-user: ann\n", host, values, "/|authorization: Bearer  VALID")
+	}
+	for _, host := range []string{"places", "optional"} {
+		r.answersEach("401|www-authenticate: Bearer", host, values, append(inAuthorization,
+			"/|authorization: Bearer VALID|cookie: t=OTHER", "/|authorization: Bearer OTHER|cookie: t=VALID",
+			"/|cookie: t=VALID; t=UNSIGNED", "/|cookie: t=VALID|cookie: t=UNSIGNED", "/|cookie: t=VALID; T=UNSIGNED",
+			"/|cookie: t=VALID; a=1, t=UNSIGNED", "/|cookie: t=VALID; a=1 t = UNSIGNED",
+			"/|cookie: t=VALID|authorization: bEARER UNSIGNED", "/|cookie: t=VALID|authorization: UNSIGNED",
+			"/?access_token=VALID&access_token=UNSIGNED", "/?access_token=VALID&access%5Ftoken=UNSIGNED",
+			"/?access_token=VALID&a=1;access.token=UNSIGNED", "/?access_token=OTHER|cookie: t=VALID",
+			"/?%41ccess_token=UNSIGNED", "/?a=1;access_token=UNSIGNED", "/|cookie: a=1, t=UNSIGNED",
+			"/|cookie: T=UNSIGNED", "/|authorization: UNSIGNED")...)
+		r.answersEach("200|> x-user: ann\n", host, values, "/|cookie: t=VALID; t=VALID",
+			`/?access_token=VALID|authorization: bearer VALID|cookie: a=1; t="VALID"`,
+			"/?ACCESS_TOKEN=1&other=OTHER|cookie: T=1; at=OTHER; t=VALID|"+asAlice)
+	}
+	r.answersEach("200|!x-user", "optional", values, "/?ACCESS_TOKEN=1|cookie: T=1; at=OTHER",
+		"/open|cookie: t=VALID; t=OTHER")
+	r.answersEach("200|!x-user", "skips", values, "/open|authorization: Bearer VALID OTHER")
+	r.answersEach("200", "report", values, "/|cookie: t=VALID; t=UNSIGNED")
+	r.answersEach("200", "prefix", values, "/|x-token: jwt=VALID")
+	r.answersEach("401", "prefix", values, "/|x-token: jwt=VALID|x-token: jwt=UNSIGNED", "/|x-token: UNSIGNED jwt=VALID")
+	r.answersEach("401", "bare", values, "/|x-token: VALID|x-token: UNSIGNED", "/|x-token: VALID UNSIGNED")
+}
+
+func TestBackendsGetOnlyTheCheckedKeyOrPassword(t *testing.T) {
+	t.Parallel()
+	key := newTokenKey(t, "k", jose.ES256)
+	values := strings.NewReplacer("VALID", key.token(nil), "KEY", annsKey, "ANN", basicLogin(annsPassword),
+		"ROOT", strings.Fields(basicLogin("root:guess"))[2])
+	keys := func(more string) string {
+		return "apiKey: {secretRef: {name: clients}, forwardCredentials: true, " + more + "}"
+	}
+	const places = "from: [{header: Authorization}, {header: X-Key}, {query: key}, {cookie: key}]"
+	r := start(t, staffAndClients+textMap("keys", keySet(key))+protected("usual", "authentication: {"+keys("")+"}")+
+		protected("places", "authentication: {"+keys(places)+"}")+
+		protected("any", "satisfy: Any, authentication: {"+keys("from: [{header: X-Key}, {query: key}]")+
+			", basic: {secretRef: {name: staff}, forwardCredentials: true}, jwt: {issuer: "+tokenIssuer+
+			", keys: {configMapRef: {name: keys}}, from: [{cookie: t}]}}"), withAgent)
+	r.answersEach("200", "usual", values, "/|x-api-key: KEY|authorization: Bearer own")
+	r.answersEach("200", "places", values, "/?key=KEY|authorization: bearer KEY|x-key: KEY|cookie: key=KEY",
+		"/?monkey=1&key=KEY|ANN")
+	r.answersEach("401|www-authenticate: Bearer", "places", values, "/?key=other|x-key: KEY", "/?key=KEY&k%65y=other",
+		"/?key=KEY&a=1;key=other", "/|cookie: key=KEY; a=1, key=other", "/|authorization: Bearer KEY|x-key: other",
+		"/|x-key: KEY|ANN|authorization: Bearer other")
+	r.answersEach("200", "any", values, "/|cookie: t=VALID", "/|ANN", "/?key=KEY")
+	r.answersEach("403", "any", values, "/|cookie: t=VALID|authorization: Basic ROOT", "/?k%65y=other|ANN",
+		"/|cookie: t=VALID|x-key: other", "/|x-key: KEY|authorization: Basic\tROOT",
+		"/|x-key: KEY|authorization: x|authorization: Basic ROOT")
+	r.answersEach("401", "any", values, "/|ANN|authorization: Basic ROOT")
+}
+
+// TestBackendsGetNoCookieOfASession, also if it is repeated. The session that is opened sets the headers.
+func TestBackendsGetNoCookieOfASession(t *testing.T) {
+	t.Parallel()
+	p := startIdentityProvider(t)
+	r := start(t, p.objects()+protected("a", p.login(userFromToken)), providerAgent(&p.ahead, nil))
+	b := &browser{rig: r, provider: p}
+	b.visits("200", "http://a.example/")
+	forged := "cookie: " + b.cookies[0].Name + "=forged"
+	r.answers("200|> x-user: id2\n|!> cookie", "GET a.example/", forged, b.cookie())
+	r.answers("401", "GET a.example/", b.cookie(), forged)
+}
