@@ -119,9 +119,9 @@ spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: edge}]
   tracing: {mode: Enabled, provider: {backendRef: {name: collector, port: 80}}}
 `, o), map[string]func() string{"the spans": reports, "the log": func() string {
-			text, _ := os.ReadFile(o.accessLog)
-			return string(text)
-		}}
+		text, _ := os.ReadFile(o.accessLog)
+		return string(text)
+	}}
 }
 
 // TestListenersHideQueriesOnceTheUpgradeIsFinished, because that drains their connections.
