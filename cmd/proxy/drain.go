@@ -24,7 +24,6 @@ type watch struct {
 	admin    *http.Client
 	ready    readiness
 	draining atomic.Bool
-	absent   traffic.AbsentClaims // the agent counts them
 }
 
 // handler serves the kubelet and Prometheus. /live covers only this process: an Envoy that is still starting, or
@@ -43,7 +42,7 @@ func (w *watch) handler() http.Handler {
 		r *http.Request) {
 		w.pass(out, r, "/stats/prometheus")
 	})
-	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster, &w.absent))
+	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster))
 	return mux
 }
 

@@ -20,7 +20,6 @@ type Tracing struct {
 	PerMillion   uint32 // sampling rate of the traces that begin here
 	IgnoreParent bool   // ignore the caller's sampling decision: PerMillion applies to all traces
 	Attributes   []Attribute
-	HidesQueries bool // as in AccessLog
 }
 
 // Pair is a name with a value.
@@ -64,7 +63,7 @@ func (t *Tracing) tracing() (*hcmv3.HttpConnectionManager_Tracing, error) {
 	}
 	out.Provider = &tracev3.Tracing_Http{Name: "envoy.tracers.opentelemetry",
 		ConfigType: &tracev3.Tracing_Http_TypedConfig{TypedConfig: packed}}
-	for _, a := range t.attributes() {
+	for _, a := range t.Attributes {
 		out.CustomTags = append(out.CustomTags, a.tag())
 	}
 	return out, nil

@@ -26,15 +26,14 @@ type oidcClient struct {
 	endpoints fetched[*endpoints]
 	keys      fetched[[]jose.JSONWebKey]
 
-	slowUntil      atomic.Int64  // until when valid sessions begin no refresh, in Unix milliseconds
-	revocations    atomic.Int32  // the number of revocations that wait for another try
-	warnings       sync.Map      // a *rate.Sometimes for each message, since anyone can cause a failed login
-	noRefreshToken sync.Once     // warns that offline_access has no effect
-	absences       *rate.Limiter // of the lines about absent claims
+	slowUntil      atomic.Int64 // until when valid sessions begin no refresh, in Unix milliseconds
+	revocations    atomic.Int32 // the number of revocations that wait for another try
+	warnings       sync.Map     // a *rate.Sometimes for each message, since anyone can cause a failed login
+	noRefreshToken sync.Once    // warns that offline_access has no effect
 }
 
 func (p *providers) parseClient(data []byte) (c *oidcClient, err error) {
-	c = &oidcClient{providers: p, absences: rate.NewLimiter(1, reportBurst)}
+	c = &oidcClient{providers: p}
 	if json.Unmarshal(data, &c.Client) != nil || len(c.CookieKey) != 32 {
 		return nil, errors.New("the credentials of the login are malformed")
 	}

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -14,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/translate/address"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
@@ -35,13 +33,12 @@ type providers struct {
 	credentials *Credentials
 	keys        *fetchedByKey[keySet]
 	renewals    *renewals
-	absent      *traffic.AbsentClaims
 }
 
 // registerProviders adds remote keys and logins to what the agent serves.
 func (a *Agent) registerProviders(c Config) {
 	p := &providers{log: a.log, now: c.Now, loopback: c.Loopback, credentials: &a.Credentials,
-		keys: newFetchedByKey[keySet](maxKeySets), absent: cmp.Or(c.AbsentClaims, new(traffic.AbsentClaims))}
+		keys: newFetchedByKey[keySet](maxKeySets)}
 	if p.now == nil {
 		p.now = time.Now
 	}

@@ -27,16 +27,6 @@ var selectiveFeatures = []*pairFeature{
 			tr.refuses(http.StatusForbidden, tr.base.with("x-agent: a-Bot/1"))
 		}
 	}},
-	{name: "absent claims", takes: "authorization subject", add: func(tr *trial, d dice) func() {
-		tr.access(d, pairJWT+", absentClaims: Match, rules: [{action: Deny, match: {headers: [{name: x-strict}], "+
-			"claims: [{name: roles, anyOf: [banned]}]}}, {action: Allow}]")
-		login := tr.requiresToken("authorization", "Bearer ")
-		return func() {
-			login()
-			tr.refuses(http.StatusForbidden, tr.base.with("x-strict: 1"))
-			tr.passes(tr.base.with("x-strict: 1", tr.key.bearer(tokenClaims{"roles": []string{}})))
-		}
-	}},
 	{name: "skipAuthentication", takes: "authorization subject", add: func(tr *trial, d dice) func() {
 		tr.access(d, pairJWT+onlyAnn+", mode: Enforce, satisfy: All, skipAuthentication: [{"+pairRequests+
 			"headers: [{name: x-open, anyOf: [now]}, {name: x-open, contains: [ow]}]}]")

@@ -1,6 +1,7 @@
 package feature
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ func addBasic(g *Guard) error {
 	if err != nil {
 		return err
 	}
-	settings.Realm = realmOf(in)
+	settings.Realm = cmp.Or(in.Realm, "Restricted")
 	file, err := Value(g.Objects, "Secret", in.SecretRef, "auth", ".htpasswd")
 	if err != nil {
 		return err

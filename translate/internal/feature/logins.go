@@ -133,11 +133,7 @@ func chooseWay(g *Guard) error {
 	}
 	// A token comes first, because backends get it by default, and may trust it.
 	for _, to := range []way{byJWT, byBasic, byAPIKey} {
-		switch {
-		case len(logins) < 2 || !slices.Contains(logins, to):
-		case to == byJWT:
-			w.add(to, choosesToken(g))
-		default:
+		if len(logins) > 1 && slices.Contains(logins, to) {
 			w.add(to, presents(a, to))
 		}
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
-	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
@@ -32,19 +31,12 @@ func addOIDC(g *Guard) error {
 	if err != nil {
 		return err
 	}
-	headers := []string{"cookie", "accept", "sec-fetch-mode", "x-forwarded-proto"}
-	if g.Allows(format.Challenges) {
-		settings.PasswordChallenge, settings.Challenge = challenges(g.Spec.Authentication)
-	}
-	if settings.PasswordChallenge != "" {
-		headers = append(headers, "user-agent")
-	}
 	text, err := json.Marshal(settings)
 	if err != nil {
 		return err
 	}
 	ask, err := envoy.AskAgent(envoy.Question{Check: login.Check, Credentials: g.Seal("oidc", client), Settings: text},
-		headers...)
+		"cookie", "accept", "sec-fetch-mode", "x-forwarded-proto")
 	if err != nil {
 		return err
 	}
@@ -102,8 +94,10 @@ func loginSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
 
 // claimsThatDeny returns the paths of the claims without which a request gets past a rule or a limit.
 func claimsThatDeny(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
-	denying := &v1alpha1.AccessPolicySpec{Rules: denyingRules(spec), RateLimits: spec.RateLimits}
-	for _, name := range comparedClaims(denying) {
+	denying := slices.DeleteFunc(slices.Clone(spec.Rules), func(r v1alpha1.AccessRule) bool {
+		return r.Action == v1alpha1.ActionAllow
+	})
+	for _, name := range comparedClaims(&v1alpha1.AccessPolicySpec{Rules: denying, RateLimits: spec.RateLimits}) {
 		if path, err := splitClaim(name); err == nil {
 			paths = append(paths, path)
 		}
