@@ -51,6 +51,7 @@ func resolveAuthorization(v *view, from record.Object, in *gatewayv1.HTTPExterna
 		return auth, server, problem
 	}
 	auth.Cluster, auth.Authority = record.ClusterName(server), authority(v, server)
+	auth.Relayed = v.c.cfg.Allows(format.RelayedChecks)
 	if _, err := envoy.Authorize(auth); err != nil {
 		return refuse(err)
 	}

@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,6 +29,7 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/freeport"
 	"github.com/fleetgate/fleetgate/loadtest/realenvoy"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -170,15 +173,35 @@ const bootstrapHead = `"node": {"id": "n", "cluster": "c"},
 	"layered_runtime": {"layers": [{"name": "fleetgate", "static_layer": {"re2.max_program_size.error_level": 32768,
 	  "` + resource.DirectoryKey + `": 100}}]},`
 
-func startProxy(t *testing.T, xds string, more ...string) {
+// askerOfProxies returns the listener and the cluster of resource.Asker as the bootstrap of our proxies has them.
+func askerOfProxies(t *testing.T) (listener, cluster []byte) {
 	t.Helper()
-	host, port, _ := net.SplitHostPort(xds)
+	var bootstrap struct {
+		Static struct{ Listeners, Clusters []json.RawMessage } `json:"static_resources"`
+	}
+	text, err := xds.Bootstrap(xds.BootstrapConfig{ProxyID: "n", FleetCluster: "c", XDSAddresses: []string{"127.0.0.1:1"}})
+	if err = errors.Join(err, json.Unmarshal(text, &bootstrap)); err != nil {
+		t.Fatal(err)
+	}
+	find := func(all []json.RawMessage) []byte {
+		return all[slices.IndexFunc(all, func(one json.RawMessage) bool {
+			var named struct{ Name string }
+			return json.Unmarshal(one, &named) == nil && named.Name == resource.Asker
+		})]
+	}
+	return find(bootstrap.Static.Listeners), find(bootstrap.Static.Clusters)
+}
+
+func startProxy(t *testing.T, server string, more ...string) {
+	t.Helper()
+	host, port, _ := net.SplitHostPort(server)
+	listener, cluster := askerOfProxies(t)
 	config := "{" + strings.Join(append(more, ""), ", ") + fmt.Sprintf(bootstrapHead+`
 	"dynamic_resources": {"cds_config": {"ads": {}, "resource_api_version": "V3"}, "lds_config": {"ads": {}, "resource_api_version": "V3"},
 	  "ads_config": {"api_type": "DELTA_GRPC", "transport_api_version": "V3", "grpc_services": [{"envoy_grpc": {"cluster_name": "xds"}}]}},
-	"static_resources": {"clusters": [{"name": "xds", "connect_timeout": "1s", "type": "STATIC",
+	"static_resources": {"listeners": [%s], "clusters": [%s, {"name": "xds", "connect_timeout": "1s", "type": "STATIC",
 	  "typed_extension_protocol_options": {"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": {"@type": "type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions", "explicit_http_config": {"http2_protocol_options": {}}}},
-	  "load_assignment": {"cluster_name": "xds", "endpoints": [{"lb_endpoints": [{"endpoint": {"address": {"socket_address": {"address": %q, "port_value": %s}}}}]}]}}]}}`, host, port)
+	  "load_assignment": {"cluster_name": "xds", "endpoints": [{"lb_endpoints": [{"endpoint": {"address": {"socket_address": {"address": %q, "port_value": %s}}}}]}]}}]}}`, listener, cluster, host, port)
 	realenvoy.Start(t, config, "all dependencies initialized. starting workers", "--file-flush-interval-msec", "20")
 }
 

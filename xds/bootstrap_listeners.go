@@ -6,6 +6,7 @@ import "math"
 type ownProtocol struct {
 	name, options string
 	settings      object // the listener's settings
+	client        object // the cluster's settings
 }
 
 var (
@@ -14,9 +15,11 @@ var (
 	multiplexed = ownProtocol{"HTTP2", "http2_protocol_options",
 		object{"override_stream_error_on_invalid_http_message": true,
 			// Each client that leaves may reset a stream, and by default 1,000 of them close the connection.
-			"stream_reset_burst": math.MaxInt32, "stream_reset_rate": math.MaxInt32}}
+			"stream_reset_burst": math.MaxInt32, "stream_reset_rate": math.MaxInt32},
+		object{}}
 	// exclusive gives each request a connection to itself, so a client that leaves ends only its own.
-	exclusive = ownProtocol{"HTTP1", "http_protocol_options", object{"allow_custom_methods": true}}
+	exclusive = ownProtocol{"HTTP1", "http_protocol_options",
+		object{"allow_custom_methods": true, "enable_trailers": true}, object{"enable_trailers": true}}
 )
 
 // ownCluster returns the cluster of an ownListener.
@@ -30,17 +33,20 @@ func ownCluster(name string, c ownProtocol) object {
 		"circuit_breakers": object{"thresholds": []any{object{"max_connections": uint32(unlimited),
 			"max_pending_requests": uint32(unlimited), "max_requests": uint32(unlimited)}}},
 		"typed_extension_protocol_options": object{"envoy.extensions.upstreams.http.v3.HttpProtocolOptions": object{
-			"@type": typeHTTPOptions, "explicit_http_config": object{c.options: object{}},
+			"@type": typeHTTPOptions, "explicit_http_config": object{c.options: c.client},
 			"common_http_protocol_options": object{"idle_timeout": "60s", "max_headers_count": 1000}}},
 	}
 }
 
-// ownListener returns an internal listener that filters of the other listeners send requests to.
-func ownListener(name string, c ownProtocol, filters, routes []any) object {
+// ownListener returns an internal listener that filters of the other listeners send requests to. The network
+// filters precede its connection manager.
+func ownListener(name string, c ownProtocol, filters, routes []any, network ...any) object {
 	manager := object{
 		"@type":       typeExtensions + "filters.network.http_connection_manager.v3.HttpConnectionManager",
 		"stat_prefix": name, "codec_type": c.name, "http_filters": filters,
 		"generate_request_id": false, "max_request_headers_kb": 256,
+		// The listener that has accepted the client's request decides about these headers.
+		"forward_client_cert_details": "ALWAYS_FORWARD_ONLY", "server_header_transformation": "PASS_THROUGH",
 		// Only the cluster closes an idle connection, so no request meets one that is closing.
 		"common_http_protocol_options": object{"idle_timeout": "0s"},
 		c.options:                      c.settings,
@@ -51,7 +57,7 @@ func ownListener(name string, c ownProtocol, filters, routes []any) object {
 		"name": name, "internal_listener": object{}, "stat_prefix": name,
 		// Its requests belong to those that another listener has accepted already.
 		"drain_type": "MODIFY_ONLY", "bypass_overload_manager": true, "ignore_global_conn_limit": true,
-		"filter_chains": []any{object{"filters": []any{
-			object{"name": "envoy.filters.network.http_connection_manager", "typed_config": manager}}}},
+		"filter_chains": []any{object{"filters": append(network,
+			object{"name": "envoy.filters.network.http_connection_manager", "typed_config": manager})}},
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
-// rateLimitCluster returns the cluster of the Gateway's rate limit service, if it has one. No route waits for it:
-// without it, global limits hold for each proxy.
-func (g *gateway) rateLimitCluster() []resource.Resource {
+// rateLimitCluster returns the clusters of the Gateway's rate limit service, if it has one. No route waits for them:
+// without them, global limits hold for each proxy.
+func (g *gateway) rateLimitCluster() (out []resource.Resource) {
 	s := g.record.RateLimitService
 	if s == nil {
 		return nil
@@ -17,10 +17,13 @@ func (g *gateway) rateLimitCluster() []resource.Resource {
 	if err != nil {
 		return nil
 	}
-	bytes, err := envoy.Marshal(cluster)
-	if err != nil {
-		return nil
+	for _, c := range envoy.WithStableFront(cluster) {
+		bytes, err := envoy.Marshal(c)
+		if err != nil {
+			return nil
+		}
+		out = append(out, resource.Resource{Type: resource.Cluster, Name: c.Name, Version: record.Hash(bytes),
+			Bytes: [][]byte{bytes}, Index: g.live.Index, Parts: g.parts})
 	}
-	return []resource.Resource{{Type: resource.Cluster, Name: envoy.RateLimitCluster, Version: record.Hash(bytes),
-		Bytes: [][]byte{bytes}, Index: g.live.Index, Parts: g.parts}}
+	return out
 }

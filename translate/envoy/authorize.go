@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
 // authorizationTimeout is how long a server may take for one request. After that, Envoy denies the request, as it does
@@ -44,6 +47,8 @@ type Authorization struct {
 	// BeforeRouting means that the check runs before a route is chosen: its changes influence the choice, and it cannot
 	// change Host (GEP-5224).
 	BeforeRouting bool
+	// Relayed means that the check goes through resource.Asker, so that it outlasts a replacement of Cluster.
+	Relayed bool
 }
 
 // Authorize returns the configuration by which routes enable authorization in a RouteSlot, and hosts in a ListenerSlot.
@@ -131,10 +136,11 @@ func (a Authorization) filter() *authzv3.ExtAuthz {
 		out.WithRequestBody = &authzv3.BufferSettings{MaxRequestBytes: a.MaxBody}
 	}
 	if a.GRPC {
+		cluster, headers, timeout := a.firstHop()
 		out.Services = &authzv3.ExtAuthz_GrpcService{GrpcService: &corev3.GrpcService{
 			TargetSpecifier: &corev3.GrpcService_EnvoyGrpc_{EnvoyGrpc: &corev3.GrpcService_EnvoyGrpc{
-				ClusterName: a.Cluster, Authority: a.Authority}},
-			Timeout: durationpb.New(authorizationTimeout),
+				ClusterName: cluster, Authority: a.Authority}},
+			Timeout: timeout, InitialMetadata: headers,
 		}}
 		out.DecoderHeaderMutationRules = mutationRules()
 		if a.BeforeRouting {
@@ -165,15 +171,37 @@ func (a Authorization) httpService() *authzv3.HttpService {
 	} else if len(a.Copied) > 0 {
 		copied = anyOf(a.Copied)
 	}
-	return &authzv3.HttpService{
+	cluster, headers, timeout := a.firstHop()
+	out := &authzv3.HttpService{
 		ServerUri: &corev3.HttpUri{
 			Uri:              "http://" + a.Authority,
-			HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: a.Cluster},
-			Timeout:          durationpb.New(authorizationTimeout),
+			HttpUpstreamType: &corev3.HttpUri_Cluster{Cluster: cluster},
+			Timeout:          timeout,
 		},
 		PathPrefix:            a.PathPrefix,
 		AuthorizationResponse: &authzv3.AuthorizationResponse{AllowedUpstreamHeaders: copied},
 	}
+	if headers != nil {
+		out.AuthorizationRequest = &authzv3.AuthorizationRequest{HeadersToAdd: headers}
+	}
+	return out
+}
+
+// firstHop returns the cluster that ext_authz calls, the headers that it sets for that cluster, and its timeout. A check
+// with the header Upgrade or Connection is not relayed, because the asker would hide these from the server.
+func (a Authorization) firstHop() (string, []*corev3.HeaderValue, *durationpb.Duration) {
+	sends := func(name string) bool { return !a.GRPC && slices.Contains(a.Allowed, name) }
+	if !a.Relayed || sends("upgrade") || sends("connection") {
+		return a.Cluster, nil, durationpb.New(authorizationTimeout)
+	}
+	relay := resource.AskerRelay
+	if sends("x-forwarded-proto") {
+		relay = resource.AskerRelayProto
+	}
+	headers := []*corev3.HeaderValue{{Key: resource.AskerCluster, Value: relay},
+		{Key: resource.AskerServer, Value: strings.ReplaceAll(a.Cluster, "%", "%%")}}
+	// The asker gives up first, so that the timeout counts for the server's metrics and its outlier detection.
+	return resource.Asker, headers, durationpb.New(resource.AskerTimeout + time.Second)
 }
 
 func anyOf(names []string) *matcherv3.ListStringMatcher {

@@ -6,8 +6,10 @@ import (
 
 	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	aggregatev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/clusters/aggregate/v3"
 	caresv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/network/dns_resolver/cares/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
@@ -19,7 +21,7 @@ const RateLimitCluster = "fleetgate_ratelimit"
 // each request would wait for a service that hangs.
 const rateLimitPause = 5 * time.Second
 
-// RateLimitService returns RateLimitCluster. trust is as in BackendTLS.
+// RateLimitService returns RateLimitCluster. trust is as in BackendTLS. See also WithStableFront.
 func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, error) {
 	c := edsCluster(RateLimitCluster, clusterv3.Cluster_ROUND_ROBIN)
 	resolveByDNS(c)
@@ -43,4 +45,16 @@ func RateLimitService(at Endpoint, tls bool, trust []byte) (*clusterv3.Cluster, 
 		}
 	}
 	return c, setProtocol(c, HTTP2, nil)
+}
+
+// WithStableFront renames a cluster, and returns it with an aggregate cluster that has its former name and leads to it.
+// Envoy resets the calls of filters to a cluster that it replaces, and the aggregate one never changes. Unlike
+// resource.Asker it costs a call nothing, but it ignores the cluster's retries, hashes and HTTP filters.
+func WithStableFront(c *clusterv3.Cluster) []*clusterv3.Cluster {
+	behind := proto.CloneOf(c)
+	behind.Name += "_service"
+	return []*clusterv3.Cluster{behind, {Name: c.Name, LbPolicy: clusterv3.Cluster_CLUSTER_PROVIDED,
+		ClusterDiscoveryType: &clusterv3.Cluster_ClusterType{ClusterType: &clusterv3.Cluster_CustomClusterType{
+			Name:        "envoy.clusters.aggregate",
+			TypedConfig: mustAny(&aggregatev3.ClusterConfig{Clusters: []string{behind.Name}})}}}}
 }

@@ -125,6 +125,8 @@ const (
 	RequiredClaims = 10
 	// Challenges lets a policy with several ways to enter name them all in a 401, and try a session beside a token.
 	Challenges = 10
+	// RelayedChecks sends the checks of ExternalAuth filters through the asker, which earlier bootstraps cannot do.
+	RelayedChecks = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

@@ -67,6 +67,7 @@ func TestHeadersThatExternalAuthCopies(t *testing.T) {
 	for level, want := range map[int][3]string{
 		format.NamedAuthHeaders - 1: {"200|> x-user: alice\n", "200|> x-hop: 1\n", "200"},
 		format.NamedAuthHeaders:     {"200|!x-user", "200|> x-user: alice\n|!x-hop", "500"},
+		format.RelayedChecks:        {"200|!x-user", "200|> x-user: alice\n|!x-hop", "500"},
 	} {
 		r := start(t, "", atLevel(level))
 		r.apply(r.service("auth", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
