@@ -9,6 +9,7 @@ import (
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -34,8 +35,10 @@ type Answer struct {
 	Authorizers string
 	Policies    []Policy   // ordered from the Gateway to the rule, followed by the backends' policies
 	Selectors   []Selector // in the order of Policies
-	Notes       []string
-	Index       uint64 // highest log index of the resources that the answer is based on
+	// Enforced has the records of the enforced AccessPolicies among Policies, in their order.
+	Enforced []assemble.Applied
+	Notes    []string
+	Index    uint64 // highest log index of the resources that the answer is based on
 }
 
 // Action is what Envoy does.

@@ -69,6 +69,9 @@ func (t *trace) show(all []assemble.Applied) {
 		if p := policyOf(a); !t.shows(p) {
 			override(t.answer.Policies, p, "")
 			t.answer.Policies = append(t.answer.Policies, p)
+			if a.Enforces() && a.ReplacedBy == nil {
+				t.answer.Enforced = append(t.answer.Enforced, a)
+			}
 		}
 	}
 }

@@ -17,14 +17,15 @@ import (
 
 // differences reports whether a client or a backend can tell two answers apart, and names the settings that differ.
 // Which route answers makes no difference.
-func differences(a, b explain.Answer) (settings []string, differs bool) {
+func differences(a, b passage) (settings []string, differs bool) {
 	if !slices.Equal(summaries(a.Outcomes, true), summaries(b.Outcomes, true)) {
 		return nil, true
 	}
 	if a.Route != "" && b.Route != "" {
-		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a, b))
+		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a.Answer, b.Answer))
+		settings = append(settings, leafDifferences(a, b, settings)...)
 	}
-	if asksOtherwise(a, b) {
+	if asksOtherwise(a.Answer, b.Answer) {
 		settings = append(settings, "ExternalAuth")
 	}
 	if !slices.EqualFunc(a.Outcomes, b.Outcomes, func(x, y explain.Outcome) bool { return x.Body == y.Body }) {
@@ -102,6 +103,27 @@ func policyDifferences(a, b explain.Answer) []string {
 		}
 		return slices.Equal(before[field], after[field])
 	})
+}
+
+// leafDifferences names the changed leaves of policies, unless they are a part of a field that is named already. It
+// leaves out those that choose requests or clusters.
+func leafDifferences(a, b passage, named []string) []string {
+	paths := changed(a.traffic, b.traffic)
+	for _, p := range a.guards {
+		if q := (policyChange{p, a, b}).successor(); q != nil && p.spec != nil && q.spec != nil && p.text != q.text {
+			paths = append(paths, slices.DeleteFunc(changed(p.leaves, q.leaves), func(path string) bool {
+				return !isPartOf(path, fieldLogin) && path != "global.until"
+			})...)
+		}
+	}
+	return slices.DeleteFunc(distinct(paths), func(path string) bool {
+		return slices.ContainsFunc(named, func(field string) bool { return isPartOf(path, field) })
+	})
+}
+
+// onlyReports reports whether a policy has the mode Report. Its other settings then have names of their own.
+func onlyReports(p explain.Policy) bool {
+	return slices.ContainsFunc(p.Settings, func(s explain.Setting) bool { return s.Field == "mode" })
 }
 
 // valuesOf returns the values in effect of each field of the policies of a kind, "" = any.

@@ -55,12 +55,43 @@ func (s side) sites(gateway record.Key) (map[place][]explain.Match, error) {
 	return out, err
 }
 
+// respecifiedGateways returns the Gateways that an edit of a policy or of an EnvoyFleet may concern. Their resources may
+// stay the same, as they do for another Secret with passwords. An edit of a policy also writes the records of its targets.
+func (c *comparison) respecifiedGateways(newer map[record.Key]*record.Content) map[record.Key]bool {
+	out, edits := map[record.Key]bool{}, false
+	for k := range newer {
+		was, now := c.before.specOf(k), c.after.specOf(k)
+		edits = edits || was != nil && now != nil && was.text != now.text
+	}
+	if !edits {
+		return nil
+	}
+	for k := range newer {
+		switch k.Kind {
+		case record.KindGateway:
+			out[k] = true
+		case record.KindListenerSet:
+			gateway, _, _ := c.after.ParentOf(k)
+			out[gateway] = true
+		case record.KindRoute:
+			for _, at := range c.after.Bindings(k) {
+				out[at.Gateway] = true
+			}
+		case record.KindGlobal:
+			for _, gateway := range c.after.Gateways() {
+				out[gateway] = true
+			}
+		}
+	}
+	return out
+}
+
 // compareGateway finds what the change does to one Gateway. list says whether the samples that differ are listed.
 func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, list bool) error {
 	c.noteFleet(gateway)
 	old, now := c.before.Resources(fleetOf(gateway)), c.after.Resources(fleetOf(gateway))
 	same := func(a, b resource.Resource) bool { return a.Name == b.Name && a.Version == b.Version }
-	if slices.EqualFunc(old, now, same) {
+	if !c.respecified[gateway] && slices.EqualFunc(old, now, same) {
 		return nil
 	}
 	if err := c.findClosings(gateway, old); err != nil {

@@ -55,18 +55,23 @@ func Errorf(status int, format string, args ...any) error {
 type side struct {
 	*assemble.State
 	tracer *explain.Tracer
+	home   string               // the cluster of global policies, "" = their specs are not needed
+	specs  map[record.Key]*spec // see specOf
 }
 
-func newSide(s *assemble.State) side { return side{s, explain.NewTracer(s)} }
+func newSide(s *assemble.State) side {
+	return side{s, explain.NewTracer(s), "", map[record.Key]*spec{}}
+}
 
 // comparison computes one plan.
 type comparison struct {
 	*change
 	before, after side
-	rewritten     map[string]bool // the routes that may answer differently, nil = any
-	groups        map[string]int  // see addDifference
-	listed        map[any]bool    // see isNew
-	varied        int             // the variants so far: see maxAllVariants
+	rewritten     map[string]bool     // the routes that may answer differently, nil = any
+	groups        map[string]int      // see addDifference
+	listed        map[any]bool        // see isNew
+	respecified   map[record.Key]bool // see respecifiedGateways
+	varied        int                 // the variants so far: see maxAllVariants
 }
 
 // newComparison compiles a proposal, and finds all but the differences of a log's requests.
@@ -86,10 +91,14 @@ func newComparison(ctx context.Context, live Live, p plan.Proposal) (*comparison
 	if err := c.assemble(newer, p.Replay); err != nil {
 		return nil, err
 	}
+	c.before.home, c.after.home = c.Home.Cluster, c.Home.Cluster
 	c.findRefusals()
+	c.findGatewayLosses(newer)
+	c.findWiderRights()
 	c.noteCertificates(newer, time.Now())
 	c.noteGlobals(newer)
 	c.noteRules(newer)
+	c.respecified = c.respecifiedGateways(newer)
 	for _, gateway := range c.gateways() {
 		if err := c.compareGateway(ctx, gateway, !p.Replay); err != nil {
 			return nil, fmt.Errorf("%s: %w", gateway, err)

@@ -2,14 +2,17 @@ package planner
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"path"
-	"reflect"
 	"slices"
 	"strings"
-	"time"
+
+	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -32,23 +35,22 @@ func (c *comparison) findLosses(before, after passage, r plan.Request) {
 // passage is the way of a request through a Gateway.
 type passage struct {
 	explain.Answer
-	edge *record.Edge
+	guards  []guard
+	traffic leaves // of its TrafficPolicies
+	fleet   *spec  // nil = the parameters of the Gateway are invalid
 	// sampled means that other passages stand for the requests which its policies tell from this one. Otherwise it
 	// stands for all requests of its match.
 	sampled bool
 }
 
 func (s side) passage(gateway record.Key, a explain.Answer, sampled bool) passage {
-	return passage{a, s.edge(gateway), sampled}
+	return passage{a, s.guards(gateway, a), s.traffic(gateway, a), s.specOf(gateway), sampled}
 }
 
 // lostChecks describes the checks of one passage that another lacks, or has in a form that may admit more.
 func lostChecks(before, after passage) []string {
-	out := slices.Concat(lostSettings(before, after), lostRequirements(before.Answer, after.Answer))
-	if slices.Contains(before.Requires, explain.AllowedAddress) && !reflect.DeepEqual(before.edge, after.edge) {
-		out = append(out, "the way in which the client's address is determined")
-	}
-	return out
+	return slices.Concat(lostAccess(before, after), lostRequirements(before.Answer, after.Answer),
+		lostClientAddress(before, after), lostTraffic(before, after))
 }
 
 // serves reports whether an outcome gives the client something, or will once the backend has a pod.
@@ -89,156 +91,61 @@ func asksOtherwise(a, b explain.Answer) bool {
 	return a.Authorizers != "" && b.Authorizers != "" && a.Authorizers != b.Authorizers
 }
 
-// edge returns what a Gateway trusts to name its clients, nil = nothing.
-func (s side) edge(gateway record.Key) *record.Edge {
-	served, _ := s.InEffect(fleetOf(gateway), gateway)
-	if g, ok := served.Value.(*record.Gateway); ok && g.Infrastructure != nil {
-		return g.Infrastructure.Edge
+// lostClientAddress describes another way to determine the client's address, if a policy of the passage reads that.
+func lostClientAddress(before, after passage) []string {
+	if before.fleet == nil || after.fleet == nil || before.fleet.text == after.fleet.text {
+		return nil
+	}
+	reads := slices.Contains(before.Requires, explain.AllowedAddress) ||
+		slices.ContainsFunc(before.guards, func(g guard) bool { return len(g.trusted()) > 0 }) ||
+		slices.ContainsFunc(before.Selectors, func(s explain.Selector) bool {
+			return s.Field != fieldLimits && len(s.Addresses) > 0
+		})
+	decides := func(path string) bool { return slices.Contains(clientAddressRow.paths, path) }
+	if reads && slices.ContainsFunc(changed(before.fleet.leaves, after.fleet.leaves), decides) {
+		return []string{"the way in which the client's address is determined"}
 	}
 	return nil
 }
 
-// lostSettings describes the settings of AccessPolicies that no setting after the change is as strict as.
-func lostSettings(before, after passage) (out []string) {
-	values := valuesOf(after.Answer, record.AccessPolicy)
-	for _, p := range before.Policies {
-		if p.Kind != record.AccessPolicy || p.ReplacedBy != "" || onlyReports(p) {
-			continue
+// lostTraffic describes what the TrafficPolicies and the CORS of a request newly let its client do with the backend.
+func lostTraffic(before, after passage) (out []string) {
+	if !shareBackend(before.Answer, after.Answer) {
+		return nil
+	}
+	for _, text := range trafficPolicyTable.lost("", before.traffic, after.traffic) {
+		out = append(out, record.TrafficPolicy+": "+text)
+	}
+	was, now := corsLeaves(before.Taken), corsLeaves(after.Taken)
+	if len(was) == 0 && len(now) > 0 {
+		was = maps.Clone(now) // One loss says it all.
+		delete(was, "cors.allowCredentials")
+	}
+	return append(out, routeFilterTable.lost("cors.", was, now)...)
+}
+
+// corsLeaves returns the CORS settings of a route, if they let other sites use the credentials that a browser has.
+func corsLeaves(r *routev3.Route) leaves {
+	var p corsv3.CorsPolicy
+	if config := r.GetTypedPerFilterConfig()[envoy.CORSFilter]; config == nil || config.UnmarshalTo(&p) != nil ||
+		!p.AllowCredentials.GetValue() {
+		return nil
+	}
+	var origins []any
+	for _, m := range p.AllowOriginStringMatch {
+		origins = append(origins, m.GetExact()+m.GetSafeRegex().GetRegex())
+	}
+	list := func(header string) (out []any) {
+		for item := range strings.FieldsFuncSeq(header, func(r rune) bool { return r == ',' }) {
+			out = append(out, item)
 		}
-		stays := func(q explain.Policy) bool {
-			return q.String() == p.String() && q.ReplacedBy == "" && !onlyReports(q)
-		}
-		if p.Problem != "" && !slices.ContainsFunc(after.Policies, stays) {
-			out = append(out, p.String()+", which admits nobody today")
-		}
-		out = append(out, newWaysIn(p, before, after)...)
-		for _, s := range p.Settings {
-			now := values[s.Field]
-			switch {
-			case s.Field == "public" || admitsMore(s) || closesWay(p, s, after):
-			case s.Field == fieldRules && keepsRules(p, before, after):
-			case slices.ContainsFunc(now, func(v string) bool { return asStrict(s, v) }):
-			default:
-				out = append(out, describeLoss(p, s, before.Answer, now))
-			}
-		}
+		return out
 	}
-	return out
+	return leaves{"cors.allowCredentials": true, "cors.allowOrigins": origins, "cors.allowMethods": list(p.AllowMethods),
+		"cors.allowHeaders": list(p.AllowHeaders), "cors.exposeHeaders": list(p.ExposeHeaders)}
 }
 
-// describeLoss describes a lost setting of a policy, given the values of its field after the change. What another
-// policy has had all along does not take its place.
-func describeLoss(p explain.Policy, s explain.Setting, before explain.Answer, now []string) string {
-	earlier := valuesOf(before, record.AccessPolicy)[s.Field]
-	instead := slices.DeleteFunc(slices.Clone(now), func(v string) bool { return slices.Contains(earlier, v) })
-	text := fmt.Sprintf("%s: %s (%s)", p, s.Field, s.Value)
-	if len(instead) > 0 {
-		text += " becomes " + strings.Join(instead, "; ")
-	}
-	return text
-}
-
-// onlyReports reports whether a policy has the mode Report. Its other settings then have names of their own.
-func onlyReports(p explain.Policy) bool {
-	return slices.ContainsFunc(p.Settings, func(s explain.Setting) bool { return s.Field == "mode" })
-}
-
-// admitsMore reports whether a setting weakens a login, so that gaining it is the loss.
-func admitsMore(s explain.Setting) bool {
-	return slices.Contains([]string{fieldSatisfy, fieldExceptions, "authentication.jwt.optional",
-		"authentication.jwt.otherIssuers"}, s.Field)
-}
-
-const fieldSatisfy = "satisfy"
-
-// waysOf returns the logins and the ranges of addresses of which a client needs one to pass a policy.
-func waysOf(p explain.Policy) []string {
-	var logins, ranges []string
-	for _, s := range p.Settings {
-		switch login := loginOf(s); {
-		case s.Field == fieldSatisfy:
-			return strings.Split(strings.TrimPrefix(s.Value, "any of "), ", ")
-		case s.Field == "addresses.allow":
-			ranges = strings.Split(s.Value, ", ")
-		case login != "":
-			logins = append(logins, login)
-		}
-	}
-	if logins == nil {
-		return ranges
-	}
-	return logins
-}
-
-// loginOf returns the field of authentication that a setting belongs to, "" = none.
-func loginOf(s explain.Setting) string {
-	if parts := strings.Split(s.Field, "."); parts[0] == "authentication" && len(parts) > 1 {
-		return parts[1]
-	}
-	return ""
-}
-
-// closesWay reports whether a setting of a policy concerns only ways to enter that the change closes, while each client
-// still needs one of the policy's other ways.
-func closesWay(p explain.Policy, s explain.Setting, after passage) bool {
-	concerned := []string{loginOf(s)}
-	if strings.HasPrefix(s.Field, "claims.") {
-		concerned = []string{"jwt", "oidc"}
-	}
-	return concerned[0] != "" && slices.ContainsFunc(after.Policies, func(q explain.Policy) bool {
-		left := waysOf(q)
-		return q.ReplacedBy == "" && len(left) > 0 && within(left, waysOf(p)) &&
-			!slices.ContainsFunc(left, func(way string) bool { return slices.Contains(concerned, way) })
-	})
-}
-
-// newWaysIn describes how requests can avoid the login of a policy after the change, but not before it. There are none
-// if any policy has such a login without them.
-func newWaysIn(p explain.Policy, before, after passage) (out []string) {
-	shared := func(s explain.Setting) bool {
-		return strings.HasPrefix(s.Field, "authentication.") && !admitsMore(s) && slices.Contains(p.Settings, s)
-	}
-	for _, q := range after.Policies {
-		if q.ReplacedBy != "" || !slices.ContainsFunc(q.Settings, shared) {
-			continue
-		}
-		found := len(out)
-		for _, s := range q.Settings {
-			if s.Field == fieldExceptions && !opens(s.Value, before.rules(p, s.Field), after.rules(q, s.Field)) {
-				continue
-			}
-			if s.Field == fieldSatisfy && within(waysOf(q), waysOf(p)) {
-				continue
-			}
-			if admitsMore(s) && !slices.Contains(p.Settings, s) {
-				out = append(out, fmt.Sprintf("%s: authentication, by %s (%s)", p, s.Field, s.Value))
-			}
-		}
-		if len(out) == found {
-			return nil
-		}
-	}
-	return out
-}
-
-// asStrict reports whether a value of a setting admits no client that the old one refuses. A rate limit admits all.
-func asStrict(old explain.Setting, value string) bool {
-	was, now := strings.Split(old.Value, ", "), strings.Split(value, ", ")
-	switch {
-	case old.Field == "addresses.allow", old.Field == "authentication.jwt.audiences",
-		strings.HasPrefix(old.Field, "claims."):
-		return within(now, was)
-	case old.Field == "addresses.deny":
-		return within(was, now)
-	case old.Field == "authentication.oidc.sessionLifetime":
-		before, _ := time.ParseDuration(old.Value) // the compiler has checked both
-		after, _ := time.ParseDuration(value)
-		return after <= before
-	}
-	return old.Field == fieldLimits || old.Value == value
-}
-
-// within reports whether each inner value is one of the outer ones, or a part of one that is a range of addresses.
+// within reports whether each inner range of addresses is a part of an outer one.
 func within(inner, outer []string) bool {
 	return !slices.ContainsFunc(inner, func(value string) bool {
 		part := rangeOf(value)

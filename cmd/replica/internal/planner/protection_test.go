@@ -1,9 +1,34 @@
 package planner
 
 import (
+	"errors"
+	"fmt"
+	"os"
 	"strings"
 	"testing"
+
+	"github.com/fleetgate/fleetgate/cluster/pki"
 )
+
+// authServer is a Service with two ports, and a Secret with two files of passwords.
+const authServer = `---
+apiVersion: v1
+kind: Service
+metadata: {name: auth, namespace: shop}
+spec: {ports: [{name: strict, port: 80}, {name: lax, port: 81}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: auth, namespace: shop, labels: {kubernetes.io/service-name: auth}}
+addressType: IPv4
+ports: [{name: strict, port: 8080}, {name: lax, port: 8081}]
+endpoints: [{addresses: [10.0.0.2]}]
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: teams, namespace: shop}
+stringData: {admins: "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=", staff: "bob:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g="}
+`
 
 // planOfEdit returns the plan for new fields of a route's AccessPolicy.
 func planOfEdit(t *testing.T, was, now string) string {
@@ -12,7 +37,7 @@ func planOfEdit(t *testing.T, was, now string) string {
 		return strings.Replace(guarded("a", ""), "authentication: ", strings.ReplaceAll(fields, "; ", "\n  "), 1)
 	}
 	live := fleet(t) + secret("users", "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=") +
-		secret("keys", "0123456789abcdef0123") + with(was)
+		secret("keys", "0123456789abcdef0123") + authServer + with(was)
 	text := newSite(t, map[string]string{"east": live}).plan(t, with(now), "", "").Text()
 	if strings.Contains(text, "would be refused") || strings.Contains(text, "Invalid") {
 		t.Fatalf("%s is not valid:\n%s", now, text)
@@ -98,5 +123,177 @@ func TestAPlanShowsBothValuesOfALimit(t *testing.T) {
 	before, after, _ := strings.Cut(text, "after:")
 	if !strings.Contains(before, "rateLimits (3 ") || !strings.Contains(after, "rateLimits (3000 ") {
 		t.Error(text)
+	}
+}
+
+// TestEditsThatOpenARoute: each of these edits lets a request in, or lets its client name the user.
+func TestEditsThatOpenARoute(t *testing.T) {
+	basic := func(fields string) string {
+		return "authentication: {basic: {secretRef: {name: teams, " + fields + "}}"
+	}
+	jwt := func(fields string) string {
+		return "authentication: {jwt: {issuer: a, keys: {url: 'https://a.example'}, " + fields + "}}"
+	}
+	forward := func(fields string) string {
+		return "authentication: {forward: {backendRef: {name: auth, " + fields + "}}"
+	}
+	claim := func(values string) string { return "claims: [{name: team, anyOf: [" + values + "]}]; " + jwt("") }
+	const key = "apiKey: {secretRef: {name: keys}}"
+	for _, e := range []struct{ was, now, says string }{
+		{basic("key: admins}"), basic("key: staff}"), "authentication.basic.secretRef.key (admins) becomes staff"},
+		{jwt(""), jwt("allowNoExpiry: true"), "authentication.jwt.allowNoExpiry (unset) becomes true"},
+		{forward("port: 80}"), forward("port: 81}"), "authentication.forward.backendRef.port (80) becomes 81"},
+		{forward("port: 80}, responseHeaders: [X-User]"), forward("port: 80}"),
+			`authentication.forward.responseHeaders (["X-User"]) becomes unset`},
+		{basic("key: staff}, userHeader: X-User"), basic("key: staff}"),
+			"authentication.basic.userHeader (X-User) becomes unset"},
+		{claim("'Sales, Managers'"), claim("Sales"), "claims.team (Sales, Managers) becomes Sales"},
+		{claim("10.0.0.0/8"), claim("10.1.0.0/16"), "claims.team (10.0.0.0/8) becomes 10.1.0.0/16"},
+		{"satisfy: Any; " + basic("key: staff}, userHeader: X-User}, "+key[:len(key)-1]), "authentication: {" + key + "}",
+			"the header x-user, which a client could then set"},
+	} {
+		text := planOfEdit(t, e.was, e.now)
+		if !strings.Contains(text, "loses:   AccessPolicy shop/a: "+e.says+"\n") || !strings.Contains(text, "differs:") {
+			t.Errorf("%s\nbecomes %s\nwant a difference and the loss %q, got:\n%s", e.was, e.now, e.says, text)
+		}
+	}
+	checkLosses(t, []edit{
+		{jwt("allowNoExpiry: true"), jwt(""), false},
+		{jwt(""), jwt("audiences: [a, b], forwardToken: false, claimHeaders: [{claim: sub, header: X-User}]"), false},
+		{jwt("audiences: [a, b]"), jwt("audiences: [b]"), false},
+		{basic("key: staff}"), basic("key: staff}, userHeader: X-User, realm: Shop"), false},
+		{claim("Sales, Managers"), claim("Sales"), false},
+		{jwt("audiences: [a]"), jwt(""), true},
+		{jwt("forwardToken: false"), jwt(""), true},
+		{jwt("claimHeaders: [{claim: sub, header: X-User}]"), jwt("claimHeaders: [{claim: name, header: X-User}]"), true},
+	})
+}
+
+// ownGateway has a Gateway with an EnvoyFleet and a route. Its verbs take further fields of the Gateway's spec and of
+// its listener, and the filters of the route's rule.
+const ownGateway = `---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: own, namespace: shop}
+spec: {gatewayClassName: fleetgate, %s listeners: [{name: web, port: 443, protocol: HTTPS, %s
+  tls: {certificateRefs: [{name: web}]}}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: a, namespace: shop}
+spec: {parentRefs: [{name: own}], rules: [{backendRefs: [{name: web, port: 80}], filters: [%s]}]}
+`
+
+func inShop(kind, name, spec string) string {
+	return fmt.Sprintf("---\napiVersion: fleetgate.io/v1alpha1\nkind: %s\nmetadata: {name: %s, namespace: shop}\n"+
+		"spec: {%s}\n", kind, name, spec)
+}
+
+// certificates returns the Secret of ownGateway, and two ConfigMaps with authorities.
+func certificates(t *testing.T) (out string) {
+	dir := t.TempDir()
+	read := func(file string, err error) string {
+		text, errRead := os.ReadFile(file)
+		if err = errors.Join(err, errRead); err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	for _, name := range []string{"one", "two"} {
+		authority, err := pki.NewAuthority(dir, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out += fmt.Sprintf("---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s, namespace: shop}\n"+
+			"data: {ca.crt: %q}\n", name, read(authority.CertFile(), nil))
+		if name == "one" {
+			cert, key, err := authority.Issue(dir, "web", []string{"any.example"}, nil, false, true)
+			out += fmt.Sprintf("---\napiVersion: v1\nkind: Secret\nmetadata: {name: web, namespace: shop}\n"+
+				"type: kubernetes.io/tls\nstringData: {tls.crt: %q, tls.key: %q}\n", read(cert, err), read(key, nil))
+		}
+	}
+	return out
+}
+
+// TestLossesOfOtherKinds plans each edit in both directions, of which only the first is a loss unless both are.
+func TestLossesOfOtherKinds(t *testing.T) {
+	const onRoute = "targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: a}], "
+	plain := fmt.Sprintf(ownGateway, "", "", "")
+	withFleet := func(spec string) string {
+		return fmt.Sprintf(ownGateway, "infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, "+
+			"name: own}},", "", "") + inShop("EnvoyFleet", "own", spec)
+	}
+	ofClass := func(spec string) string { return plain + inShop("EnvoyFleet", "class", spec) }
+	byRule := func(spec string) string {
+		return withFleet(spec) + inShop("AccessPolicy", "a", onRoute+"rules: [{action: Allow, match: {addresses: [10.0.0.1]}}]")
+	}
+	traffic := func(spec string) string { return plain + inShop("TrafficPolicy", "a", onRoute+spec) }
+	ofService := func(spec string) string {
+		return ofClass("unverifiedBackendTLS: Allow") +
+			inShop("TrafficPolicy", "a", "targetRefs: [{group: '', kind: Service, name: web}], "+spec)
+	}
+	cors := func(fields string) string {
+		return fmt.Sprintf(ownGateway, "", "", "{type: ExtensionRef, extensionRef: {group: fleetgate.io, "+
+			"kind: RouteFilter, name: a}}") + inShop("RouteFilter", "a", "cors: {"+fields+"}")
+	}
+	const asks = "{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: auth, %s}}"
+	ofRule := func(fields string) string { return fmt.Sprintf(ownGateway, "", "", fmt.Sprintf(asks, fields)) }
+	ofListener := func(fields string) string {
+		return fmt.Sprintf(ownGateway, "", "filters: {requests: ["+fmt.Sprintf(asks, fields)+"]},", "")
+	}
+	clients := func(names ...string) string {
+		const ref = "{group: '', kind: ConfigMap, name: "
+		return fmt.Sprintf(ownGateway, "tls: {frontend: {default: {validation: {caCertificateRefs: ["+ref+
+			strings.Join(names, "}, "+ref)+"}]}}}},", "", "")
+	}
+	global := func(fields string) string {
+		return plain + inShop("AccessPolicy", "all", "addresses: {deny: [10.0.0.0/8]}, global: {"+fields+"}")
+	}
+	const hops, site = "clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}", "allowOrigins: ['https://a.example'"
+	base := strings.Replace(fleet(t), "  controllerName:", "  parametersRef: {group: fleetgate.io, kind: EnvoyFleet, "+
+		"name: class, namespace: shop}\n  controllerName:", 1) + certificates(t) + authServer
+	for _, e := range []struct {
+		was, now, says string // "" = no loss
+		both           bool
+	}{
+		{withFleet(""), withFleet("path: {escapedSlashesAction: KeepUnchanged}"), "path.escapedSlashesAction", false},
+		{withFleet(""), withFleet("headers: {withUnderscoresAction: Allow}"), "withUnderscoresAction", false},
+		{withFleet("tls: {minVersion: '1.3'}"), withFleet(""), "tls.minVersion (1.3) becomes unset", false},
+		{ofClass("service: {type: ClusterIP}"), ofClass(""), "service.type (ClusterIP) becomes unset", false},
+		{ofClass(""), ofClass("allowed: {annotations: [example.com/a]}"), "allowed.annotations", false},
+		{byRule(""), byRule(hops), "the client's address", true},
+		{byRule("proxyProtocol: {}"), byRule(""), "the client's address", true},
+		{byRule(""), byRule("clientTimeouts: {idle: 2m}, replicas: 3"), "", false},
+		{withFleet(""), withFleet(hops), "", false},
+		{traffic("grpcWeb: true"), traffic("upgrades: [DERP]"), "TrafficPolicy: upgrades", false},
+		{traffic("connectTimeout: 1s"), traffic("connectTimeout: 2s"), "", false},
+		{ofService("unverifiedTLS: {serverName: a}"), ofService("unverifiedTLS: {}"), "unverifiedTLS.serverName", true},
+		{cors(site + "]"), cors(site + "], allowCredentials: true"), "cors.allowCredentials", false},
+		{cors("allowCredentials: true, " + site + "]"), cors("allowCredentials: true, " + site + ", 'https://b.example']"),
+			"cors.allowOrigins", false},
+		{cors(site + "]"), cors("allowOrigins: ['*']"), "", false},
+		{ofRule("port: 80}, http: {}"), ofRule("port: 81}, http: {}"), "external authorization", true},
+		{ofRule("port: 80}, http: {allowedResponseHeaders: [X-User]}"), ofRule("port: 80}, http: {}"),
+			"external authorization", true},
+		{ofListener("port: 80}, http: {}"), ofListener("port: 81}, http: {}"), "the filters of listener web", true},
+		{clients("one"), clients("one", "two"), "the authorities of client certificates on port 443", false},
+		{global(""), global("until: '2999-01-01T00:00:00Z'"), "global.until", false},
+		{global(""), global("gatewaySelector: {matchLabels: {a: b}}"), "addresses.deny", false},
+		{global(""), global("emergency: true"), "", false},
+	} {
+		check := func(was, now, says string) {
+			live := base + was
+			if !strings.Contains(was, "name: class") {
+				live += inShop("EnvoyFleet", "class", "")
+			}
+			report := newSite(t, map[string]string{"east": live}).plan(t, now, "", "")
+			lost := fmt.Sprint(report.Clusters[0].Protection.Items)
+			if len(report.Invalid)+report.Clusters[0].Refused.Total > 0 || (says == "") != (lost == "[]") ||
+				!strings.Contains(lost, says) {
+				t.Errorf("%s\nbecomes %s\nwant the loss %q, got:\n%s", was, now, says, report.Text())
+			}
+		}
+		check(e.was, e.now, e.says)
+		check(e.now, e.was, map[bool]string{true: e.says}[e.both])
 	}
 }

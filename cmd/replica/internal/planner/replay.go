@@ -42,7 +42,7 @@ func newReplay(c *comparison, only string) (*replay, error) {
 				if at.isHTTP() && (at.domain != "*" || len(matches) > 0) {
 					places[at] = true
 				}
-				if s == c.after {
+				if s.State == c.after.State {
 					r.addHosts(at, matches)
 				}
 			}
@@ -122,7 +122,8 @@ func (r *replay) add(e accesslog.Entry) error {
 	}
 	r.result.Counts.Compared += e.Count
 	for _, t := range same {
-		if settings, differs := differences(t.before, t.after); differs {
+		before, after := r.before.passage(t.gateway, t.before, true), r.after.passage(t.gateway, t.after, true)
+		if settings, differs := differences(before, after); differs {
 			request := r.logged(e, t.attempt)
 			was, is := answersOf(t.before, t.after, request, settings)
 			r.addDifference(request, "", e.Count, was, is, settings)

@@ -16,6 +16,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/internal/accesslog"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -42,7 +43,7 @@ func load(text string) *gitops.Contents {
 
 func configOf(cluster string) translate.Config {
 	return translate.Config{Cluster: cluster, ControllerNames: []string{"fleetgate.io/test"}, Version: record.Hash,
-		Owns: func(string) bool { return true }, Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}
+		KeepSpecs: true, Owns: func(string) bool { return true }, Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}
 }
 
 // newSite compiles the manifests of each cluster.
@@ -77,8 +78,26 @@ func newLimitedSite(t testing.TB, clusters map[string]string, limits translate.L
 			changes = append(changes, assemble.Change{Key: p.Key, Cur: &assemble.Content{Content: p.Content()}})
 		}
 		s.state.Apply(changes)
+		s.rollOut(t, changes)
 	}
 	return s
+}
+
+var home = globals.Home{Cluster: "east", Namespace: "shop"}
+
+// rollOut puts the global policies among some records in force, as the leader does.
+func (s *site) rollOut(t testing.TB, changes []assemble.Change) {
+	written := map[record.Key]*record.Content{}
+	for _, c := range changes {
+		written[c.Key] = &c.Cur.Content
+	}
+	rollouts, err := globals.Preview(home, s.state, written, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for k, content := range rollouts {
+		s.state.Apply([]assemble.Change{{Key: k, Cur: &assemble.Content{Content: *content}}})
+	}
 }
 
 func (s *site) config(cluster string) translate.Config {
@@ -89,6 +108,7 @@ func (s *site) config(cluster string) translate.Config {
 
 func (s *site) live(_ context.Context, cluster string) (Live, error) {
 	return Live{Objects: s.objects[cluster], Compiler: s.config(cluster), State: s.state, whole: s.whole, Room: s.room,
+		Home: home,
 		Open: func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Read: func(_ context.Context, ref event.Ref) (event.Object, error) {
 			s.mu.Lock()

@@ -165,7 +165,7 @@ func (c *routeComparison) losses() (out []Loss) {
 	listed := map[lossID]bool{}
 	for _, r := range c.requests {
 		for _, before := range append([]passage{r.before}, c.formerWay(r)...) {
-			unguarded := c.serves(r.after) && isGuarded(before) && !isGuarded(r.after)
+			unguarded := c.serves(r.after) && len(before.guards) > 0 && len(r.after.guards) == 0
 			for _, lost := range lostChecks(before, r.after) {
 				if id := (lossID{objectOf(r.after.Route), lost, unguarded}); !listed[id] {
 					listed[id] = true
@@ -197,11 +197,4 @@ func (c *routeComparison) formerWay(r traced) []passage {
 	return []passage{slices.MinFunc(ways, func(a, b passage) int {
 		return len(lostChecks(a, r.after)) - len(lostChecks(b, r.after))
 	})}
-}
-
-// isGuarded reports whether an AccessPolicy applies on a passage.
-func isGuarded(p passage) bool {
-	return slices.ContainsFunc(p.Policies, func(q explain.Policy) bool {
-		return q.Kind == record.AccessPolicy && q.ReplacedBy == "" && !onlyReports(q)
-	})
 }

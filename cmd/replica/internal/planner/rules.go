@@ -22,10 +22,10 @@ const (
 var admitAll = []record.AccessRule{{Allows: true}}
 
 // rules returns the rules or the exceptions of a policy on a passage.
-func (p passage) rules(policy explain.Policy, field string) (out []record.AccessRule) {
+func (p passage) rules(policy, field string) (out []record.AccessRule) {
 	for _, s := range p.Selectors {
 		switch {
-		case s.Field != field || s.Policy != policy.String():
+		case s.Field != field || s.Policy != policy:
 		case !p.sampled:
 			out = append(out, *s.AccessRule)
 		case s.Met:
@@ -34,27 +34,6 @@ func (p passage) rules(policy explain.Policy, field string) (out []record.Access
 		}
 	}
 	return out
-}
-
-// keepsRules reports whether the clients that the rules of a policy refuse on one passage are refused on another.
-func keepsRules(p explain.Policy, before, after passage) bool {
-	was := before.rules(p, fieldRules)
-	return admitsNoMore(admitAll, was) || slices.ContainsFunc(after.Policies, func(q explain.Policy) bool {
-		return hasRules(q) && admitsNoMore(after.rules(q, fieldRules), was)
-	})
-}
-
-// opens reports whether the exception with some text lets clients skip a login that the earlier exceptions do not.
-func opens(text string, was, now []record.AccessRule) bool {
-	return slices.ContainsFunc(now, func(e record.AccessRule) bool {
-		return e.Text == text && !admitsNoMore([]record.AccessRule{e}, was)
-	})
-}
-
-func hasRules(p explain.Policy) bool {
-	return p.ReplacedBy == "" && slices.ContainsFunc(p.Settings, func(s explain.Setting) bool {
-		return s.Field == fieldRules
-	})
 }
 
 // admitsNoMore reports whether one list of rules is certain to admit only what another does. That is so if for each of
@@ -115,7 +94,7 @@ func containOne(values, texts []string) bool {
 // selectorDifferences names the fields with selectors that treat the request of two answers differently.
 func selectorDifferences(a, b explain.Answer) (out []string) {
 	for _, field := range []string{fieldLimits, fieldRules, fieldExceptions} {
-		if !slices.Equal(effectsOf(a, field), effectsOf(b, field)) {
+		if strings.Join(effectsOf(a, field), "; ") != strings.Join(effectsOf(b, field), "; ") {
 			out = append(out, field)
 		}
 	}
@@ -129,14 +108,14 @@ func effectsOf(a explain.Answer, field string) (out []string) {
 		if at < 0 || p.ReplacedBy != "" {
 			continue
 		}
-		met := passage{Answer: a, sampled: true}.rules(p, field)
+		met := passage{Answer: a, sampled: true}.rules(p.String(), field)
 		switch {
 		case field != fieldLimits:
 			if field == fieldRules && !admitsNoMore(admitAll, met) || field == fieldExceptions && len(met) > 0 {
 				out = append(out, describeRules(met))
 			}
-		case len(passage{Answer: a}.rules(p, field)) == 0: // all its limits count all requests
-			out = append(out, strings.Split(p.Settings[at].Value, "; ")...)
+		case len(passage{Answer: a}.rules(p.String(), field)) == 0: // all its limits count all requests
+			out = append(out, p.Settings[at].Value)
 		default:
 			for _, limit := range met {
 				out = append(out, limit.Text)

@@ -60,24 +60,24 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 			return err
 		}
 		request := c.requestOf(at, v)
-		c.findLosses(c.before.passage(at.gateway, before, complete), c.after.passage(at.gateway, after, complete),
-			request)
+		was, is := c.before.passage(at.gateway, before, complete), c.after.passage(at.gateway, after, complete)
+		c.findLosses(was, is, request)
 		if list && !compared[request.String()] {
 			compared[request.String()] = true
-			c.listSample(request, v.URL.Path, before, after)
+			c.listSample(request, v.URL.Path, was, is)
 		}
 	}
 	return nil
 }
 
 // listSample counts a request, and lists it if its answers differ. Where selectors differ, each path is listed.
-func (c *comparison) listSample(request plan.Request, path string, before, after explain.Answer) {
+func (c *comparison) listSample(request plan.Request, path string, before, after passage) {
 	c.result.Counts.Compared++
-	if len(selectorDifferences(before, after)) == 0 {
+	if len(selectorDifferences(before.Answer, after.Answer)) == 0 {
 		path = ""
 	}
 	if settings, differs := differences(before, after); differs {
-		was, is := answersOf(before, after, request, settings)
+		was, is := answersOf(before.Answer, after.Answer, request, settings)
 		c.addDifference(request, path, 1, was, is, settings)
 	}
 }

@@ -1,0 +1,114 @@
+package planner
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	fleetv1 "github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	"github.com/fleetgate/fleetgate/cmd/internal/plan"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// This file finds the losses that concern a whole Gateway, and so have no request as an example.
+
+func (c *comparison) addLosses(object string, lost []string) {
+	for _, text := range lost {
+		c.result.Protection.Add(plan.Loss{Route: object, Lost: text})
+	}
+}
+
+// findGatewayLosses compares the Gateways and ListenerSets among the records that the change writes.
+func (c *comparison) findGatewayLosses(newer map[record.Key]*record.Content) {
+	for _, k := range slices.SortedFunc(maps.Keys(newer), record.Key.Compare) {
+		before, _ := c.before.InEffect("", k)
+		after, _ := c.after.InEffect("", k)
+		switch was := before.Value.(type) {
+		case *record.Gateway:
+			if now, stays := after.Value.(*record.Gateway); stays {
+				c.addLosses("Gateway "+c.name(k), slices.Concat(lostParameters(c.before.specOf(k), c.after.specOf(k)),
+					lostFilters(was.Listeners, now.Listeners), lostAuthorities(was, now)))
+			}
+		case *record.ListenerSet:
+			if now, stays := after.Value.(*record.ListenerSet); stays {
+				c.addLosses("ListenerSet "+c.name(k), lostFilters(was.Listeners, now.Listeners))
+			}
+		}
+	}
+}
+
+// lostParameters compares the merged EnvoyFleets of a Gateway. Invalid ones leave its fleet as it is.
+func lostParameters(was, now *spec) (out []string) {
+	if was == nil || now == nil {
+		return nil
+	}
+	for _, text := range envoyFleetTable.lost("", was.leaves, now.leaves) {
+		out = append(out, fleetv1.Kind+": "+text)
+	}
+	return out
+}
+
+// findWiderRights compares what the changed EnvoyFleets allow Gateways to request, which no record has.
+func (c *comparison) findWiderRights() {
+	read := func(f *fleetv1.EnvoyFleet) leaves {
+		text, _ := json.Marshal(f.Spec) // it was read from JSON
+		return envoyFleetTable.read(text)
+	}
+	for _, e := range c.events {
+		now, isFleet := e.Object.(*fleetv1.EnvoyFleet)
+		if !isFleet {
+			continue
+		}
+		if was, exists := c.live(e.Ref()).(*fleetv1.EnvoyFleet); exists {
+			c.addLosses(e.Ref().String(), envoyFleetTable.lost("allowed.", read(was), read(now)))
+		}
+	}
+}
+
+// lostFilters describes the listeners that no longer run one of their filters as it is. One whose filters have problems
+// answers 500.
+func lostFilters(was, now []record.Listener) (out []string) {
+	for _, old := range was {
+		at := slices.IndexFunc(now, func(l record.Listener) bool {
+			return l.Port == old.Port && l.Hostname == old.Hostname
+		})
+		if old.Filters == nil || at < 0 || now[at].Filters != nil && len(now[at].Filters.Problems) > 0 {
+			continue
+		}
+		isLost := func(f record.Filter) bool {
+			return now[at].Filters == nil ||
+				!slices.ContainsFunc(now[at].Filters.Run, func(g record.Filter) bool { return reflect.DeepEqual(f, g) })
+		}
+		if slices.ContainsFunc(old.Filters.Run, isLost) {
+			out = append(out, "the settings of the filters of listener "+old.Name)
+		}
+	}
+	return out
+}
+
+// lostAuthorities describes the ports that accept the client certificates of a further authority. A port that no longer
+// asks for a certificate is a loss of its requests.
+func lostAuthorities(was, now *record.Gateway) (out []string) {
+	for _, l := range now.Listeners {
+		before, after := clientsAt(was.Frontend, l.Port), clientsAt(now.Frontend, l.Port)
+		if before == nil || after == nil || l.Protocol != "HTTPS" && l.Protocol != "TLS" {
+			continue
+		}
+		if slices.ContainsFunc(after.Trust, func(k record.Key) bool { return !slices.Contains(before.Trust, k) }) {
+			out = append(out, fmt.Sprint("the authorities of client certificates on port ", l.Port))
+		}
+	}
+	return distinct(out)
+}
+
+func clientsAt(f *record.Frontend, port int32) *record.ClientValidation {
+	if f == nil {
+		return nil
+	}
+	if at := slices.IndexFunc(f.PerPort, func(p record.PortValidation) bool { return p.Port == port }); at >= 0 {
+		return f.PerPort[at].Clients
+	}
+	return f.Default
+}
