@@ -252,7 +252,8 @@ func (c *Compiler) setFacts(e event.Event) []input {
 	}
 	in := input{e.Kind, e.Namespace, e.Name}
 	old := c.facts[in]
-	keepReadable(fact, old)
+	c.keepReadable(fact, old)
+	c.keepMatches(fact, old)
 	var changed []input
 	if e.Kind == "Gateway" {
 		changed = c.updateSet(input{inputEntrances, "", ""}, record.Join(e.Namespace, e.Name), entranceOf(e))

@@ -3,6 +3,7 @@ package translate
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
@@ -23,6 +24,24 @@ func (v *view) keptPolicySpec(p *attach.Policy) []byte {
 	}
 	return nil
 }
+
+// committedSpec reads the spec in the committed record of a policy, and returns the version that it is from. It returns
+// false if the record does not have the whole spec of that object.
+func (c *Compiler) committedSpec(policy record.Object, spec any) (record.Object, bool) {
+	if c.cfg.Committed == nil {
+		return record.Object{}, false
+	}
+	var last record.Policy
+	k := record.Attached{Policy: policy}.Key(c.cfg.Cluster)
+	if record.Unmarshal(c.cfg.Committed(k), &last) != nil || last.Object.UID != policy.UID ||
+		abridged.Match(last.Spec) || json.Unmarshal(last.Spec, spec) != nil {
+		return record.Object{}, false
+	}
+	return last.Object, true
+}
+
+// abridged finds what abridge leaves of a long text.
+var abridged = regexp.MustCompile(`"\(\d+ bytes, \w+\)"`)
 
 // abridge replaces long texts, such as pages, by their size and hash.
 func abridge(v any) any {

@@ -1,10 +1,12 @@
 package translate
 
 import (
+	"reflect"
 	"slices"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/kinds"
@@ -57,8 +59,9 @@ func (c *Compiler) restoreRoute(e event.Event, dirty map[record.Key]struct{}) {
 	}
 }
 
-// keepReadable copies the last readable spec and targets, if there are any, into the fact of a policy's stand-in.
-func keepReadable(fact, old any) {
+// keepReadable copies the last readable spec and targets, if there are any, into the fact of a policy's stand-in. After
+// a restart, those of a TrafficPolicy come from its committed record.
+func (c *Compiler) keepReadable(fact, old any) {
 	p, _ := fact.(*attach.Policy)
 	last, _ := old.(*attach.Policy)
 	if p == nil || p.Unreadable == "" || p.Object.Kind == kindAccess {
@@ -66,6 +69,40 @@ func keepReadable(fact, old any) {
 	}
 	if p.Unknown = last == nil || last.Unknown; !p.Unknown {
 		p.Spec, p.Targets = last.Spec, last.Targets
+		return
+	}
+	var spec policyv1.TrafficPolicySpec
+	if _, ok := c.committedSpec(p.Object, &spec); ok && p.Object.Kind == kindTrafficPolicy &&
+		!reflect.DeepEqual(spec, policyv1.TrafficPolicySpec{TargetRefs: spec.TargetRefs}) { // as a stand-in has
+		p.Spec, p.Targets, p.Unknown = &spec, targetsOf(spec.TargetRefs), false
+	}
+}
+
+// keepMatches gives the rate limits of an AccessPolicy the matches back that the same generation had before. An earlier
+// CRD hides them without a trace in the object, because they are inside a list. Only an API server's generations prove
+// that nobody has changed a spec.
+func (c *Compiler) keepMatches(fact, old any) {
+	p, _ := fact.(*attach.Policy)
+	if p == nil || p.Object.Kind != kindAccess || p.Object.UID == "" || !c.cfg.SlicesFollow {
+		return
+	}
+	spec := specOf[policyv1.AccessPolicySpec](p)
+	if len(spec.RateLimits) == 0 ||
+		slices.ContainsFunc(spec.RateLimits, func(l policyv1.RateLimit) bool { return l.Match != nil }) {
+		return
+	}
+	var was record.Object
+	var before policyv1.AccessPolicySpec
+	if last, ok := old.(*attach.Policy); ok {
+		was, before = last.Object, *specOf[policyv1.AccessPolicySpec](last)
+	} else {
+		was, _ = c.committedSpec(p.Object, &before)
+	}
+	if was == p.Object && len(before.RateLimits) == len(spec.RateLimits) {
+		spec.RateLimits = slices.Clone(spec.RateLimits)
+		for i, l := range before.RateLimits {
+			spec.RateLimits[i].Match = l.Match
+		}
 	}
 }
 

@@ -117,3 +117,56 @@ func TestUnreadableGatewayStaysUntilItIsDeleted(t *testing.T) {
 			}
 		})
 }
+
+// TestUnreadableTrafficPolicyOutlastsARestart, also for a route that is edited afterwards.
+func TestUnreadableTrafficPolicyOutlastsARestart(t *testing.T) {
+	whenUnreadable(t, []string{routesOfShop, routeToPay, grantOfPay}, policyOfR(kindTrafficPolicy, "maxRequestBody: 1"),
+		standIn(kindTrafficPolicy, "p", targetsR), func(t *testing.T, c *Compiler, _ map[record.Key]Put) {
+			c.Apply(parseObjects(t, strings.Replace(routeToPay, "name: r}", "name: r, generation: 7}", 1)))
+			r := routeOf(t, c.Records()[keyInShop(record.KindRoute, "HTTPRoute/r")])
+			if r.Object.Generation != 7 || !strings.Contains(fmt.Sprint(r.Policies), "maxRequestBody") {
+				t.Errorf("%+v has the policies %v", r.Object, r.Policies)
+			}
+		})
+}
+
+func TestUnreadableEnvoyFleetLeavesItsParameters(t *testing.T) {
+	const class = `{kind: GatewayClass, metadata: {name: c},
+  spec: {controllerName: fleetgate.io/gatewayclass-controller}}`
+	const gateway = `{kind: Gateway, metadata: {namespace: shop, name: g}, spec: {gatewayClassName: c,
+  infrastructure: {parametersRef: {group: fleetgate.io, kind: EnvoyFleet, name: f}},
+  listeners: [{name: http, protocol: HTTP, port: 80}]}}`
+	const fleet = `{kind: EnvoyFleet, metadata: {namespace: shop, name: f}, spec: {proxyProtocol: {}}}`
+	whenUnreadable(t, []string{class, gateway}, fleet, standIn("EnvoyFleet", "f", ""),
+		func(t *testing.T, c *Compiler, _ map[record.Key]Put) {
+			c.Apply(parseObjects(t, strings.Replace(gateway, "name: g}", "name: g, generation: 7}", 1)))
+			var g record.Gateway
+			err := record.Unmarshal(c.Records()[keyInShop(record.KindGateway, "g")].Payload, &g)
+			if err != nil || g.Object.Generation != 7 || value(value(g.Infrastructure).Edge).ProxyProtocol == "" {
+				t.Errorf("the edited Gateway is %+v with %+v: %v", g.Object, g.Infrastructure, err)
+			}
+		})
+}
+
+// TestHiddenMatchOfALimitStays until the policy has another generation.
+func TestHiddenMatchOfALimitStays(t *testing.T) {
+	version := func(generation int, match string) []event.Event {
+		return parseObjects(t, fmt.Sprintf("{kind: AccessPolicy, metadata: {namespace: shop, name: p, uid: u, "+
+			"generation: %d}, spec: {%s, rateLimits: [{requests: 1, per: Day%s}]}}", generation, targetsR, match))
+	}
+	cfg := testConfig()
+	cfg.KeepSpecs, cfg.SlicesFollow = true, true
+	running := New(cfg)
+	running.Apply(append(parseObjects(t, routeToPay), version(1, ", match: {methods: [PUT]}")...))
+	before := running.Records()
+	cfg.Committed = func(k record.Key) []byte { return before[k].Payload }
+	for name, c := range map[string]*Compiler{"running": running, "restarted": New(cfg)} {
+		for generation := 1; generation <= 2; generation++ {
+			c.Apply(append(parseObjects(t, routeToPay), version(generation, "")...))
+			r := routeOf(t, c.Records()[keyInShop(record.KindRoute, "HTTPRoute/r")])
+			if matches := r.Policies[0].Guard.Limits != nil; matches != (generation == 1) {
+				t.Errorf("%s, generation %d: the limit is %v", name, generation, r.Policies[0].Settings)
+			}
+		}
+	}
+}
