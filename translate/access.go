@@ -9,6 +9,7 @@ import (
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -57,6 +58,8 @@ func attachGuard(g *feature.Guard, section string) record.Attached {
 	out.Guard.Exceptions, out.Guard.Limits, out.Guard.Trial = g.Exceptions, g.Limits, g.Trial
 	out.Guard.Steps, out.Guard.Quota = len(g.Stages), g.Quota != nil
 	out.Guard.Headers = g.Headers
+	out.Guard.CountsAddresses = g.Allows(format.ClientAddresses) && slices.ContainsFunc(g.Spec.RateLimits,
+		func(l policyv1.RateLimit) bool { return value(l.By).Type == policyv1.ByAddress })
 	return out
 }
 

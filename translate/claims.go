@@ -133,7 +133,7 @@ func closeStrays(v *view, owner record.Object, object any, listeners []record.Li
 
 // assemblyLevel returns the value of record.Gateway.Level.
 func (c Config) assemblyLevel() int {
-	for _, level := range []int{format.GlobalPolicies, format.HeadersOfPolicies, format.Claims} {
+	for _, level := range []int{format.ClientAddresses, format.GlobalPolicies, format.HeadersOfPolicies, format.Claims} {
 		if c.Allows(level) {
 			return level
 		}

@@ -42,9 +42,13 @@ func gatewayParameters(g *gatewayFact) *parametersRef {
 	return &parametersRef{string(p.Group), string(p.Kind), g.object.Namespace, p.Name}
 }
 
-// parameters returns the spec of the EnvoyFleet that ref names, or an empty spec if ref is nil. The error tells the
-// user what to do.
-func (v *view) parameters(ref *parametersRef) (v1alpha1.EnvoyFleetSpec, error) {
+func (v *view) parametersOfClass(g *gatewayFact) *parametersRef {
+	return value(fact[classFact](v, "GatewayClass", "", string(g.spec.GatewayClassName))).parameters
+}
+
+// fleet returns the spec of the EnvoyFleet that ref names, or an empty spec if ref is nil. The error tells the user
+// what to do.
+func (v *view) fleet(ref *parametersRef) (v1alpha1.EnvoyFleetSpec, error) {
 	if ref == nil {
 		return v1alpha1.EnvoyFleetSpec{}, nil
 	}
@@ -57,19 +61,29 @@ func (v *view) parameters(ref *parametersRef) (v1alpha1.EnvoyFleetSpec, error) {
 			v1alpha1.Kind, ref.name)
 	}
 	f := fact[fleetFact](v, v1alpha1.Kind, ref.namespace, ref.name)
+	if f == nil && v.c.unreadable[input{v1alpha1.Kind, ref.namespace, ref.name}] {
+		return v1alpha1.EnvoyFleetSpec{}, fmt.Errorf("%s %s/%s cannot be read: see its events", v1alpha1.Kind,
+			ref.namespace, ref.name)
+	}
 	if f == nil {
 		return v1alpha1.EnvoyFleetSpec{}, fmt.Errorf(
 			"%s %s/%s does not exist: create it, or name another in parametersRef", v1alpha1.Kind,
 			ref.namespace, ref.name)
 	}
-	if err := f.spec.Validate(); err != nil {
-		return v1alpha1.EnvoyFleetSpec{}, fmt.Errorf("%s %s/%s: %w", v1alpha1.Kind, ref.namespace, ref.name, err)
-	}
 	return f.spec, nil
 }
 
+// parameters is like fleet, and also fails for an invalid spec.
+func (v *view) parameters(ref *parametersRef) (v1alpha1.EnvoyFleetSpec, error) {
+	spec, err := v.fleet(ref)
+	if invalid := spec.Validate(); invalid != nil {
+		return v1alpha1.EnvoyFleetSpec{}, fmt.Errorf("%s %s/%s: %w", v1alpha1.Kind, ref.namespace, ref.name, invalid)
+	}
+	return spec, err
+}
+
 // compileInfrastructure returns what a Gateway requests of its fleet, or nil if it requests nothing. Invalid parameters
-// are omitted and reported, and the fleet stays as it is.
+// are reported, and the fleet stays as it is.
 func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []record.Problem) {
 	out := &record.Infrastructure{}
 	merged, err := v.mergedParameters(g)
@@ -86,8 +100,8 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 	merged.Allowed = nil // does not affect the fleet itself
 	text, failed := json.Marshal(merged)
 	if err = errors.Join(err, failed); err != nil {
-		out.Invalid, problems = true, append(problems, accepted("InvalidParameters", err.Error()))
-		out.Edge = v.edgeOfInvalid(g)
+		problems = append(problems, accepted("InvalidParameters", err.Error()))
+		problems = append(problems, v.replaceInvalid(g, out)...)
 	} else if string(text) != "{}" {
 		out.Parameters, out.AccessLog, out.Edge = string(text), accessLog(merged.AccessLog), edge(merged)
 		out.RouteMetrics = uint32(merged.RouteMetrics.Matches()) //nolint:gosec // validated
@@ -104,11 +118,7 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 
 // mergedParameters merges the EnvoyFleet of a Gateway into that of its GatewayClass.
 func (v *view) mergedParameters(g *gatewayFact) (v1alpha1.EnvoyFleetSpec, error) {
-	var class *parametersRef
-	if c := fact[classFact](v, "GatewayClass", "", string(g.spec.GatewayClassName)); c != nil {
-		class = c.parameters
-	}
-	base, classErr := v.parameters(class)
+	base, classErr := v.parameters(v.parametersOfClass(g))
 	if classErr != nil {
 		classErr = fmt.Errorf("GatewayClass %s: %w", g.spec.GatewayClassName, classErr)
 	}

@@ -6,7 +6,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
-	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -43,29 +42,6 @@ func plainDuration(d *metav1.Duration) *time.Duration {
 		return nil
 	}
 	return new(d.Duration)
-}
-
-// edgeOfInvalid returns what applies of invalid parameters, so that a mistake in another field admits no weaker client
-// and no forged header: their limits on TLS, and setForwarded. Those of the Gateway's EnvoyFleet come first.
-func (v *view) edgeOfInvalid(g *gatewayFact) *record.Edge {
-	refs := []*parametersRef{gatewayParameters(g)}
-	if c := fact[classFact](v, "GatewayClass", "", string(g.spec.GatewayClassName)); c != nil {
-		refs = append(refs, c.parameters)
-	}
-	var kept v1alpha1.EnvoyFleetSpec
-	for _, ref := range refs {
-		if ref == nil || ref.group != v1alpha1.Group || ref.kind != v1alpha1.Kind || !v.c.cfg.Allows(format.Policies) {
-			continue
-		}
-		f := fact[fleetFact](v, v1alpha1.Kind, ref.namespace, ref.name)
-		if f != nil && kept.TLS == nil && f.spec.TLS.Validate() == nil {
-			kept.TLS = f.spec.TLS
-		}
-		if f != nil && kept.Headers == nil && f.spec.Headers != nil && v.c.cfg.Allows(format.ForwardedHeaders) {
-			kept.Headers = &v1alpha1.Headers{SetForwarded: f.spec.Headers.SetForwarded}
-		}
-	}
-	return edge(kept)
 }
 
 // forwardingFields returns the fields that are set, among those of format.ForwardedHeaders.

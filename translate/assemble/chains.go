@@ -143,6 +143,7 @@ func (g *gateway) variants(l *listener, chain chainMaker) (out []*listenerv3.Fil
 		if err := edge.ConfigureTLS(c); err != nil {
 			return nil, err
 		}
+		g.tieToRanges(c)
 	}
 	return out, nil
 }

@@ -304,6 +304,9 @@ func (c *config) items(s *served, at binding) []*item {
 		matches := s.route.Rules[r].Matches
 		for m := range matches {
 			b, ok := c.bytes(s, &matches[m])
+			if ok && c.gateway.addressing.closesRule(s.route, r) {
+				b, ok = answer500(b)
+			}
 			if at.claims || s.live.claims {
 				b, ok = claimOnly(&matches[m])
 			}

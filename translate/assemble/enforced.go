@@ -15,6 +15,8 @@ import (
 type Enforcement struct {
 	Index uint64       // highest index of the targets' live contents, and of what these refer to
 	Parts []record.Key // the records whose rejection counts; at least one
+
+	hidden string // why the policy may get wrong addresses if Fleetgate runs the fleet: see PolicyStatus.Behind
 }
 
 // lapse is why a policy is not enforced.
@@ -47,6 +49,10 @@ func (s *State) enforcedOn(g *gateway, policy record.Object, uses []use) (*Enfor
 			continue
 		}
 		out.Index, parts[u.key] = max(out.Index, s.liveIndex(l)), struct{}{}
+		out.hidden = cmp.Or(out.hidden, g.hiddenFrom(u, l, entries))
+		if readsAddress(entries) && !edgeOf(g.record).FindsClientsAs(nil) { // The Gateway's listeners find them.
+			out.Index = max(out.Index, g.live.Index)
+		}
 		if u.key.Kind == record.KindListenerSet {
 			out.Index, parts[g.key] = max(out.Index, g.live.Index), struct{}{}
 		}
@@ -110,9 +116,10 @@ func (s *State) liveOn(g *gateway, k record.Key) live {
 // lapseOf returns why the live content of a record does not enforce a policy, nil = it does. entries are those that the
 // content has for the policy.
 func (s *State) lapseOf(g *gateway, policy record.Object, u use, l live, entries []record.Attached) *lapse {
-	current := slices.ContainsFunc(entries, func(a record.Attached) bool {
+	at := slices.IndexFunc(entries, func(a record.Attached) bool {
 		return a.Policy == policy && (u.target == nil || u.target.Section == a.Section)
 	})
+	current := at >= 0
 	if l.degraded || l.pending != "" && (!current || !sameChecks(entries, listed(s.entries[u.key].cur, policy))) {
 		return notLive(l)
 	}
@@ -130,14 +137,18 @@ func (s *State) lapseOf(g *gateway, policy record.Object, u use, l live, entries
 	if why := s.lapseOfRefs(g, refsOfGuards(entries)); why != nil {
 		return why
 	}
+	if doubt := g.addressing.doubt; doubt.reason != "" && readsAddress(entries) {
+		return &doubt
+	}
 	switch u.key.Kind {
 	case record.KindRoute:
 		return cmp.Or(lapseOfRules(l.route(), entries), s.lapseOfBackends(g, l, policy),
-			s.lapseOfPlaces(g, u.key, entries))
+			s.lapseOfPlaces(g, u.key, entries), lapseOfStream(l.route(), entries))
 	case record.KindBackend:
 		return g.lapseOfUnverified(policy, u.key, l)
 	}
-	return g.lapseOfListeners(g.setsByKey[u.key], policy, u.target.Section)
+	owner := g.setsByKey[u.key]
+	return cmp.Or(g.lapseOfListeners(owner, policy, u.target.Section), g.lapseOfProtocols(owner, entries[at]))
 }
 
 // sameChecks reports whether two contents have a policy alike, including what it takes from other objects.

@@ -51,11 +51,11 @@ func (l *listener) setFilters(s *State, g *gateway) {
 	switch {
 	case l.Protocol == protocolEastWest:
 	case l.streams():
-		l.guard = policies.forStreams(l.Protocol)
+		l.guard = g.addressing.closeListener(policies.forStreams(l.Protocol))
 	case l.Filters == nil && policies.equal(g.policiesFor(nil)):
 		l.guard, l.inherits = g.inherited, true
 	default:
-		l.guard = policies.filters(l.Filters)
+		l.guard = g.addressing.closeListener(policies.filters(l.Filters))
 	}
 	if l.guard != nil {
 		l.notes = append(l.notes, l.guard.problems...)

@@ -34,6 +34,7 @@ type gateway struct {
 	inherited  *listenerFilters                  // of the listeners without filters or policies of their own
 	split      []*routev3.RouteAction_HashPolicy // see defaultSplit
 	globals    globals
+	addressing addressing
 
 	listeners    []*listener    // its own
 	sets         []*listenerSet // ListenerSets that name it, in order of precedence
@@ -89,8 +90,8 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 		dirtyMade: map[resourceKey]struct{}{}, dirtySecrets: set{}, dirtyConfigs: map[*config]struct{}{},
 		dirtyStreams: map[*stream]struct{}{}, dirtyPorts: map[*port]struct{}{},
 	}
-	g.forms = g.formsBefore(s.fleets[k])
-	g.inherited, g.split = g.policiesFor(nil).filters(nil), g.defaultSplit()
+	g.forms, g.addressing = g.formsBefore(s.fleets[k]), addressingOf(l, s.entries[k].cur)
+	g.inherited, g.split = g.addressing.closeListener(g.policiesFor(nil).filters(nil)), g.defaultSplit()
 	g.setTracer(s)
 	g.setClientCertificate(s)
 	return g
@@ -100,7 +101,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 // concerns more than the Gateway's own listeners.
 func (g *gateway) adopt(s *State, h *gateway) bool {
 	if !g.live.same(h.live) || g.client != h.client || (g.collector == nil) != (h.collector == nil) ||
-		g.class.ControllerName != h.class.ControllerName {
+		g.class.ControllerName != h.class.ControllerName || g.addressing != h.addressing {
 		return false
 	}
 	validation := map[*port]*clients{}

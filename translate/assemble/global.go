@@ -77,7 +77,7 @@ func (s *State) globalsOf(g *gateway) (out globals) {
 		if r := liveAs[record.GlobalRollout](s.entries[k]); r == nil {
 			out.unknown = true
 		} else if p := r.VersionOf(g.key.Cluster, g.fleet); s.selectable(g).IsSelectedBy(p) {
-			out.policies = append(out.policies, p)
+			out.policies = append(out.policies, g.addressing.closeGlobal(p))
 		}
 	}
 	slices.SortFunc(out.policies, func(a, b *record.GlobalPolicy) int {

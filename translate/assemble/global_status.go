@@ -21,6 +21,23 @@ type GlobalTarget struct {
 	CountsGlobally           bool // it has a rate limit service
 	// Outdated means that its proxies run a version from before format.GlobalPolicies, or that it is withheld.
 	Outdated bool
+	EastWest bool // it also has a listener for other clusters, which runs no policy
+
+	addressing addressing
+}
+
+// WrongAddresses returns why a policy may not get the addresses of the Gateway's clients, "" = it does, or it reads
+// none. behindService says whether the fleet runs behind a Service that Fleetgate has created.
+func (t GlobalTarget) WrongAddresses(g *record.Guard, behindService bool) string {
+	switch {
+	case !g.ReadsAddress():
+		return ""
+	case t.addressing.doubt.reason != "" || !behindService:
+		return t.addressing.doubt.message
+	case t.Streams && g.Addresses != nil:
+		return t.addressing.ofStreams
+	}
+	return t.addressing.ofRequests
 }
 
 // GlobalNames returns the names of the global policies that have a rollout, sorted.
@@ -46,7 +63,8 @@ func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint6
 		t := GlobalTarget{Selectable: s.selectable(g), Index: max(index, s.entries[k].cur.Index),
 			Version: g.globals.version, HTTP: g.serves(protocolHTTP, protocolHTTPS),
 			Streams: g.serves(protocolTCP, protocolTLS), Datagrams: g.serves(protocolUDP),
-			Outdated: !g.applies(format.GlobalPolicies), CountsGlobally: g.record.RateLimitService != nil}
+			Outdated: !g.applies(format.GlobalPolicies), CountsGlobally: g.record.RateLimitService != nil,
+			EastWest: g.serves(protocolEastWest), addressing: g.addressing}
 		if e := s.labelsOf(k.Cluster); e != nil {
 			t.Index = max(t.Index, e.cur.Index)
 		}

@@ -329,7 +329,7 @@ func (st *stream) endpoints(g *gateway, s *State, of endpointsOf) resource.Resou
 		Parts: []map[string]string{{PartID(g.key): g.live.form}}}
 	var parts []envoy.StreamPart
 	out.After = st.after(g)
-	if winner := st.winner(); winner != nil && !st.closed() && !g.overBudget(st) {
+	if winner := st.winner(); winner != nil && !st.closed(g) {
 		out.Index = max(out.Index, winner.index)
 		out.Parts[0][winner.part] = winner.live.form
 		for _, share := range winner.shares() {

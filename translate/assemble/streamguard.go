@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"net/netip"
+	"slices"
 
 	listenerv3 "github.com/envoyproxy/go-control-plane/envoy/config/listener/v3"
 
@@ -96,5 +97,10 @@ func (st *stream) after(g *gateway) *resource.After {
 	return &resource.After{Listener: st.listener.port.name, Index: max(g.live.Index, st.guardedSince())}
 }
 
-// closed reports whether the stream's listener refuses all connections.
-func (st *stream) closed() bool { return st.listener.guard != nil && st.listener.guard.closed }
+// closed reports whether the stream refuses all connections.
+func (st *stream) closed(g *gateway) bool {
+	return st.listener.guard != nil && st.listener.guard.closed || g.overBudget(st) ||
+		g.addressing.unknown && slices.ContainsFunc(st.guards(), func(a *record.Attached) bool {
+			return a.Guard.Addresses != nil
+		})
+}

@@ -44,7 +44,7 @@ type listening struct {
 func listeningCause(a, b listening) []string {
 	out := policyCause(a.Policies, b.Policies)
 	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid
-	if !invalid { // the record of an invalid one has no settings
+	if !invalid { // the record of an invalid one lacks the settings that were asked for
 		out = append(out, differences("envoyFleet", fleetTree(a.Infrastructure), fleetTree(b.Infrastructure))...)
 	}
 	if len(out) == 0 {

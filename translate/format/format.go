@@ -117,7 +117,8 @@ const (
 	NormalRequests = 10
 	// HeaderPlans lets a record say which check sets and reads each header, and orders the checks by that.
 	HeaderPlans = 10
-	// ClientAddresses lets a Gateway say that the addresses of its clients are unknown or hidden.
+	// ClientAddresses lets a policy say that it counts addresses, and its status that a Service hides them. A Gateway
+	// without valid parameters gets their valid fields, and a change of trusted ranges drains all connections.
 	ClientAddresses = 10
 	// RequestBudgets bounds the work that a namespace's settings cost each request, and their copies for hostnames.
 	RequestBudgets = 10

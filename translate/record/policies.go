@@ -49,6 +49,8 @@ type Guard struct {
 	// Exceptions are the entries of skipAuthentication. Limits are the rate limits, if one of them has a match.
 	Exceptions []AccessRule `json:",omitempty" level:"8"`
 	Limits     []AccessRule `json:",omitempty" level:"8"`
+	// CountsAddresses means that a rate limit counts each address separately.
+	CountsAddresses bool `json:",omitempty" level:"10"`
 	// Trial is set for a reporting policy that runs.
 	Trial *Trial `json:",omitempty" level:"8"`
 	// Reports means that the policy refuses nothing, and replaces no other. Such a policy has no Problem: Idle says why

@@ -178,6 +178,7 @@ type Infrastructure struct {
 	Labels, Annotations map[string]string `json:",omitempty"` // of all objects that belong to the fleet
 	Addresses           []Address         `json:",omitempty"` // requested by the Gateway
 	// Parameters is the JSON of the EnvoyFleetSpec, merged from those of the class and the Gateway; "" = all defaults.
+	// With Invalid, it is the last valid one, from which the fields below come too; "" = there is none.
 	Parameters string     `json:",omitempty"`
 	Invalid    bool       `json:",omitempty"` // the parameters are invalid: the fleet stays as it is
 	AccessLog  *AccessLog `json:",omitempty"` // nil = that of the installation

@@ -10,7 +10,7 @@ kind: AccessPolicy
 metadata: {name: everyone, labels: {lab: status}}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: nginx-gateway}]
-  addresses: {deny: [192.0.2.7]}
+  rules: [{action: Deny, match: {paths: [{exact: /denied}]}}, {action: Allow}]
 ---
 apiVersion: fleetgate.io/v1alpha1
 kind: AccessPolicy

@@ -25,6 +25,11 @@ type group struct {
 func (g *group) Level() int                              { return g.level }
 func (g *group) Get(k record.Key) (*store.Record, error) { return g.records[k], nil }
 
+// Fleet says that Fleetgate runs the Gateways whose names begin with run.
+func (g *group) Fleet(name string) (store.Fleet, bool) {
+	return store.Fleet{Provisioned: strings.Contains(name, "/run")}, true
+}
+
 // compiled returns a group at a level whose clusters all have the same manifests.
 func compiled(t *testing.T, level int, keepSpecs bool, manifests string, clusters ...string) *group {
 	t.Helper()

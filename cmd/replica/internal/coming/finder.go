@@ -24,6 +24,7 @@ const rest = 9
 type Store interface {
 	Level() int
 	Get(record.Key) (*store.Record, error)
+	Fleet(name string) (store.Fleet, bool)
 }
 
 // stored gives a row of the table the records of all member clusters.

@@ -86,4 +86,13 @@ var table = []change{
 		"then drain once. Choose a time at which WebSockets may end.", mayServeHTTP},
 	{format.GlobalPolicies, "AccessPolicies are compiled to other filters. An object with such a policy whose last " +
 		"good version is served in place of the newest one may then admit nobody. Correct it first.", fallsBack},
+	{format.ClientAddresses, "A Gateway whose parameters are invalid, and that has kept no valid ones, gets those " +
+		"fields of its EnvoyFleets that are valid, such as proxyProtocol. Correct its parameters first.",
+		lacksValidParameters},
+	{format.ClientAddresses, "The Service of these Gateways may hide the addresses of clients. An AccessPolicy that " +
+		"checks or counts addresses there runs as before, but is no longer Programmed, so fleetgate wait fails for " +
+		"it. If you have one, set service.externalTrafficPolicy to Local, proxyProtocol or clientIPDetection in the " +
+		"EnvoyFleet first.", hidesClients},
+	{format.ClientAddresses, "A change of trustedCIDRs also drains the connections from other addresses. These drain " +
+		"once now. Choose a time at which their WebSockets may end.", trustsRanges},
 }

@@ -18,11 +18,12 @@ import (
 // gateway is a Gateway with what its proxies have reported.
 type gateway struct {
 	assemble.GlobalTarget
-	acks        status.Convergence // of all that it is served up to its Index
-	proxies     []xds.Report
-	pods        []string // the ready ones, if it is provisioned
-	provisioned bool     // Fleetgate runs its Envoys, and so knows them all
-	skipped     bool     // its cluster is paused or completely drained, so no rollout waits for it
+	acks          status.Convergence // of all that it is served up to its Index
+	proxies       []xds.Report
+	pods          []string // the ready ones, if it is provisioned
+	provisioned   bool     // Fleetgate runs its Envoys, and so knows them all
+	behindService bool     // it is provisioned, and from format.ClientAddresses on, the status considers its Service
+	skipped       bool     // its cluster is paused or completely drained, so no rollout waits for it
 	// excused means that another policy is blamed first for a rejection of the resource that all share.
 	excused bool
 }

@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -192,4 +195,45 @@ func TestAWithheldGatewayIsNotProtected(t *testing.T) {
 	w.save(home, "p", blocking("/one", "emergency: true, gatewaySelector: {matchLabels: {exposure: public}}"))
 	w.settle(fleetB)
 	w.says("p", record.ReasonNotEnforced, "Gateway "+fleetB)
+}
+
+// TestGatewaysThatMayMissAddressesAreNamed, and hold up no rollout.
+func TestGatewaysThatMayMissAddressesAreNamed(t *testing.T) {
+	const local = `{"service":{"externalTrafficPolicy":"Local"}}`
+	const block, limit = "addresses: {deny: [203.0.113.0/24]}",
+		"rateLimits: [{requests: 1, per: Second, by: {type: Address}}]"
+	balanced := &record.Infrastructure{Edge: &record.Edge{TrustedHops: 1}}
+	for _, c := range []struct {
+		fields, protocol string
+		asked            *record.Infrastructure
+		problem          string
+		reason, says     string
+	}{
+		{block, "HTTP", nil, "", record.ReasonNotEnforced, "Not protected: Gateway a/default/gw: its Service has"},
+		{limit, "HTTP", nil, "", record.ReasonNotEnforced, "in 1 of 2 clusters, by 1 of 2 Envoys"},
+		{"rateLimits: [{requests: 1, per: Second}]", "HTTP", nil, "", programmed, "2 of 2 clusters"},
+		{block, "HTTP", &record.Infrastructure{Parameters: local}, "", programmed, "2 of 2 clusters"},
+		{block, "HTTP", balanced, "", programmed, "2 of 2 clusters"},
+		{block, "TCP", balanced, "", record.ReasonNotEnforced, "no X-Forwarded-For"},
+		{block, "HTTP", balanced, record.ReasonAddressesAssumed, record.ReasonNotEnforced, "last valid"},
+		{block, "HTTP", nil, record.ReasonAddressesUnknown, record.ReasonNotEnforced, "nobody may enter"},
+	} {
+		w := newWorld(t, "a", "b")
+		w.Apply(store.Command{Fleet: &store.Fleet{Name: fleetA, Provisioned: true, Proxies: []string{"envoy"}}})
+		w.events, _ = w.DB.Subscribe()
+		g := record.Gateway{Class: "envoy", Level: format.GlobalPolicies, Infrastructure: c.asked,
+			Listeners: []record.Listener{{Name: "one", Port: 80, Protocol: c.protocol},
+				{Name: "services", Port: 15443, Protocol: translate.EastWest}}}
+		if c.problem != "" {
+			g.Problems = []record.Problem{{Condition: "Accepted", Reason: c.problem}}
+		}
+		w.serve(w.proxies[fleetA].gateway, replicatest.Encoded(t, g).Payload)
+		w.save(home, "p", "global: {}, "+c.fields)
+		w.settle()
+		w.says("p", c.reason, c.says)
+		w.says("p", c.reason, "It does not apply to the east-west listeners of a/default/gw")
+		if r, _, _ := w.state.GlobalRollout("p"); !isFinished(r) {
+			t.Errorf("%+v: the rollout is at %+v", c, r.Reached)
+		}
+	}
 }

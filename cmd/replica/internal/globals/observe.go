@@ -5,6 +5,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -59,7 +60,8 @@ func (c *Controller) gatewaysOf(targets []assemble.GlobalTarget) (out []gateway)
 		entry, _ := c.Store.Cluster(target.Cluster)
 		fleet, _ := c.Store.Fleet(target.Fleet)
 		out = append(out, gateway{GlobalTarget: target, provisioned: fleet.Provisioned, pods: fleet.Proxies,
-			acks: c.Converged(target.Fleet, target.Index, record.Key{}), skipped: entry.Paused || entry.Drained == 100})
+			acks: c.Converged(target.Fleet, target.Index, record.Key{}), skipped: entry.Paused || entry.Drained == 100,
+			behindService: fleet.Provisioned && c.Store.Level() >= format.ClientAddresses})
 	}
 	proxies := map[string][]xds.Report{}
 	for _, r := range c.Reports() { // They are read last, so that they have the rejections which the ACKs pass over.

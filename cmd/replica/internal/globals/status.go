@@ -90,12 +90,16 @@ type census struct {
 	clusters          map[string]bool // those with a selected Gateway: whether all of these are protected
 	protected, envoys int
 	unselected        int       // Gateways
+	eastWest          []string  // Gateways with an east-west listener that the policy's selectors match
 	lapses            []verdict // the gravest first
 }
 
 func count(r *record.GlobalRollout, all []gateway) census {
 	c := census{clusters: map[string]bool{}}
 	for _, g := range all {
+		if g.EastWest && g.IsSelectedBy(&r.Newest) {
+			c.eastWest = append(c.eastWest, g.Fleet)
+		}
 		if !g.isGuardedBy(&r.Newest) && r.Failed[g.Fleet] == "" {
 			c.unselected++
 			continue
@@ -117,6 +121,7 @@ func count(r *record.GlobalRollout, all []gateway) census {
 // protection returns how many Envoys of a Gateway run the newest version, and why that is not enough, nil = it is. A
 // Gateway that only waits for its turn has no message.
 func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
+	wrongAddresses := g.WrongAddresses(r.Newest.Attached.Guard, g.behindService)
 	switch rejection := g.rejection(); {
 	case r.Failed[g.Fleet] != "":
 		return 0, &verdict{stopped, r.Failed[g.Fleet] + ", so it has gone back"}
@@ -130,6 +135,8 @@ func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 		return 0, &verdict{pending, "none of its Envoys is connected"}
 	case g.current() < g.acks.Counted:
 		return g.current(), &verdict{pending, g.lag()}
+	case wrongAddresses != "":
+		return 0, &verdict{record.ReasonNotEnforced, wrongAddresses}
 	case r.Newest.Attached.Guard.Quota && g.HTTP && !g.CountsGlobally:
 		return 0, &verdict{record.ReasonNotEnforced, "each Envoy counts on its own, for lack of a rate limit service"}
 	case g.Datagrams && r.Newest.Attached.Guard.Addresses != nil:
@@ -185,6 +192,9 @@ func (c census) summary(p *record.GlobalPolicy) string {
 	}
 	if c.unselected > 0 {
 		text += fmt.Sprintf(". Gateways that it does not apply to: %d", c.unselected)
+	}
+	if len(c.eastWest) > 0 {
+		text += ". It does not apply to the east-west listeners of " + some(c.eastWest, ", ", 10)
 	}
 	return text
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -71,7 +72,15 @@ func (r *Reader) Class(k record.Key) (assemble.ClassStatus, bool) {
 // Policy returns the assembled state of a policy.
 func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
 	s, ok := ifComplete(r, k, r.Pipeline.Policy)
-	return r.Globals.Complete(k, s), ok
+	return r.Complete(k, s), ok
+}
+
+// Complete adds to the assembled status of a policy what depends on how its Gateways run.
+func (r *Reader) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
+	return r.Globals.Complete(k, s).Behind(func(fleet string) bool {
+		state, _ := r.Store.Fleet(fleet)
+		return state.Provisioned && r.Store.Level() >= format.ClientAddresses
+	})
 }
 
 // Export returns the assembled state of a ServiceExport.

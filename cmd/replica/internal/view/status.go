@@ -73,7 +73,7 @@ func (b statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus
 func (b statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
 	if b.read(k.Cluster, s.Object, &st) ||
 		record.HasTargets(s.Object.Kind) && b.Statuses.Leading() && b.Pipeline.IsComplete(k.Cluster) {
-		s = b.Statuses.State.Globals.Complete(k, s)
+		s = b.Statuses.State.Complete(k, s)
 		return status.EnforcedPolicy(s, status.Enforcements(&b.Statuses.State, s), metav1.Time{}, st, b.isOurs)
 	}
 	return st

@@ -1,0 +1,96 @@
+package translate
+
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// The restrictions of a Gateway depend on its parameters: they say how clients are identified, and what a path means.
+// So a Gateway with invalid or missing parameters keeps its last valid ones as a whole, as it keeps its pods and its
+// Service. Its record carries them on, which makes them outlast a restart and a move of the shard.
+
+// replaceInvalid fills in what applies in place of invalid parameters. It returns a problem if the Gateway may then
+// find its clients' addresses otherwise than its author means.
+func (v *view) replaceInvalid(g *gatewayFact, out *record.Infrastructure) []record.Problem {
+	class, own, complete := v.readableParameters(g)
+	last := v.lastInfrastructure(g)
+	doubt := accepted(record.ReasonAddressesUnknown, "until then, whatever depends on the addresses of clients admits "+
+		"nobody")
+	switch {
+	case last != nil && (!last.Invalid || last.Parameters != ""):
+		last.Labels, last.Annotations, last.Addresses = out.Labels, out.Annotations, out.Addresses
+		last.Parameters = cmp.Or(last.Parameters, "{}")
+		last.UnverifiedTLS = false // Otherwise a mistake would keep a permission that the class has withdrawn.
+		*out = *last
+		doubt = accepted(record.ReasonAddressesAssumed, "until then, the last valid parameters say how to find the "+
+			"addresses of clients")
+	case last != nil && !v.c.cfg.Allows(format.ClientAddresses):
+		out.Edge = last.Edge
+	default:
+		out.Edge = edge(v.validFields(class, own))
+	}
+	out.Invalid = true
+	if complete && findsClientsAs(out.Edge, v1alpha1.Merge(class, own)) {
+		return nil
+	}
+	return []record.Problem{doubt}
+}
+
+// readableParameters returns the specs of the EnvoyFleets of a Gateway's class and of the Gateway, valid or not.
+// complete is false if one of them is named, but cannot be read.
+func (v *view) readableParameters(g *gatewayFact) (class, own v1alpha1.EnvoyFleetSpec, complete bool) {
+	complete = true
+	read := func(ref *parametersRef) v1alpha1.EnvoyFleetSpec {
+		f, err := v.fleet(ref)
+		complete = complete && err == nil && f.Unreadable == nil
+		return f
+	}
+	class, own = read(v.parametersOfClass(g)), read(gatewayParameters(g))
+	return class, own, complete
+}
+
+// lastInfrastructure returns that of the Gateway's previous record, or nil if that record says nothing about its
+// parameters.
+func (v *view) lastInfrastructure(g *gatewayFact) *record.Infrastructure {
+	if v.c.cfg.Committed == nil {
+		return nil
+	}
+	k := v.key(record.KindGateway, g.object.Namespace, g.object.Name)
+	payload := v.c.cfg.Committed(k)
+	if r := v.c.results[k]; r != nil && r.good.Payload != nil { // It may not be committed yet.
+		payload = r.good.Payload
+	}
+	var last record.Gateway
+	lacksClass := func(p record.Problem) bool { return p.Reason == "Pending" }
+	if record.Unmarshal(payload, &last) != nil || last.Object.UID != g.object.UID || len(last.Listeners) == 0 ||
+		slices.ContainsFunc(last.Problems, lacksClass) {
+		return nil
+	}
+	return new(value(last.Infrastructure))
+}
+
+// validFields merges those fields of two specs that are valid. It goes through them backwards, so that tls stays if
+// http3 contradicts it.
+func (v *view) validFields(class, own v1alpha1.EnvoyFleetSpec) (out v1alpha1.EnvoyFleetSpec) {
+	for i := reflect.TypeOf(out).NumField() - 1; i >= 0; i-- {
+		for _, from := range []v1alpha1.EnvoyFleetSpec{class, own} {
+			next, field := out, reflect.ValueOf(from).Field(i)
+			reflect.ValueOf(&next).Elem().Field(i).Set(field)
+			if !field.IsZero() && next.Validate() == nil && v.checkLevel(next) == nil {
+				out = next
+			}
+		}
+	}
+	return out
+}
+
+// findsClientsAs reports whether an edge finds the addresses of clients as a spec asks.
+func findsClientsAs(e *record.Edge, s v1alpha1.EnvoyFleetSpec) bool {
+	s = v1alpha1.EnvoyFleetSpec{ClientIPDetection: s.ClientIPDetection, ProxyProtocol: s.ProxyProtocol}
+	return s.Validate() == nil && e.FindsClientsAs(edge(s))
+}
