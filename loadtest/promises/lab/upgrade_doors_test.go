@@ -12,18 +12,32 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
-// TestMeasureUpgradeWithPolicies upgrades 796809f4, in two clusters, while each kind of protection admits some requests
-// and refuses others. Each request keeps its answer throughout, except as errCheckEnded says. make measure also goes
-// back, and forward again.
+// TestMeasureUpgradeWithPolicies upgrades the last release, in two clusters, while each kind of protection admits some
+// requests and refuses others. Each request keeps its answer throughout. make measure also goes back, and forward again.
 func TestMeasureUpgradeWithPolicies(t *testing.T) {
 	t.Parallel()
-	u := installsEarlierForTwo(t, "796809f4", "experimental")
+	upgradesWithPolicies(t, "d03a56da", false)
+}
+
+// TestMeasureUpgradeOverARelease is the same for v0.3.0, except as errCheckEnded says.
+func TestMeasureUpgradeOverARelease(t *testing.T) {
+	if !measuring {
+		t.Skip("builds another release, and takes some minutes: make measure runs it")
+	}
+	upgradesWithPolicies(t, "796809f4", true)
+}
+
+// upgradesWithPolicies upgrades a release. beforeServers means that its level is below format.Servers.
+func upgradesWithPolicies(t *testing.T, commit string, beforeServers bool) {
+	u := installsEarlierForTwo(t, commit, "experimental")
 	u.hasDoors()
-	u.records("796809f4")
-	var finishing atomic.Bool
-	stopKnocking := u.knocks(&finishing)
+	u.records(commit)
+	var mayEndChecks atomic.Bool
+	stopKnocking := u.knocks(&mayEndChecks)
 	defer stopKnocking()
 	before := u.memory()
 	u.loads()
@@ -37,8 +51,10 @@ func TestMeasureUpgradeWithPolicies(t *testing.T) {
 		u.everythingRuns(map[string]string{"## Upgrade": "fleetgate", "## Go back": u.earlier}[section])
 		u.remembers(before)
 	}
-	u.says("HTTPRoute default/external-yes", "upgrade", "status")
-	finishing.Store(true)
+	if beforeServers {
+		u.says("HTTPRoute default/external-yes", "upgrade", "status")
+		mayEndChecks.Store(true)
+	}
 	u.whileRoutesChange("## Finish")
 	u.says(upgradeFinished, "upgrade", "status")
 	u.everythingRuns("fleetgate")
@@ -51,7 +67,7 @@ func TestMeasureUpgradeWithPolicies(t *testing.T) {
 	stopKnocking()
 	u.hasNewDoor()
 	u.steersClusters()
-	u.records("level-9")
+	u.records(fmt.Sprint("level-", format.Newest))
 	u.speaksWith(u.release.Image)
 }
 
@@ -145,24 +161,23 @@ spec:
 	})
 }
 
-// errCheckEnded is the refusal of a request whose authorization server has not answered. Finishing the upgrade replaces
-// the Envoy cluster of each kind of server once, and Envoy then ends the checks in progress.
+// errCheckEnded is the refusal of a request whose ExternalAuth server has not answered. Finishing an upgrade from below
+// format.Servers replaces the server's Envoy cluster while checks still go there directly, and Envoy ends these.
 var errCheckEnded = errors.New("its check was ended")
 
 // knocks sends the requests of the doors to each cluster, each on a new connection, until end is called.
-func (u *upgrade) knocks(finishing *atomic.Bool) (end func()) {
+func (u *upgrade) knocks(mayEndChecks *atomic.Bool) (end func()) {
 	ctx, stop := context.WithCancel(u.Context())
 	var running sync.WaitGroup
 	for _, y := range u.yards {
 		running.Go(func() {
-			sent, wrong, ended := 0, 0, map[string]bool{}
+			sent, wrong, ended := 0, 0, 0
 			for i, pace := 0, time.Tick(40*time.Millisecond); ctx.Err() == nil && wrong < 10; i++ {
 				if d := doors[i%len(doors)]; d.status != 0 {
 					<-pace
 					sent++
-					kind, _, _ := strings.Cut(d.name, "-")
-					if err := y.knock(d); errors.Is(err, errCheckEnded) && finishing.Load() && !ended[kind] {
-						ended[kind] = true
+					if err := y.knock(d); errors.Is(err, errCheckEnded) && mayEndChecks.Load() && ended == 0 {
+						ended++
 						u.Logf("%s of %s: %v", d.name, y.c.Name, err)
 					} else if err != nil {
 						wrong++
@@ -170,8 +185,7 @@ func (u *upgrade) knocks(finishing *atomic.Bool) (end func()) {
 					}
 				}
 			}
-			u.Logf("| %s | %d requests to protected routes, %d with another answer |", y.c.Name, sent,
-				wrong+len(ended))
+			u.Logf("| %s | %d requests to protected routes, %d with another answer |", y.c.Name, sent, wrong+ended)
 		})
 	}
 	return func() { stop(); running.Wait() }
@@ -196,12 +210,10 @@ func (y yard) knock(d door) error {
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
-	failed := map[string]int{"external": http.StatusForbidden, "forward": http.StatusServiceUnavailable}
-	kind, _, _ := strings.Cut(d.name, "-")
 	switch admitted := strings.Contains(string(body), welcome); {
 	case err != nil || response.StatusCode == d.status && admitted == (d.status == http.StatusOK):
 		return err
-	case response.StatusCode == failed[kind] && !admitted:
+	case d.filter != "" && response.StatusCode == http.StatusForbidden && !admitted:
 		return fmt.Errorf("got %d, want %d: %w", response.StatusCode, d.status, errCheckEnded)
 	}
 	return fmt.Errorf("got %d %.80q, want %d", response.StatusCode, body, d.status)
