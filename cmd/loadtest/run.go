@@ -86,7 +86,7 @@ func newRunCommand() *cobra.Command {
 	f.BoolVar(&r.peers, "peers", false,
 		"with --local: also measure Envoy Gateway, and Contour in the study saas (first build: 20 minutes)")
 	f.StringVar(&r.release, "release", "",
-		"with --local: in the study saas, also measure this earlier commit of Fleetgate")
+		"with --local: in the studies saas and request-cost, also measure this earlier commit of Fleetgate")
 	f.StringVar(&r.where.Kubeconfig, "kubeconfig", "", "kubeconfig (default: the one that kubectl uses)")
 	f.StringVar(&r.where.Context, "context", "", "context of the kubeconfig")
 	f.StringVarP(&r.where.Namespace, "namespace", "n", "", "namespace for the routes (default: that of the context)")
@@ -237,6 +237,8 @@ func (r *runFlags) estimate(s study.Study) time.Duration {
 		subjects = 1
 	case s.Needs == study.Fresh:
 		subjects = len(r.starters())
+	case r.comparesRelease(s):
+		subjects++
 	}
 	return s.Estimate(r.quick) * time.Duration(subjects)
 }
@@ -245,7 +247,26 @@ func (r *runFlags) estimate(s study.Study) time.Duration {
 const building = time.Hour
 
 // one runs a study and writes its measurements, even if it ends early.
-func (r *runFlags) one(ctx context.Context, s study.Study) error {
+func (r *runFlags) one(ctx context.Context, s study.Study) (failed error) {
+	var earlier []*study.Subject
+	if r.comparesRelease(s) {
+		subject, stop, err := r.fresh.ReleaseBesideLocal(r.release).Start(ctx)
+		if err != nil {
+			return err
+		}
+		defer func() { failed = errors.Join(failed, stop()) }()
+		earlier = append(earlier, subject)
+	}
+	return r.measure(ctx, s, earlier)
+}
+
+// comparesRelease reports whether a study of the shared cluster also measures --release, in a second cluster.
+func (r *runFlags) comparesRelease(s study.Study) bool {
+	return r.release != "" && s.IsJoint(r.quick)
+}
+
+// measure is like one, with further subjects that are running already.
+func (r *runFlags) measure(ctx context.Context, s study.Study, further []*study.Subject) error {
 	estimate := r.estimate(s)
 	limit := 3*estimate + 5*time.Minute
 	if s.Needs == study.Fresh {
@@ -259,6 +280,7 @@ func (r *runFlags) one(ctx context.Context, s study.Study) error {
 		if o.Subjects, err = r.subjects(ctx, time.Now().Add(limit)); err != nil {
 			return err
 		}
+		o.Subjects = append(o.Subjects, further...)
 	}
 	_, _ = fmt.Fprintf(r.progress, "%s: %s This takes about %s. Ctrl-C stops it and keeps the measurements.\n", s.Name,
 		s.About,

@@ -16,7 +16,9 @@ const (
 	results = "../results"
 	peer    = "envoy-gateway"
 	second  = "contour"
-	release = "796809f4"
+	release = "796809f4" // of saasRun
+	// lastRelease is that of costRun.
+	lastRelease = "d03a56da"
 )
 
 // The runs that the manual uses.
@@ -105,6 +107,13 @@ func (c committed) gaveUp(metric string, at size) bool {
 	})
 }
 
+// measuresAlone reports whether the study of a run has also measured each subject alone. Earlier forms of request-cost
+// did not, and could not compare releases.
+func (c committed) measuresAlone() bool {
+	cpu, _ := result.RequestMetrics(result.Policies[0].Alone().Name)
+	return len(values(c.Run, isFleetgate, cpu, nil)) > 0
+}
+
 func (c committed) code() string { return "`" + c.name + "`" }
 
 func (c committed) commit() string {
@@ -131,7 +140,8 @@ func (c committed) arguments() string {
 	} else if shared, _ := filepath.Glob("../studies/" + study + ".yaml"); shared == nil {
 		c.t.Errorf("%s cannot be repeated: put its study beside it, as study.yaml", c.name)
 	}
-	for _, flag := range []string{" --quick", " --local", " --peers", " --release " + release} {
+	for _, flag := range []string{" --quick", " --local", " --peers", " --release " + release,
+		" --release " + lastRelease} {
 		if strings.Contains(c.Command, flag) {
 			study += flag
 		}

@@ -143,7 +143,12 @@ func targetLines(t *testing.T) (lines []tableLine) {
 	for _, name := range usedRuns {
 		runs = append(runs, committedRun(t, name))
 	}
+	complete := committedRun(t, costRun).measuresAlone()
 	for _, target := range targets {
+		if !complete && (strings.HasSuffix(target.Metric, "-alone") || target.Against == lastRelease) {
+			t.Logf("%s is too old for the target %q", costRun, target.Name)
+			continue
+		}
 		lines = append(lines, targetLine(t, target, runs))
 	}
 	return lines
@@ -225,15 +230,28 @@ func peerTable(t *testing.T) string {
 	return readme.Table(rows)
 }
 
+// requestCostTable compares Fleetgate with the peer in both ways of measuring, and then with the last release.
 func requestCostTable(t *testing.T) string {
-	run := committedRun(t, costRun)
-	of := func(metric string) (ours, theirs float64) {
-		return median(run.of(result.Fleetgate, metric, nil)), median(run.of(peer, metric, nil))
+	run, forms := committedRun(t, costRun), append(slices.Clone(result.Policies), result.BehindProxies)
+	joint := costTable(run, peer, title(peer), result.Policies, false)
+	if !run.measuresAlone() {
+		return joint
 	}
-	rows := [][]string{{"a request with", "CPU: Fleetgate", "Envoy Gateway", "ratio",
-		"99th percentile: Fleetgate", "Envoy Gateway"}}
-	for _, policy := range result.Policies {
+	return joint + "\nEach subject alone:\n\n" + costTable(run, peer, title(peer), result.Policies, true) +
+		"\nBeside v0.4.0, at the same time:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, false) +
+		"\nEach release alone:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, true)
+}
+
+func costTable(run committed, other, name string, policies []result.Policy, alone bool) string {
+	of := func(metric string) (ours, theirs float64) {
+		return median(run.of(result.Fleetgate, metric, nil)), median(run.of(other, metric, nil))
+	}
+	rows := [][]string{{"a request with", "CPU: Fleetgate", name, "ratio", "99th percentile: Fleetgate", name}}
+	for _, policy := range policies {
 		cpu, p99 := result.RequestMetrics(policy.Name)
+		if alone {
+			cpu, p99 = result.RequestMetrics(policy.Alone().Name)
+		}
 		ourCPU, theirCPU := of(cpu)
 		ourTime, theirTime := of(p99)
 		rows = append(rows, []string{policy.Title, format(ourCPU, result.CPUSeconds),

@@ -117,6 +117,18 @@
    against: envoy-gateway, most: 1.25}
 - {name: "Request with an API key: CPU of the proxy", metric: request-cpu-api-key,
    against: envoy-gateway, most: 1.25}
+- {name: "Request with a limit by address, measured alone: CPU of the proxy",
+   metric: request-cpu-limit-alone, against: envoy-gateway, most: 1.25}
+- {name: "Request with a password, measured alone: CPU of the proxy",
+   metric: request-cpu-password-alone, against: envoy-gateway, most: 1.25}
+- {name: "Request with bcrypt (the peer has SHA-1), measured alone: CPU of the proxy",
+   metric: request-cpu-bcrypt-alone, against: envoy-gateway, most: 1.25}
+- {name: "Request with an API key, measured alone: CPU of the proxy",
+   metric: request-cpu-api-key-alone, against: envoy-gateway, most: 1.25}
+- {name: "Request with no policy: CPU of the proxy", metric: request-cpu-plain,
+   against: "d03a56da", most: 1.03}
+- {name: "Request with no policy, behind trustedCIDRs: CPU of the proxy", metric: request-cpu-trusted,
+   against: "d03a56da", most: 1.03}
 
 - {name: "Fan-out: CPU for a change", metric: cpu-per-change, at: {proxies: 1000},
    against: linear-cache, better: 1}

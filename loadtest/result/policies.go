@@ -2,6 +2,8 @@
 
 package result
 
+import "slices"
+
 // Policy is a kind of policy under which the cost of a request is measured.
 type Policy struct{ Name, Title string }
 
@@ -13,6 +15,13 @@ var Policies = []Policy{{NoPolicy, "no policy"}, {"addresses", "an address list"
 	{"limit", "a limit by address"}, {"password", "a password"}, {"bcrypt", "a bcrypt password (the peer has SHA-1)"},
 	{"api-key", "an API key"}}
 
+// BehindProxies is a plain request with an X-Forwarded-For, to a Gateway with trustedCIDRs. Only releases of Fleetgate
+// are measured with it.
+var BehindProxies = Policy{"trusted", "no policy, behind trustedCIDRs"}
+
+// Alone returns the policy for the figures of a subject that gets its requests while no other does.
+func (p Policy) Alone() Policy { return Policy{p.Name + "-alone", p.Title + ", measured alone"} }
+
 // RequestMetrics returns the names of the metrics of a request under a policy: the proxy's CPU time, and the 99th
 // percentile.
 func RequestMetrics(policy string) (cpu, p99 string) {
@@ -20,7 +29,11 @@ func RequestMetrics(policy string) (cpu, p99 string) {
 }
 
 func metricsOfPolicies() (all []Metric) {
-	for _, p := range Policies {
+	policies := append(slices.Clone(Policies), BehindProxies)
+	for _, p := range policies {
+		policies = append(policies, p.Alone())
+	}
+	for _, p := range policies {
 		cpu, p99 := RequestMetrics(p.Name)
 		all = append(all, Metric{Name: cpu, Title: "Request with " + p.Title + ": CPU of the proxy", Unit: CPUSeconds},
 			Metric{Name: p99, Title: "Request with " + p.Title + ": 99th percentile", Unit: Seconds})

@@ -20,8 +20,8 @@ import (
 )
 
 // requestCost creates a route for each of result.Policies, and measures what a request that it admits costs. The
-// policies take short turns in a random order, and all subjects get their requests at the same time. So a slow spell of
-// the machine hits all of them.
+// policies take short turns in a random order. In one turn, all subjects get their requests at the same time, so a slow
+// spell of the machine hits all of them. Then each has a turn alone, in which the others do not change its costs.
 type requestCost struct {
 	Rounds      int
 	Turn        time.Duration
@@ -31,7 +31,7 @@ type requestCost struct {
 // guarded is a route with a client that its policy admits.
 type guarded struct {
 	bench  *study.Bench
-	policy string
+	policy result.Policy
 	route  load.Route
 	client *probe.Client
 }
@@ -39,8 +39,9 @@ type guarded struct {
 // refusing names, for the policies that admit a request without credentials, a twin that does not.
 var refusing = map[string]string{"addresses": "no-addresses", "limit": "low-limit"}
 
+// Estimate is the share of one subject among two: its own turns, and half of those that they have together.
 func (s *requestCost) Estimate() time.Duration {
-	return time.Duration((s.Rounds+1)*len(result.Policies))*s.Turn + 10*time.Second
+	return time.Duration((s.Rounds+1)*(len(result.Policies)+1))*s.Turn*3/2 + 10*time.Second
 }
 
 func (s *requestCost) Run(ctx context.Context, b *study.Bench) error {
@@ -63,37 +64,55 @@ func (s *requestCost) RunJointly(ctx context.Context, benches []*study.Bench) er
 			return err
 		}
 	}
-	for round := range s.Rounds + 1 {
-		for _, policy := range rand.Perm(len(result.Policies)) {
-			var err error
-			if subjects, err = s.turns(ctx, subjects, policy, round > 0); err != nil { // the first only warms up
-				return err
-			}
-		}
-		benches[0].Progress(float64(round+1) / float64(s.Rounds+1))
+	subjects, err := s.rounds(ctx, subjects, func(done float64) { benches[0].Progress(0.9 * done) })
+	if err != nil {
+		return err
 	}
-	return nil
+	return s.behindProxies(ctx, subjects, func(done float64) { benches[0].Progress(0.9 + 0.1*done) })
 }
 
-// turns runs one turn of the given policy on all subjects concurrently. It returns the subjects that did not fail.
+// rounds measures the routes of all subjects, which have the same policies. It returns the subjects that did not fail.
+func (s *requestCost) rounds(ctx context.Context, subjects [][]guarded, progress func(float64)) ([][]guarded, error) {
+	for round := 0; round <= s.Rounds && len(subjects) > 0; round++ {
+		for _, policy := range rand.Perm(len(subjects[0])) {
+			var err error
+			if subjects, err = s.turns(ctx, subjects, policy, round > 0); err != nil { // the first only warms up
+				return nil, err
+			}
+		}
+		progress(float64(round+1) / float64(s.Rounds+1))
+	}
+	return subjects, nil
+}
+
+// turns runs one turn of the given policy on all subjects concurrently, and then one on each of several subjects alone.
+// It returns the subjects that did not fail.
 func (s *requestCost) turns(ctx context.Context, subjects [][]guarded, policy int, counts bool) ([][]guarded, error) {
+	run := func(i int, g guarded) error {
+		err := s.turn(ctx, g, counts)
+		if err != nil {
+			subjects[i] = nil
+		}
+		return g.bench.Excuse(ctx, err)
+	}
 	var work errgroup.Group
 	for i, routes := range subjects {
-		work.Go(func() error {
-			err := s.turn(ctx, routes[policy], counts)
-			if err != nil {
-				subjects[i] = nil
-			}
-			return routes[policy].bench.Excuse(ctx, err)
-		})
+		work.Go(func() error { return run(i, routes[policy]) })
 	}
 	err := work.Wait()
+	for _, i := range rand.Perm(len(subjects)) {
+		if err == nil && counts && len(subjects) > 1 && subjects[i] != nil {
+			g := subjects[i][policy]
+			g.policy = g.policy.Alone()
+			err = run(i, g)
+		}
+	}
 	return slices.DeleteFunc(subjects, func(routes []guarded) bool { return routes == nil }), err
 }
 
 // guardedRoutes creates a route for each policy. The caller must close their clients, also after an error.
 func guardedRoutes(ctx context.Context, b *study.Bench) (all []guarded, err error) {
-	guards, errGuards := b.Subject.Load.NewGuards(ctx, b.Subject.Name != result.Fleetgate)
+	guards, errGuards := b.Subject.Load.NewGuards(ctx, !runsFleetgate(b))
 	address, err := oneProxy(ctx, b)
 	if err := errors.Join(errGuards, err); err != nil {
 		return nil, err
@@ -101,11 +120,16 @@ func guardedRoutes(ctx context.Context, b *study.Bench) (all []guarded, err erro
 	for _, policy := range result.Policies {
 		client := probe.New(address, b.Subject.Dial)
 		route, err := admitting(ctx, b, guards, policy.Name, client)
-		if all = append(all, guarded{b, policy.Name, route, client}); err != nil {
+		if all = append(all, guarded{b, policy, route, client}); err != nil {
 			return all, fmt.Errorf("%s: %w", policy.Title, err)
 		}
 	}
 	return all, nil
+}
+
+// runsFleetgate reports whether a subject is Fleetgate, or an earlier release of it, whose name is its version.
+func runsFleetgate(b *study.Bench) bool {
+	return b.Subject.Name == result.Fleetgate || b.Subject.Name == b.Subject.Version
 }
 
 // oneProxy returns the address of one proxy of a local subject, and otherwise that of its Gateway. A request costs more
@@ -175,7 +199,7 @@ func (s *requestCost) turn(ctx context.Context, g guarded, counts bool) error {
 				sent := time.Now()
 				if code, err := g.client.Status(ctx, g.route.Host); err != nil || !isAdmitted(code) {
 					return errors.Join(fmt.Errorf("the route of %s with the policy %s answered %d",
-						g.bench.Subject.Name, g.policy, code), err)
+						g.bench.Subject.Name, g.policy.Name, code), err)
 				}
 				times[i] = append(times[i], time.Since(sent))
 			}
@@ -187,7 +211,7 @@ func (s *requestCost) turn(ctx context.Context, g guarded, counts bool) error {
 	}
 	since, _, err := m.read(ctx)
 	took := slices.Sorted(slices.Values(slices.Concat(times...)))
-	cpu, p99 := result.RequestMetrics(g.policy)
+	cpu, p99 := result.RequestMetrics(g.policy.Name)
 	if u, measured := since[study.Proxy]; measured {
 		g.bench.Record(cpu, nil, u.CPU.Seconds()/float64(len(took)))
 	}

@@ -16,6 +16,16 @@ type Joint interface {
 	RunJointly(ctx context.Context, all []*Bench) error
 }
 
+// IsJoint reports whether the study, or its quick form, measures all subjects at once.
+func (s Study) IsJoint(quick bool) bool {
+	plan := s.plan(quick)
+	if len(plan) != 1 || s.Needs != Gateway {
+		return false
+	}
+	_, joint := plan[0].Step.(Joint)
+	return joint
+}
+
 // measureJointly runs the only step of a study for subjects that are running already.
 func (r *runner) measureJointly(ctx context.Context, starters []Starter, p Planned, step Joint) (err error) {
 	var all []*Bench

@@ -106,9 +106,9 @@ type runner struct {
 const cleaning = 5 * time.Minute
 
 func (r *runner) measureAll(ctx context.Context, starters []Starter) error {
-	plan := r.study.plan(r.options.Quick)
-	if step, joint := plan[0].Step.(Joint); joint && len(plan) == 1 && len(starters) > 1 && r.study.Needs == Gateway {
-		return r.measureJointly(ctx, starters, plan[0], step)
+	if r.study.IsJoint(r.options.Quick) && len(starters) > 1 {
+		only := r.study.plan(r.options.Quick)[0]
+		return r.measureJointly(ctx, starters, only, only.Step.(Joint))
 	}
 	for _, starter := range starters {
 		if err := r.log.excuse(ctx, starter.Name, starter.Peer, r.measure(ctx, starter)); err != nil {

@@ -53,7 +53,14 @@ func (c *Clusters) Peer(name string, in Installer) study.Starter {
 
 // Release returns a starter of an earlier commit of Fleetgate, with its own manifests. It counts as a peer, and has the
 // name of the commit.
-func (c *Clusters) Release(commit string) study.Starter {
+func (c *Clusters) Release(commit string) study.Starter { return c.release(commit, freshManifest) }
+
+// ReleaseBesideLocal is like Release, with the Gateway of StartLocal.
+func (c *Clusters) ReleaseBesideLocal(commit string) study.Starter {
+	return c.release(commit, gatewayManifest)
+}
+
+func (c *Clusters) release(commit, gateway string) study.Starter {
 	start := func(ctx context.Context) (*study.Subject, func() error, error) {
 		o, err := c.options(ctx)
 		if err != nil {
@@ -71,7 +78,7 @@ func (c *Clusters) Release(commit string) study.Starter {
 			if err := install.Fleetgate(ctx, r, manifest, w); err != nil {
 				return Options{}, err
 			}
-			return Options{Local: r, Peer: true, Version: commit}, prepare(ctx, r, w, freshManifest)
+			return Options{Local: r, Peer: true, Version: commit}, prepare(ctx, r, w, gateway)
 		}).Start(ctx)
 		if err == nil {
 			s.Name = commit
