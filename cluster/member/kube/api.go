@@ -29,6 +29,7 @@ type api struct {
 	metadata metadata.Interface
 	discover *discovery.DiscoveryClient
 	link     kubeclient.Link
+	losses   *losses
 }
 
 // options encodes list and watch options for every API group.
@@ -44,6 +45,7 @@ func newAPI(c *rest.Config) (*api, error) {
 		return nil, err
 	}
 	a := &api{client: client, typed: map[schema.GroupVersion]*rest.RESTClient{}}
+	a.losses = &losses{api: a, last: map[*kind]definition{}}
 	if a.metadata, err = metadata.NewForConfigAndClient(c, client); err != nil {
 		return nil, err
 	}
@@ -56,7 +58,7 @@ func newAPI(c *rest.Config) (*api, error) {
 			if a.typed[gv] != nil {
 				continue
 			}
-			if a.typed[gv], err = rest.RESTClientForConfigAndClient(configFor(c, gv), client); err != nil {
+			if a.typed[gv], err = rest.RESTClientForConfigAndClient(a.configFor(c, gv), client); err != nil {
 				return nil, err
 			}
 		}
@@ -64,10 +66,12 @@ func newAPI(c *rest.Config) (*api, error) {
 	return a, nil
 }
 
-func configFor(c *rest.Config, gv schema.GroupVersion) *rest.Config {
+func (a *api) configFor(c *rest.Config, gv schema.GroupVersion) *rest.Config {
 	out := rest.CopyConfig(c)
 	out.GroupVersion, out.APIPath = &gv, "/apis"
-	out.NegotiatedSerializer = newCodecs()
+	codecs := newCodecs()
+	codecs.losses = a.losses
+	out.NegotiatedSerializer = codecs
 	switch gv.Group {
 	case "":
 		out.APIPath = "/api"
@@ -176,7 +180,10 @@ func (a *api) readObject(ctx context.Context, k *kind, version, namespace, name 
 // an object that has lost a field, which the write would drop for good.
 func (a *api) putStatus(ctx context.Context, k *kind, version string, now object, status []byte) (object, error) {
 	of := now.Metadata
-	if k.lostField(of.ManagedFields, now.raw) != "" {
+	switch why, err := a.losses.lostField(ctx, k, &of, now.raw); {
+	case err != nil:
+		return object{}, err
+	case why != "":
 		return object{}, member.ErrHidden
 	}
 	body, err := json.Marshal(map[string]any{

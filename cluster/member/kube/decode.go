@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -22,9 +23,14 @@ import (
 // codecs decode all answers of the typed clients: lists, watches and single objects. An object that cannot be decoded
 // becomes a stand-in, so it fails neither its list nor its watch. Only built-in kinds arrive as protobuf, and the API
 // server has had those in the same Go types.
-type codecs struct{ runtime.NegotiatedSerializer }
+type codecs struct {
+	runtime.NegotiatedSerializer
+	losses *losses // nil = no object is checked for lost fields
+}
 
-func newCodecs() codecs { return codecs{serializer.NewCodecFactory(scheme).WithoutConversion()} }
+func newCodecs() codecs {
+	return codecs{NegotiatedSerializer: serializer.NewCodecFactory(scheme).WithoutConversion()}
+}
 
 // SupportedMediaTypes implements runtime.NegotiatedSerializer.
 func (c codecs) SupportedMediaTypes() []runtime.SerializerInfo {
@@ -32,14 +38,17 @@ func (c codecs) SupportedMediaTypes() []runtime.SerializerInfo {
 	all = slices.DeleteFunc(all, func(s runtime.SerializerInfo) bool { return s.MediaType == runtime.ContentTypeYAML })
 	for i, s := range all {
 		if s.MediaType == runtime.ContentTypeJSON {
-			all[i].Serializer = oneByOne{s.Serializer}
+			all[i].Serializer = oneByOne{s.Serializer, c.losses}
 		}
 	}
 	return all
 }
 
 // oneByOne decodes the JSON of our kinds, and leaves the rest, such as a Status, to the usual serializer.
-type oneByOne struct{ runtime.Serializer }
+type oneByOne struct {
+	runtime.Serializer
+	losses *losses
+}
 
 // Decode implements runtime.Decoder.
 func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object,
@@ -58,9 +67,9 @@ func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into ru
 	}
 	var out runtime.Object
 	if isList {
-		out, err = k.decodeList(text)
+		out, err = s.decodeList(k, text)
 	} else {
-		out, err = k.decode(text)
+		out, err = s.decodeObject(k, text)
 	}
 	if err != nil || into == nil {
 		return out, gvk, err
@@ -73,8 +82,8 @@ func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into ru
 }
 
 // decodeList decodes a list as a whole, which is cheaper, unless that fails or lostField needs each object.
-func (k *kind) decodeList(text []byte) (runtime.Object, error) {
-	if list := k.list(); k != access && event.Decode(text, list) == nil {
+func (s oneByOne) decodeList(k *kind, text []byte) (runtime.Object, error) {
+	if list := k.list(); laterFieldsOf[k.name] == nil && event.Decode(text, list) == nil {
 		return list, meta.EachListItem(list, func(o runtime.Object) error {
 			delete(o.(member.Object).GetAnnotations(), event.AnnotationUnreadable) // Only a source may set it.
 			return nil
@@ -90,7 +99,7 @@ func (k *kind) decodeList(text []byte) (runtime.Object, error) {
 	items := make([]runtime.Object, len(parts.Items))
 	for i, item := range parts.Items {
 		var err error
-		if items[i], err = k.decode(item); err != nil {
+		if items[i], err = s.decodeObject(k, item); err != nil {
 			return nil, err
 		}
 	}
@@ -98,6 +107,19 @@ func (k *kind) decodeList(text []byte) (runtime.Object, error) {
 	list.(metav1.ListInterface).SetResourceVersion(parts.Metadata.ResourceVersion)
 	list.(metav1.ListInterface).SetContinue(parts.Metadata.Continue)
 	return list, meta.SetList(list, items)
+}
+
+// decodeObject is like kind.decode, and also returns a stand-in for an object that has lost a field.
+func (s oneByOne) decodeObject(k *kind, text []byte) (member.Object, error) {
+	o, err := k.decode(text)
+	if err != nil || s.losses == nil || (member.Event{Object: o}).Unreadable() != "" {
+		return o, err
+	}
+	why, err := s.losses.lostField(context.Background(), k, o, text) // A decoder gets no context.
+	if why != "" {
+		return k.standIn(text, why)
+	}
+	return o, err
 }
 
 // decode returns an object, or its stand-in. It fails only for invalid metadata or an invalid object of a
@@ -110,9 +132,6 @@ func (k *kind) decode(text []byte) (member.Object, error) {
 		return nil, fmt.Errorf("the API server's answer has an invalid %s: %w", k.name, cause)
 	case cause != nil:
 		return k.standIn(text, kubeclient.Shorten(cause.Error(), noteSize/4)+". Correct that field")
-	}
-	if why := k.lostField(o.GetManagedFields(), text); why != "" {
-		return k.standIn(text, why)
 	}
 	delete(o.GetAnnotations(), event.AnnotationUnreadable)
 	return o, nil

@@ -47,40 +47,50 @@ func (n *node) newIn(released func(path string) bool, path string) (out []string
 	return out
 }
 
-// TestLaterFieldsAreThoseThatAReleaseLacks also fails for a new field inside a list, whose loss cannot be seen. Such a
-// field must not restrict access.
+// TestLaterFieldsAreThoseThatAReleaseLacks also fails for a new field inside a list, whose loss cannot be seen. The
+// compiler must keep such a field, as it does the match of a rate limit.
 func TestLaterFieldsAreThoseThatAReleaseLacks(t *testing.T) {
 	lists, _ := filepath.Glob("../../../loadtest/internal/surface/released/*.txt")
-	var lacked []string
-	for _, list := range lists {
-		text, err := os.ReadFile(list)
-		if err != nil {
-			t.Fatal(err)
+	for _, s := range schemas(t) {
+		if s.group != access.group {
+			continue
 		}
-		released := func(path string) bool {
-			return strings.Contains(string(text), "\ncrd AccessPolicy v1alpha1 ."+path+"\n")
+		var lacked []string
+		for _, list := range lists {
+			text, err := os.ReadFile(list)
+			if err != nil {
+				t.Fatal(err)
+			}
+			released := func(path string) bool {
+				return strings.Contains(string(text), "\ncrd "+s.name+" v1alpha1 ."+path+"\n")
+			}
+			if released("spec") {
+				lacked = append(lacked, s.root.Properties["spec"].newIn(released, "spec")...)
+			}
 		}
-		if released("spec") {
-			lacked = append(lacked, accessSchema(t).Properties["spec"].newIn(released, "spec")...)
+		slices.Sort(lacked)
+		known := slices.Clone(laterFieldsOf[s.name])
+		if strings.Contains(strings.Join(known, " "), "[]") {
+			t.Error("managedFields do not name the fields inside a list")
 		}
-	}
-	slices.Sort(lacked)
-	known := append(slices.Clone(laterFields), "spec.rateLimits[].match") // Without it, a limit applies to all requests.
-	slices.Sort(known)
-	if lacked = slices.Compact(lacked); !slices.Equal(known, lacked) {
-		t.Errorf("the known fields are %q, and releases lack %q", known, lacked)
-	}
-	if strings.Contains(strings.Join(laterFields, " "), "[]") {
-		t.Error("managedFields do not name the fields inside a list")
+		if s.kind == access {
+			known = append(known, "spec.rateLimits[].match")
+		}
+		slices.Sort(known)
+		if lacked = slices.Compact(lacked); !slices.Equal(known, lacked) {
+			t.Errorf("the known fields of %s are %q, and releases lack %q", s.name, known, lacked)
+		}
 	}
 }
 
 // downgrade is an API server whose CRD of AccessPolicy loses and regains the later fields.
 type downgrade struct{ *apiserver.Server }
 
-// define applies the CRD without some fields. It has no rules and patterns, so that any value of a type is valid.
-func (d downgrade) define(without []string) {
-	text, _ := deploy.CRDs.ReadFile("crds/fleetgate.io_accesspolicies.yaml")
+func (d downgrade) define(without []string) { d.defineKind(access, without) }
+
+// defineKind applies a CRD without some fields. It has no rules and patterns, so that any value of a type is valid.
+func (d downgrade) defineKind(k *kind, without []string) {
+	text, _ := deploy.CRDs.ReadFile("crds/fleetgate.io_" + k.resource + ".yaml")
 	var crd map[string]any
 	if err := yaml.Unmarshal(text, &crd); err != nil {
 		d.T.Fatal(err)
@@ -103,7 +113,7 @@ func (d downgrade) define(without []string) {
 	version := crd["spec"].(map[string]any)["versions"].([]any)[0].(map[string]any)
 	strip(version["schema"].(map[string]any)["openAPIV3Schema"].(map[string]any), "")
 	text, _ = json.Marshal(crd)
-	d.Apply("/apis/"+crdGroup+"/v1/customresourcedefinitions/"+access.definition(), string(text))
+	d.Apply("/apis/"+crdGroup+"/v1/customresourcedefinitions/"+k.definition(), string(text))
 }
 
 func (d downgrade) path(name string) string {
@@ -230,6 +240,8 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 
 	redefine(nil)
 	expect(after, "with the newer CRD", written)
+	_, later := follow(t, d.Config(apiserver.FleetgateToken))
+	expect(later, "for a source that has only seen the newer CRD", written)
 	for _, o := range subjects {
 		if o.written {
 			d.set(o)
@@ -240,6 +252,61 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 	}
 	expect(before, "in the end", none)
 	expect(after, "in the end", none)
+}
+
+// TestOnlyALostFieldMakesAStandIn, in each kind: a copy whose managedFields name a field that it never had is read.
+func TestOnlyALostFieldMakesAStandIn(t *testing.T) {
+	t.Parallel()
+	d := downgrade{apiserver.Start(t)}
+	d.Install(t, "rbac.yaml")
+	fields := map[*kind][2]string{access: {"mode", `"Report"`}, kindOf(policyv1.KindTraffic): {"unverifiedTLS", "{}"},
+		kindOf("EnvoyFleet"): {"proxyProtocol", "{}"}}
+	path := func(k *kind) string { return "/apis/fleetgate.io/v1alpha1/namespaces/default/" + k.resource }
+	for k, field := range fields {
+		d.defineKind(k, nil)
+		head := fmt.Sprintf(`{"apiVersion":"fleetgate.io/v1alpha1","kind":%q,"metadata":`, k.name)
+		d.Apply(path(k)+"/original", head+`{"name":"original"},"spec":{`+nested(field[0], field[1])+"}}")
+		copied := head + `{"name":"copy","managedFields":[{"manager":"author","operation":"Update","apiVersion":` +
+			`"fleetgate.io/v1alpha1","time":"2020-01-01T00:00:00Z","fieldsType":"FieldsV1","fieldsV1":{"f:spec":{"f:` +
+			field[0] + `":{}}}}]},"spec":{}}`
+		if err := d.Do("POST", path(k), "application/json", copied, nil); err != nil {
+			t.Fatal(err)
+		}
+		if stored := d.Read(path(k) + "/copy"); !strings.Contains(stored, "f:"+field[0]) {
+			t.Fatalf("the API server has dropped the managedFields of the copy: %s", stored)
+		}
+	}
+	for _, hidden := range []bool{false, true, false} {
+		for k, field := range fields {
+			var without []string
+			if hidden {
+				without = []string{"spec." + field[0]}
+			}
+			d.defineKind(k, without)
+			d.WaitFor("the CRD", func() bool {
+				return hasPath([]byte(d.Read(path(k)+"/original")), []string{"spec", field[0]}) != hidden
+			})
+		}
+		src, v := follow(t, d.Config(apiserver.FleetgateToken))
+		v.Synced()
+		for k := range fields {
+			for _, name := range []string{"original", "copy"} {
+				id := k.name + " default/" + name
+				v.Until(id, func() bool { return v.Exists(id) })
+				if why := v.Last[id].Unreadable(); (why != "") != hidden {
+					t.Errorf("while hidden is %t, %s is unreadable for %q", hidden, id, why)
+				}
+				if !k.status {
+					continue
+				}
+				_, err := src.WriteStatus(t.Context(), member.Status{Kind: k.name, Namespace: "default", Name: name,
+					Status: []byte(`{"ancestors":[]}`)})
+				if errors.Is(err, member.ErrHidden) != hidden || !hidden && err != nil {
+					t.Errorf("while hidden is %t, writing the status of %s: %v", hidden, id, err)
+				}
+			}
+		}
+	}
 }
 
 func TestAnOwnStatusDoesNotSwallowARepair(t *testing.T) {
