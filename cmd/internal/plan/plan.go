@@ -157,7 +157,8 @@ const (
 
 // Loss is a check that requests pass today, and that is gone or may be weaker after the change.
 type Loss struct {
-	Route   string  `json:"route"` // that answers after the change
+	// Route answers after the change. For a loss without a Request, it is a Gateway, a ListenerSet or an EnvoyFleet.
+	Route   string  `json:"route"`
 	Lost    string  `json:"lost"`
 	Request Request `json:"request"`
 }
