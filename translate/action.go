@@ -34,7 +34,7 @@ type action struct {
 
 	ofBackend bool             // it holds the filters of one backendRef
 	guards    []guarded        // all must admit the request, before auths
-	forged    []string         // request headers to remove: see forgeable
+	claimed   []string         // the headers that any check of the route sets: see forged
 	effects   []feature.Effect // of TrafficPolicies
 }
 

@@ -165,23 +165,24 @@ func (a *action) perFilter(response headerOps) map[string]*anypb.Any {
 	if len(response.server) > 0 {
 		out[envoy.HeadersFilter] = envoy.ChangeResponses(response.server, cors)
 	}
-	if len(a.forged) > 0 {
-		out[envoy.HeadersFilter] = envoy.RemoveInRoute(out[envoy.HeadersFilter], a.forged)
-	}
 	for _, e := range a.effects {
 		if e.Filter != "" {
 			out[e.Filter] = e.Config
 		}
 	}
-	stages, quotas := a.stages()
+	var auths []*anypb.Any
 	for _, auth := range a.auths {
 		packed, err := envoy.Authorize(auth)
 		if err != nil {
 			panic(err)
 		}
-		stages = append(stages, packed)
+		auths = append(auths, packed)
 	}
-	for i, stage := range append(stages, quotas...) {
+	if forged := a.forged(auths); len(forged) > 0 {
+		out[envoy.HeadersFilter] = envoy.RemoveInRoute(out[envoy.HeadersFilter], forged)
+	}
+	checks, quotas := a.stages()
+	for i, stage := range slices.Concat(checks, auths, quotas) {
 		out[envoy.RouteSlot(i)] = stage
 	}
 	return out

@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -145,11 +146,10 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 				out = append(out, reported.chargeListener(v.ofTarget(p), target.Section, copies))
 			}
 		}
-		own := v.enforcing(access).All(target)
+		own := headerplan.Order(v.enforcing(access).All(target), checkOf)
 		for i, p := range own {
 			if out = append(out, enforced.chargeListener(v.guard(p), target.Section, copies)); i == 0 {
-				replaced := identityHeaders(access.All(target.Whole())...)
-				removeForged(out[len(out)-1].Guard, forgeable(replaced, identityHeaders(own...)))
+				removeForged(out[len(out)-1].Guard, own, access.All(target.Whole()))
 			}
 		}
 		if p := traffic.Winner(target); p != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -131,19 +132,18 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 	if ok = stray == nil; !ok {
 		r.note(stray)
 	}
-	own := copiedHeaders(r.rule)
 	_, enforced := r.view.splitReports(r.policies.access[r.index])
-	for _, p := range enforced {
+	for _, p := range headerplan.Order(enforced, func(p applied) headerplan.Check { return checkOf(p.Policy) }) {
 		g := r.view.guard(p.Policy)
 		attached := attachGuard(g.Guard, p.section)
 		if r.policies.note(attached, r.index); attached.Guard.Problem != nil {
 			r.note(attached.Guard.Problem)
 			ok = false
 		}
-		a.guards, own = append(a.guards, g), append(own, identityHeaders(p.Policy)...)
+		a.guards = append(a.guards, g)
 	}
 	if r.view.c.cfg.Allows(format.Policies) {
-		a.forged = forgeable(r.policies.identity, own)
+		a.claimed = r.policies.identity
 	}
 	return ok
 }

@@ -13,6 +13,8 @@ type Applied struct {
 	// ReplacedBy is the AccessPolicy of a section that applies instead of this one, nil = none.
 	ReplacedBy *record.Object
 	Global     bool // it is a global policy, which selects Owner
+	// Forged are the headers of a client that are removed before the checks of Owner, if that has listeners.
+	Forged []string
 }
 
 // HostPolicies is what runs before the routes of a host.
@@ -22,6 +24,8 @@ type HostPolicies struct {
 	// come before CORS.
 	Filters bool
 	Closed  string // why its policies admit nobody, "" = they do not
+	// Vouched are the headers that the listener's own filters may set.
+	Vouched []string
 }
 
 // HostPolicies returns the policies of the listener of a Gateway that owns a host on a port, "" = any host.
@@ -52,11 +56,20 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 	if out.Filters = guard.reroutes; len(guard.problems) > 0 {
 		out.Closed = guard.problems[0].Message
 	}
+	for _, c := range guard.checks {
+		if c.Optional {
+			out.Vouched = append(out.Vouched, c.Sets...)
+		}
+	}
 	out.Applied = guard.policies.of(g.record.Object, g.record.Policies)
 	if l != nil && l.set != nil {
 		out.Applied = append(out.Applied, guard.policies.of(l.set.record.Object, l.set.record.Policies)...)
 	}
 	for i, a := range out.Applied {
+		out.Applied[i].Forged = guard.owners[1].forged
+		if guard.policies.ofGateway > 0 && a.Owner == g.record.Object {
+			out.Applied[i].Forged = guard.owners[0].forged
+		}
 		if guard.crowded && a.Guard != nil && a.Guard.Reports {
 			out.Applied[i].Guard = &record.Guard{Reports: true} // it does not run here
 		}

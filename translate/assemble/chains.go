@@ -125,17 +125,16 @@ func (g *gateway) variants(l *listener, chain chainMaker) (out []*listenerv3.Fil
 		parts = l.certifiedChains()
 	}
 	for _, part := range parts {
+		direct, err := chain(part, edge.Direct(), false)
+		if err != nil {
+			return nil, err
+		}
 		if len(edge.TrustedRanges) > 0 {
 			trusted, err := chain(part, edge, true)
 			if err != nil {
 				return nil, err
 			}
-			envoy.FromRanges(trusted, edge.TrustedRanges)
-			out = append(out, trusted)
-		}
-		direct, err := chain(part, edge.Direct(), false)
-		if err != nil {
-			return nil, err
+			out = append(out, edge.Trusting(trusted, direct)...)
 		}
 		out = append(out, direct)
 	}

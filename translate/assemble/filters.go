@@ -6,6 +6,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -16,10 +17,12 @@ type listenerFilters struct {
 	policies listenerPolicies
 	passed   inheritance // to each route
 	filters  envoy.Filters
-	refs     []record.Key // the backends and credentials that they use
-	reroutes bool         // the listener has filters of its own, which may change the route
-	closed   bool         // some filter cannot run: requests answer 500, whatever the routes say
-	crowded  bool         // the policies that only report are left out, for lack of slots
+	owners   [2]ownerChecks     // the Gateway's, if the listener is of a ListenerSet, and those of its own object
+	checks   []headerplan.Check // of both owners
+	refs     []record.Key       // the backends and credentials that they use
+	reroutes bool               // the listener has filters of its own, which may change the route
+	closed   bool               // some filter cannot run: requests answer 500, whatever the routes say
+	crowded  bool               // the policies that only report are left out, for lack of slots
 	problems []record.Problem
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -15,6 +16,10 @@ type listenerPolicies struct {
 	access  []*record.Attached // the Gateway's, then the ListenerSet's
 	traffic []*record.Attached // the most specific one last
 	behind  bool               // a newer version of its owner restricts access otherwise, but is not live
+	// planned means that the policies say what they do with headers. Then the first ofGateway of access are those of
+	// the Gateway, if the listener belongs to a ListenerSet.
+	planned   bool
+	ofGateway int
 }
 
 // add adds what the policies of one owner say about a listener, "" = about the listeners of others.
@@ -54,6 +59,9 @@ func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
 	if l == nil || l.set != nil {
 		out.add(g.live, "")
 	}
+	if out.planned = g.applies(format.HeadersOfPolicies); out.planned {
+		out.ofGateway = len(out.access)
+	}
 	switch {
 	case l == nil:
 	case l.set != nil:
@@ -75,24 +83,12 @@ func (p listenerPolicies) filters(own *record.Filters) *listenerFilters {
 	if p.behind {
 		out.close(notEnforced(untilNewest))
 	}
-	var stages [][]byte
 	out.crowded = !p.leaveRoom(own)
-	for _, a := range p.access {
-		if a.Guard.Reports && out.crowded {
-			continue
-		}
-		removal, checks := splitStages(a.Guard)
-		if stages = slices.Concat(removal, stages, checks); a.Guard.Problem != nil {
-			out.close(*a.Guard.Problem)
-		}
-		out.refs = append(out.refs, a.Guard.Refs...)
-	}
+	stages := out.addOwner(&out.owners[0], p.access[:p.ofGateway], nil)
+	stages = append(stages, out.addOwner(&out.owners[1], p.access[p.ofGateway:], own)...)
 	first := envoy.SlotsBeforeCORS // preflights carry no credentials
 	if own != nil {
 		first, out.reroutes, out.closed = 0, true, out.closed || len(own.Run) == 0
-		for _, f := range own.Run {
-			stages, out.refs = append(stages, f.Config), append(out.refs, f.Backend)
-		}
 	}
 	if first+len(stages) > envoy.ListenerSlots {
 		out.close(notEnforced(
@@ -122,17 +118,6 @@ func (p listenerPolicies) leaveRoom(own *record.Filters) bool {
 		taken += len(a.Guard.Stages)
 	}
 	return taken <= envoy.ListenerSlots
-}
-
-// splitStages returns the stage of a listener's policy that removes forged headers, if it has one, and the others. It
-// must precede all logins, since one of them may set such a header.
-func splitStages(g *record.Guard) (removal, checks [][]byte) {
-	n := g.Steps
-	if g.Quota {
-		n++
-	}
-	at := max(len(g.Stages)-n, 0)
-	return g.Stages[:at], g.Stages[at:]
 }
 
 const untilNewest = "nobody may enter until the newest version, which restricts access otherwise, is served"

@@ -1,12 +1,14 @@
 package assemble
 
 import (
+	"bytes"
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -36,14 +38,23 @@ func inheritanceOf(traffic []*record.Attached) (out inheritance) {
 // inherit returns a marshalled Route with what it inherits from its listener. A GRPCRoute that switches gRPC-Web off
 // still matches such requests: otherwise they could reach its backend by a less specific route, past its AccessPolicy.
 func (g *listenerFilters) inherit(b []byte, grpc bool) []byte {
-	if g == nil || len(g.passed.actions) == 0 && (!g.passed.grpcWeb || !grpc) && !g.reroutes {
+	if g == nil {
+		return b
+	}
+	removes := len(g.checks) > 0 && bytes.Contains(b, []byte(envoy.HeadersFilter))
+	if len(g.passed.actions) == 0 && (!g.passed.grpcWeb || !grpc) && !removes {
 		return b
 	}
 	var route routev3.Route
 	if proto.Unmarshal(b, &route) != nil {
 		return b
 	}
-	if g.reroutes { // its checks precede the removal of forged headers, which must spare what they set
+	switch {
+	case removes && g.policies.planned:
+		if headerplan.Postpone(&route, g.checks) != nil {
+			return b // The removals stay where they are. Envoy rejects such a route anyway.
+		}
+	case removes && g.reroutes:
 		envoy.SpareHeaders(&route, g.filters)
 	}
 	if g.passed.grpcWeb {

@@ -1,6 +1,7 @@
 package assemble
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,71 +12,100 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A policy that never gets its header fails silently: all clients share one bucket, or reach random endpoints. This
-// file follows the headers of a request from the client to its backend, to find such policies.
+// file follows the headers of a request through the checks of its Envoy route, to find such policies.
 
 // headerTrail is what has happened to the headers of a request so far.
 type headerTrail struct {
 	edge envoy.Edge
-	// opaque means that an ExternalAuth filter has run, which may have set any header.
+	// opaque means that an ExternalAuth filter has run which may have set any header.
 	opaque  bool
 	changed map[string]string // why a header is gone, "" = it has been set
+	trusted map[string]string // who has taken a header of the client on trust
+}
+
+func (t *headerTrail) clone() *headerTrail {
+	return &headerTrail{t.edge, t.opaque, maps.Clone(t.changed), maps.Clone(t.trusted)}
 }
 
 func (t *headerTrail) change(why string, names ...string) {
 	for _, name := range names {
-		if t.changed == nil {
-			t.changed = map[string]string{}
-		}
 		t.changed[strings.ToLower(name)] = why
 	}
 }
 
-// read returns a problem if a field of a policy does not get its header.
-func (t *headerTrail) read(rule int, policy record.Object, r record.HeaderRead) []record.Problem {
-	why, known := t.changed[strings.ToLower(r.Header)]
+// read returns a problem if a reader does not get its header.
+func (t *headerTrail) read(rule int, reader, header string) []record.Problem {
+	why, known := t.changed[strings.ToLower(header)]
 	if !known && !t.opaque {
-		why = t.edge.WhyDropped(r.Header, false)
+		if why = t.edge.WhyDropped(header, false); why == "" {
+			t.trusted[header] = reader
+		}
 	}
 	if why == "" {
 		return nil
 	}
-	return []record.Problem{headerDropped(rule, fmt.Sprintf("header %q never reaches %s of %s %s, because %s",
-		r.Header, r.Field, policy.Kind, policy.Name, why))}
+	message := fmt.Sprintf("header %q never reaches %s, because %s", header, reader, why)
+	return []record.Problem{headerDropped(rule, message)}
 }
 
-// pass follows the request through AccessPolicies, and returns their problems.
-func (t *headerTrail) pass(rule int, policies []*record.Attached) (out []record.Problem) {
-	for _, a := range policies {
-		h := a.Guard.Headers
-		if h == nil {
+// passOwner follows the request through the checks of one owner, and returns their problems. One is that they set a
+// header whose value a check of an earlier owner has taken from the client.
+func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []record.Problem) {
+	t.change("a check of another rule or listener sets it, so clients must not: name another header", o.forged...)
+	for _, c := range slices.Backward(o.checks) {
+		for _, h := range c.Identities() {
+			if slices.Contains(o.forged, h) {
+				t.change(c.Name+" sets it only afterwards, so clients must not: name another header, or set it earlier", h)
+			}
+			if reader := t.trusted[h]; reader != "" {
+				out = append(out, headerDropped(rule, fmt.Sprintf("header %q reaches %s as the client has sent it, "+
+					"because %s sets it only afterwards: give both the same target", h, reader, c.Name)))
+			}
+		}
+	}
+	for _, c := range o.checks {
+		out = append(out, t.pass(rule, c)...)
+	}
+	return out
+}
+
+// pass follows the request through a check, and returns its problems. Those of an ExternalAuth filter whose header the
+// Gateway drops are found by droppedHeaders.
+func (t *headerTrail) pass(rule int, c headerplan.Check) (out []record.Problem) {
+	for _, r := range c.Reads {
+		if r.Field == headerplan.FieldServer {
 			continue
 		}
-		for _, r := range h.Reads {
-			out = append(out, t.read(rule, a.Policy, r)...)
+		if out = append(out, t.read(rule, r.Field+" of "+c.Name, r.Header)...); !c.Trusts(r) {
+			delete(t.trusted, r.Header)
 		}
-		t.change("AccessPolicy "+a.Policy.Name+" removes it after the login: name a header that the login sets, or "+
-			"set its forwardCredentials or forwardToken", h.Removes...)
-		t.change("", h.Sets...)
+	}
+	t.change(c.Name+" removes it after the login: name a header that the login sets, or set its forwardCredentials or "+
+		"forwardToken", c.Removes...)
+	t.change("", c.Sets...)
+	if c.Opaque {
+		t.opaque = true
+		clear(t.changed)
 	}
 	return out
 }
 
 // trail returns the trail of a request that has passed a listener, and the problems of the listener's policies.
-func (l *listener) trail(edge envoy.Edge) (*headerTrail, []record.Problem) {
-	t := &headerTrail{edge: edge}
+func (l *listener) trail(edge envoy.Edge) (t *headerTrail, problems []record.Problem) {
+	t = &headerTrail{edge: edge, changed: map[string]string{}, trusted: map[string]string{}}
 	if edge.SetForwarded { // Routes' policies get them.
 		defer t.change("", "x-real-ip", "x-forwarded-host", "x-forwarded-port", "x-forwarded-scheme", "x-scheme")
 	}
 	if l.guard == nil || !l.http() {
 		return t, nil
 	}
-	problems := t.pass(-1, l.guard.policies.access)
-	if l.Filters != nil {
-		t.opaque, t.changed = true, nil
+	for _, o := range l.guard.owners {
+		problems = append(problems, t.passOwner(-1, o)...)
 	}
 	return t, problems
 }
@@ -86,67 +116,86 @@ func (l *listener) headersOfPolicies(edge envoy.Edge) []record.Problem {
 	return problems
 }
 
+var firstRouteSlot = []byte(envoy.RouteSlot(0))
+
 // headersOfPolicies returns a problem for each header that the AccessPolicies of a rule or the hashes of its backends
 // read, but never get.
 func (m meeting) headersOfPolicies() (out []record.Problem) {
-	hashes := slices.ContainsFunc(m.backends, func(b routeBackend) bool { return b.hash.GetHeader() != nil })
-	if !hashes && len(m.route.Policies) == 0 || !m.gateway.applies(format.HeadersOfPolicies) {
+	if !m.gateway.applies(format.HeadersOfPolicies) {
 		return nil
 	}
+	hashes := slices.ContainsFunc(m.backends, func(b routeBackend) bool { return b.hash.GetHeader() != nil })
+	reads := func(c headerplan.Check) bool { return len(c.Reads) > 0 }
+	own := slices.ContainsFunc(m.route.Policies,
+		func(a record.Attached) bool { return a.Guard != nil && reads(checkOf(&a)) })
 	for i, b := range m.bindings {
-		same := func(c binding) bool { return c.listener.guard == b.listener.guard }
-		if !b.listener.http() || slices.ContainsFunc(m.bindings[:i], same) {
+		guard := b.listener.guard
+		same := func(c binding) bool { return c.listener.guard == guard }
+		concerned := hashes || own || guard != nil && slices.ContainsFunc(guard.checks, reads)
+		if !concerned || !b.listener.http() || slices.ContainsFunc(m.bindings[:i], same) {
 			continue
 		}
+		t, _ := b.listener.trail(m.gateway.edge())
 		for rule := range m.route.Rules {
-			t, _ := b.listener.trail(m.gateway.edge())
-			if out = append(out, m.passGuards(t, rule)...); hashes {
-				out = append(out, m.passHashes(t, rule)...)
+			out = append(out, m.passRule(t, guard, rule, hashes)...)
+		}
+	}
+	return out
+}
+
+// passRule returns the problems of the Envoy routes of a rule, each once. Without hashes, only those with checks count.
+func (m meeting) passRule(t *headerTrail, guard *listenerFilters, rule int, hashes bool) (out []record.Problem) {
+	for _, match := range m.route.Rules[rule].Matches {
+		var route routev3.Route
+		if !hashes && !bytes.Contains(match.Bytes, firstRouteSlot) || proto.Unmarshal(match.Bytes, &route) != nil {
+			continue
+		}
+		for _, p := range m.passRoute(t.clone(), guard, rule, &route) {
+			if !slices.Contains(out, p) {
+				out = append(out, p)
 			}
 		}
 	}
 	return out
 }
 
-// passGuards follows a request through the AccessPolicies of a rule. Before them, the rule removes the headers that
-// the logins of the route's other rules set.
-func (m meeting) passGuards(t *headerTrail, rule int) []record.Problem {
-	var own []*record.Attached
-	for i := range m.route.Policies {
-		switch a := &m.route.Policies[i]; {
-		case a.Guard == nil || a.Guard.Headers == nil:
-		case slices.Contains(a.Rules, rule):
-			own = append(own, a)
-		case !t.opaque:
-			t.change("AccessPolicy "+a.Policy.Name+" sets it in another rule, so clients must not: name another header",
-				filter(a.Guard.Headers.Sets, func(s string) bool { return s != "authorization" && s != "cookie" })...)
+// checksOf returns the checks of an Envoy route of a rule, in their order.
+func checksOf(r *record.Route, rule int, route *routev3.Route) []headerplan.Check {
+	var reporting, enforced []headerplan.Check
+	for i := range r.Policies {
+		switch a := &r.Policies[i]; {
+		case a.Guard == nil || !slices.Contains(a.Rules, rule):
+		case a.Guard.Reports:
+			reporting = append(reporting, checkOf(a))
+		default:
+			enforced = append(enforced, checkOf(a))
 		}
 	}
-	return t.pass(rule, own)
+	out := append(reporting, headerplan.Order(enforced, func(c headerplan.Check) headerplan.Check { return c })...)
+	before, after := r.StepsOf(rule)
+	for i := before; route.TypedPerFilterConfig[envoy.RouteSlot(i+after)] != nil; i++ {
+		out = append(out, headerplan.OfAuthorization(route.TypedPerFilterConfig[envoy.RouteSlot(i)]))
+	}
+	return out
 }
 
-// passHashes follows a request through the filters of a rule to the choice of an endpoint.
-func (m meeting) passHashes(before *headerTrail, rule int) (out []record.Problem) {
-	steps, quotas := m.route.StepsOf(rule)
-	for _, match := range m.route.Rules[rule].Matches {
-		var route routev3.Route
-		if proto.Unmarshal(match.Bytes, &route) != nil {
+// passRoute follows a request from its listener through an Envoy route to the choice of an endpoint.
+func (m meeting) passRoute(t *headerTrail, guard *listenerFilters, rule int, route *routev3.Route) []record.Problem {
+	own := ownerChecks{headerplan.RemovedInRoute(route), checksOf(m.route, rule, route)}
+	if guard != nil {
+		own.forged = headerplan.Spare(own.forged, guard.checks)
+	}
+	out := t.passOwner(rule, own)
+	for _, b := range m.named(envoy.Destinations(route.GetRoute())) {
+		if b.hash.GetHeader() == nil {
 			continue
 		}
-		for _, b := range m.named(envoy.Destinations(route.GetRoute())) {
-			if b.hash.GetHeader() == nil {
-				continue
-			}
-			t := &headerTrail{edge: before.edge, opaque: true}
-			if route.TypedPerFilterConfig[envoy.RouteSlot(steps+quotas)] == nil { // the slot of an ExternalAuth filter
-				t.opaque, t.changed = before.opaque, maps.Clone(before.changed)
-			}
-			removed, set := envoy.RequestChanges(&route, b.Name)
-			t.change("a RequestHeaderModifier removes it first: keep the header, or name another", removed...)
-			t.change("", set...)
-			out = append(out, t.read(rule, *b.hashed,
-				record.HeaderRead{Field: record.FieldLoadBalancing, Header: b.hash.GetHeader().HeaderName})...)
-		}
+		last := t.clone()
+		removed, set := envoy.RequestChanges(route, b.Name)
+		last.change("a RequestHeaderModifier removes it first: keep the header, or name another", removed...)
+		last.change("", set...)
+		out = append(out, last.read(rule, fmt.Sprintf("%s of %s %s", record.FieldLoadBalancing, b.hashed.Kind,
+			b.hashed.Name), b.hash.GetHeader().HeaderName)...)
 	}
 	return out
 }

@@ -61,6 +61,9 @@ func (st *stream) addRefusal(g *gateway, b *block, chain *listenerv3.FilterChain
 	for _, ranges := range g.globals.addresses() {
 		refused.Add(ranges.Allow, ranges.Deny)
 	}
+	if g.edge().ProxyProtocol != envoy.ProxyProtocolNone {
+		refused.MapIPv4()
+	}
 	refusal := refused.Chain(chain.GetName()+"#refused", chain.GetFilterChainMatch().GetServerNames())
 	if refusal == nil {
 		return nil

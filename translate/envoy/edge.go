@@ -10,7 +10,6 @@ import (
 	proxyprotocolv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/listener/proxy_protocol/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
-	xffv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/original_ip_detection/xff/v3"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
@@ -148,6 +147,29 @@ func FromRanges(chain *listenerv3.FilterChain, ranges []netip.Prefix) {
 	chain.Name += "#trusted"
 }
 
+// trustedSources returns the ranges of the peers whose X-Forwarded-For counts.
+func (e Edge) trustedSources() []*corev3.CidrRange {
+	if e.ProxyProtocol != ProxyProtocolNone {
+		return cidrs(withMapped(e.TrustedRanges))
+	}
+	return cidrs(e.TrustedRanges)
+}
+
+// Trusting returns the chains for connections from TrustedRanges, given a chain for this edge and one for Direct. With
+// the PROXY protocol, the address in the header must be trusted too. Envoy does not go back to a less specific chain,
+// so the other connections from these ranges get a copy of the direct one.
+func (e Edge) Trusting(trusted, direct *listenerv3.FilterChain) []*listenerv3.FilterChain {
+	FromRanges(trusted, e.TrustedRanges)
+	if e.ProxyProtocol == ProxyProtocolNone {
+		return []*listenerv3.FilterChain{trusted}
+	}
+	trusted.FilterChainMatch.SourcePrefixRanges = e.trustedSources()
+	relayed := proto.CloneOf(direct)
+	relayed.Name += "#relayed"
+	FromRanges(relayed, e.TrustedRanges)
+	return []*listenerv3.FilterChain{trusted, relayed}
+}
+
 func cidrs(ranges []netip.Prefix) []*corev3.CidrRange {
 	var out []*corev3.CidrRange
 	for _, r := range ranges {
@@ -183,16 +205,11 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 		// With UseRemoteAddress, Envoy would overwrite X-Forwarded-Proto.
 		m.UseRemoteAddress = wrapperspb.Bool(false)
 		remove = envoyHeaders
-		config := &xffv3.XffConfig{
-			XffTrustedCidrs: &xffv3.XffTrustedCidrs{Cidrs: cidrs(e.TrustedRanges)},
-			SkipXffAppend:   wrapperspb.Bool(false),
-		}
-		m.OriginalIpDetectionExtensions, err = extensions("envoy.http.original_ip_detection.xff", config)
-		if err != nil {
-			return err
-		}
+		m.OriginalIpDetectionExtensions = detectByRanges(e.trustedSources())
 	case e.TrustedHops > 0:
 		remove = envoyHeaders
+	case e.ProxyProtocol != ProxyProtocolNone:
+		m.XffNumTrustedHops = 1 // The client's header is removed, so this is the entry of unmapPeer.
 	}
 	if e.ForwardCertificate != nil && remove == envoyHeaders {
 		remove += "|" + certificateHeader
@@ -200,7 +217,10 @@ func (e Edge) configureClientIdentity(m *hcmv3.HttpConnectionManager) (err error
 	config := &headermutationv3.HeaderMutation{
 		Mutations: append([]*mutationv3.HeaderMutation{removeMatching(remove)}, e.screenOrigin()...)}
 	if e.trustsPeer() {
-		config.Mutations = append(config.Mutations, respellForwarded(e.TrustedHops))
+		config.Mutations = append(config.Mutations, respellForwarded(e.TrustedHops)...)
+	}
+	if e.ProxyProtocol != ProxyProtocolNone {
+		config.Mutations = append(config.Mutations, unmapPeer(e.TrustedHops))
 	}
 	m.EarlyHeaderMutationExtensions, err = extensions("envoy.http.early_header_mutation.header_mutation", config)
 	return err

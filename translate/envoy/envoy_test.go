@@ -63,7 +63,7 @@ func TestFiltersOfHosts(t *testing.T) {
 		for i := range RouteSlots + 1 {
 			of[RouteSlot(i)] = on
 		}
-		of[SessionFilter], of[HeadersFilter], of[LocationFilter] = on, on, on
+		of[SessionFilter], of[HeadersFilter], of[LocationFilter], of[CORSFilter] = on, on, on, on
 		return of
 	}
 	host := func(entries map[string]*anypb.Any) proto.Message {
@@ -138,8 +138,8 @@ func TestListenerBytesAreFrozen(t *testing.T) {
 		l    *listenerv3.Listener
 		want string
 	}{
-		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "3e046ced78ad4712"},
-		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "f84515e8db31cc11"},
+		{"plain", must(Listener("l", "", 80, false, "", nil, plain))(t), "11a8b6f6b517994f"},
+		{"tls", must(Listener("l", "", 443, true, "", []*listenerv3.FilterChain{tls}, nil))(t), "58fa9ff5c67336a4"},
 		{"tcp", must(Listener("l", "", 9000, false, "", nil, must(StreamChain("tcp", nil, nil, "c", AccessLog{}))(t)))(
 			t), "d7e61fdfd2510bf0"},
 		{"udp", must(DatagramListener("l", "", 53, "c"))(t), "e7896413e96b43de"},

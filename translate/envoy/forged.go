@@ -20,7 +20,8 @@ func removals(names []string) *headermutationv3.Mutations {
 }
 
 // RemoveInRoute adds the removal of request headers to a route's configuration of HeadersFilter, which may be nil. That
-// filter precedes the AccessPolicies, so headers that these set are kept. For the exception, see SpareHeaders.
+// filter precedes the AccessPolicies, so headers that these set are kept. If the listener has checks,
+// assembly moves the removal behind them.
 func RemoveInRoute(config *anypb.Any, names []string) *anypb.Any {
 	out := mustAny(&headermutationv3.HeaderMutationPerRoute{Mutations: removals(names)})
 	out.Value = slices.Concat(config.GetValue(), out.Value) // concatenated messages are merged
@@ -28,7 +29,7 @@ func RemoveInRoute(config *anypb.Any, names []string) *anypb.Any {
 }
 
 // SpareHeaders undoes RemoveInRoute for the headers that the filters of a listener name. It is for listeners with
-// filters of their own, whose checks run before HeadersFilter.
+// filters of their own, whose checks run before HeadersFilter, while records do not say which headers these set.
 func SpareHeaders(r *routev3.Route, listener Filters) {
 	var config headermutationv3.HeaderMutationPerRoute
 	if r.TypedPerFilterConfig[HeadersFilter].UnmarshalTo(&config) != nil || config.GetMutations() == nil {

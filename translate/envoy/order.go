@@ -38,12 +38,13 @@ type httpFilter struct {
 // manager of an earlier release. So whatever restricts access runs in the listener slots or the first RouteSlots route
 // slots, which all releases have. The last route slot is for global limits.
 var filterOrder = slices.Concat(
+	[]httpFilter{{name: ambiguousFilter, config: refuseAmbiguous()}},
 	[]httpFilter{slot(CompressionSlot, true), slot(ErrorPagesSlot, true), slot(GRPCWebSlot, true)},
 	slots(ListenerSlot, 0, SlotsBeforeCORS, false),
 	[]httpFilter{
 		{name: HeadersFilter, config: mustAny(headersFilter()), ofRoutes: true},
 		{name: LocationFilter, config: mustAny(locationFilter()), disabled: true, ofRoutes: true},
-		{name: CORSFilter, config: mustAny(&corsv3.Cors{})},
+		{name: CORSFilter, config: mustAny(&corsv3.Cors{}), disabled: true, ofRoutes: true},
 	},
 	slots(ListenerSlot, SlotsBeforeCORS, ListenerSlots, false),
 	[]httpFilter{slot(BodySlot, true)},

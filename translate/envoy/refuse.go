@@ -35,6 +35,15 @@ func (r *Refused) Add(allow, deny []netip.Prefix) {
 	r.set.AddSet(set)
 }
 
+// MapIPv4 gives each address that is mapped from IPv4 the fate of its plain form. Call it after the last Add.
+func (r *Refused) MapIPv4() {
+	r.set.RemovePrefix(allMapped)
+	set, _ := r.set.IPSet() // it fails only for invalid prefixes
+	for _, p := range withMapped(set.Prefixes()) {
+		r.set.AddPrefix(p)
+	}
+}
+
 // Chain returns the filter chain that closes the connections of the refused clients, in place of a chain with the same
 // server names. It returns nil if no client is refused.
 func (r *Refused) Chain(name string, serverNames []string) *listenerv3.FilterChain {

@@ -21,6 +21,7 @@ type HeaderChange = *mutationv3.HeaderMutation
 // headersFilter returns the configuration of HeadersFilter in the connection manager.
 func headersFilter() *headermutationv3.HeaderMutation {
 	return &headermutationv3.HeaderMutation{Mutations: &headermutationv3.Mutations{
+		RequestMutations:  []HeaderChange{plainConnection},
 		ResponseMutations: []HeaderChange{appendChange(SetHeader(serverHeader, "envoy"))}}}
 }
 

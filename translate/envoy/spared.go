@@ -45,9 +45,8 @@ func SpareLogins(pages *xdsmatcherv3.Matcher) *xdsmatcherv3.Matcher {
 }
 
 func responseHeaderLike(name, expr string) *predicate {
-	return inputMatches(&matcherv3.HttpResponseHeaderMatchInput{HeaderName: name}, []*xdsmatcherv3.StringMatcher{{
-		MatchPattern: &xdsmatcherv3.StringMatcher_SafeRegex{SafeRegex: &xdsmatcherv3.RegexMatcher{Regex: expr,
-			EngineType: &xdsmatcherv3.RegexMatcher_GoogleRe2{GoogleRe2: &xdsmatcherv3.RegexMatcher_GoogleRE2{}}}}}})
+	return inputMatches(&matcherv3.HttpResponseHeaderMatchInput{HeaderName: name},
+		[]*xdsmatcherv3.StringMatcher{wholeValue(expr)})
 }
 
 // serverSetsCookie holds if a server of forward authentication has sent a cookie: see ForwardAuth.NotesCookies.

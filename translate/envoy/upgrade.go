@@ -5,10 +5,12 @@ import (
 
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
+
+	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 )
 
 // websocket is the protocol that requests of all routes may be upgraded to.
-const websocket = "websocket"
+const websocket = oneform.WebSocket
 
 // Upgrades are the other protocols that a route may allow. Their first letters differ from each other and from
 // websocket's: see ignoredUpgrades. A change of them changes every HTTP listener.

@@ -13,6 +13,8 @@ import (
 	quantity "k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
+	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -26,6 +28,9 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 	for _, a := range policies {
 		if a.Guard == nil || a.ReplacedBy != nil {
 			continue
+		}
+		for _, name := range a.Forged {
+			delete(q.Header, name)
 		}
 		t.try(a, q)
 		switch ranges := a.Guard.Addresses; {
@@ -51,6 +56,13 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 // passRequest follows a request through the login, the rules and the limits of a policy.
 func (t *trace) passRequest(a assemble.Applied, q Request) (refusal string) {
 	anonymous := t.judge(q, false).decide(a.Guard.Anonymous) == yes
+	if h := a.Guard.Headers; h != nil && !a.Guard.Reports {
+		t.forget(q, headerplan.OfPolicy("", h).Identities())
+		if !anonymous {
+			t.forget(q, h.Removes)
+			t.vouched = append(t.vouched, h.Sets...)
+		}
+	}
 	counts := func(l record.AccessRule) bool { return t.judge(q, anonymous).decide(l.When) != no }
 	limited := len(a.Guard.Limits) == 0 || slices.ContainsFunc(a.Guard.Limits, counts)
 	for _, s := range a.Settings {
@@ -62,8 +74,19 @@ func (t *trace) passRequest(a assemble.Applied, q Request) (refusal string) {
 	return t.passRules(a, t.judge(q, anonymous))
 }
 
+// forget removes headers from a request, whoever has set them.
+func (t *trace) forget(q Request, names []string) {
+	for _, name := range names {
+		delete(q.Header, name)
+	}
+	t.vouched = slices.DeleteFunc(t.vouched, func(name string) bool { return slices.Contains(names, name) })
+}
+
 func admits(ranges *record.Addresses, client netip.Addr) bool {
 	contains := func(p netip.Prefix) bool { return p.Contains(client) }
+	if client == oneform.UnknownClient && len(ranges.Deny) > 0 {
+		return false
+	}
 	return (len(ranges.Allow) == 0 || slices.ContainsFunc(ranges.Allow, contains)) &&
 		!slices.ContainsFunc(ranges.Deny, contains)
 }
@@ -71,24 +94,35 @@ func admits(ranges *record.Addresses, client netip.Addr) bool {
 // clientOf returns the address that a connection manager takes for the client's, or the zero value if that is unknown.
 // forwarded is the header X-Forwarded-For as it arrives.
 func (p Probe) clientOf(m *hcmv3.HttpConnectionManager, forwarded string) netip.Addr {
-	var hops []netip.Addr
-	for text := range strings.SplitSeq(forwarded, ",") {
-		address, _ := netip.ParseAddr(strings.TrimSpace(text)) // Envoy falls back to the peer if it is invalid
-		hops = append(hops, address)
+	entries := strings.Split(forwarded, ",")
+	if len(m.OriginalIpDetectionExtensions) > 0 && forwarded != "" {
+		config := unpack[xffv3.XffConfig](m.OriginalIpDetectionExtensions[0].TypedConfig)
+		return lastUntrusted(entries, config.GetXffTrustedCidrs().GetCidrs())
 	}
-	at := len(hops) - int(m.XffNumTrustedHops)
-	for _, e := range m.OriginalIpDetectionExtensions {
-		trusted := unpack[xffv3.XffConfig](e.TypedConfig).GetXffTrustedCidrs().GetCidrs()
-		for at = len(hops) - 1; at > 0; at-- {
-			if !slices.ContainsFunc(trusted, func(r *corev3.CidrRange) bool { return Probe{From: hops[at]}.comesFrom(r) }) {
-				break
-			}
+	if at := len(entries) - int(m.XffNumTrustedHops); at >= 0 && at < len(entries) {
+		if client, err := netip.ParseAddr(strings.TrimSpace(entries[at])); err == nil {
+			return client
 		}
 	}
-	if at >= 0 && at < len(hops) && hops[at].IsValid() {
-		return hops[at]
-	}
 	return p.From
+}
+
+// lastUntrusted returns the last entry of X-Forwarded-For outside some ranges, or else the first one.
+func lastUntrusted(entries []string, trusted []*corev3.CidrRange) netip.Addr {
+	client := oneform.UnknownClient
+	for _, text := range slices.Backward(entries) {
+		if text = strings.TrimSpace(text); text == "" {
+			continue
+		}
+		address, err := netip.ParseAddr(text)
+		if err != nil {
+			return oneform.UnknownClient
+		}
+		if client = address; !slices.ContainsFunc(trusted, Probe{From: address}.comesFrom) {
+			break
+		}
+	}
+	return client
 }
 
 // hostPolicies returns the policies of the listener that gets the probe. domain is that of its virtual host.
@@ -109,6 +143,7 @@ func isForeign(r *routev3.Route) bool {
 // passHost follows a request through the policies and the filters of its listener, and returns why they refuse it.
 func (t *trace) passHost(host assemble.HostPolicies, q Request) (refusal string) {
 	if refusal = t.pass(host.Applied, q); refusal == "" && host.Filters {
+		t.vouched = append(t.vouched, host.Vouched...)
 		t.require(Authorization)
 		t.note("headers that the listener's filters set may lead to another route")
 	}

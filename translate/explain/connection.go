@@ -32,6 +32,7 @@ type trace struct {
 	client  netip.Addr // the address that AccessPolicies see; the zero value = unknown
 	streams bool       // the listener forwards bytes or datagrams, so only addresses are checked
 	offer   string     // the upgrade that the request offers to its route, "" = none
+	vouched []string   // the headers that checks have set so far
 	answer  Answer
 	err     error // error of the first resource that could not be decoded
 }

@@ -14,6 +14,7 @@ import (
 	earlyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/early_header_mutation/header_mutation/v3"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
 
@@ -30,12 +31,11 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 		t.conclude(100, *early)
 		return
 	}
-	authority := url.URL{Host: q.Header["host"]}
-	q.Host = strings.ToLower(authority.Hostname())
-	if m.StripTrailingHostDot && strings.HasSuffix(q.Host, ".") {
-		dot := len(q.Host) - 1
-		q.Host, q.Header["host"] = q.Host[:dot], authority.Host[:dot]+authority.Host[dot+1:]
+	if before, after, found := strings.CutLast(q.Header["host"], "."); m.StripTrailingHostDot && found &&
+		(after == "" || after[0] == ':') {
+		q.Header["host"] = before + after
 	}
+	q.Host = strings.ToLower((&url.URL{Host: q.Header["host"]}).Hostname())
 	t.offer = offerOf(m, q.Header)
 	t.removeHeaders(m, q.Header)
 	t.client = t.clientOf(m, q.Header["x-forwarded-for"])
@@ -44,9 +44,14 @@ func (t *trace) request(m *hcmv3.HttpConnectionManager) {
 	if config == nil {
 		config, _, _ = load[routev3.RouteConfiguration](t, resource.Route, t.configName(m, q.Host))
 	}
-	if !t.blocked(m, config, q) {
-		t.route(config, q)
+	if t.blocked(m, config, q) {
+		return
 	}
+	if why := oneform.WhyAmbiguous(q.Method, q.Header["host"], t.offer); why != "" {
+		t.conclude(100, Outcome{Action: Respond, Status: 403, Reason: why})
+		return
+	}
+	t.route(config, q)
 }
 
 // headers returns the headers as Envoy receives them.
@@ -122,7 +127,8 @@ func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]
 				maps.DeleteFunc(header, func(name, _ string) bool { return matchesString(names, name) })
 			}
 			name := mutation.GetAppend().GetHeader().GetKey()
-			if name == "x-forwarded-for" && header[name] != "" {
+			replaces := mutation.GetAppend().GetAppendAction() == corev3.HeaderValueOption_OVERWRITE_IF_EXISTS
+			if name == "x-forwarded-for" && replaces && header[name] != "" {
 				header[name] = envoy.RespellForwarded(header[name], m.XffNumTrustedHops)
 			}
 			if of, copies := strings.CutPrefix(name, "x-original-"); copies && header["x-"+of] != "" {

@@ -3,6 +3,7 @@ package explain
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -121,6 +123,7 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	}
 	all := slices.Concat(host.Applied, own)
 	t.listSelectors(all, q)
+	q.Header, t.vouched = maps.Clone(q.Header), nil // The checks change them.
 	if t.show(all); r.Name == closedRoute {
 		return nil
 	}
@@ -143,6 +146,13 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	if why := tooLarge(all, q); why != "" {
 		return &Outcome{Action: Respond, Status: 413, Reason: why}
 	}
+	t.forget(q, headerplan.RemovedInRoute(r))
+	own = headerplan.Order(own, func(a assemble.Applied) headerplan.Check {
+		if !a.Enforces() || a.ReplacedBy != nil {
+			return headerplan.Check{}
+		}
+		return headerplan.OfPolicy("", a.Guard.Headers)
+	})
 	if why := t.pass(own, q); why != "" {
 		return &Outcome{Action: Respond, Status: 403, Reason: why}
 	}

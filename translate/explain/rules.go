@@ -34,11 +34,12 @@ type judge struct {
 	Request
 	client    Probe         // only its From is set, and invalid if the address is unknown
 	anonymous bool          // the request has no claims
+	vouched   []string      // the headers that a login or a server has set, to values that are unknown
 	unknown   []Requirement // what has made a condition maybe
 }
 
 func (t *trace) judge(q Request, anonymous bool) *judge {
-	return &judge{Request: q, client: Probe{From: t.client}, anonymous: anonymous}
+	return &judge{Request: q, client: Probe{From: t.client}, anonymous: anonymous, vouched: t.vouched}
 }
 
 // decide evaluates a marshalled principal. An empty one never holds.
@@ -71,7 +72,10 @@ func (j *judge) holds(p *rbacv3.Principal) (out truth) {
 	case *rbacv3.Principal_UrlPath:
 		return truthOf(matchesText(id.UrlPath.GetPath(), j.Path))
 	case *rbacv3.Principal_Header:
-		return truthOf(j.hasHeader(id.Header))
+		if !slices.Contains(j.vouched, id.Header.Name) {
+			return truthOf(j.hasHeader(id.Header))
+		}
+		j.unknown, out = append(j.unknown, Claims), maybe
 	case *rbacv3.Principal_RemoteIp:
 		if j.client.From.IsValid() {
 			return truthOf(j.client.comesFrom(id.RemoteIp))

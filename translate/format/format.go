@@ -113,10 +113,6 @@ const (
 	GlobalPolicies = 9
 	// Overflowing lets an endpoints record count the pods that are not ready, whose requests other clusters take.
 	Overflowing = 9
-	// NormalRequests refuses a request that has two readings, before any route or policy sees it.
-	NormalRequests = 10
-	// HeaderPlans lets a record say which check sets and reads each header, and orders the checks by that.
-	HeaderPlans = 10
 	// ClientAddresses lets a policy say that it counts addresses, and its status that a Service hides them. A Gateway
 	// without valid parameters gets their valid fields, and a change of trusted ranges drains all connections.
 	ClientAddresses = 10

@@ -3,6 +3,7 @@ package feature
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -37,7 +39,7 @@ func addAddresses(g *Guard) (err error) {
 		g.describe("addresses.allow", strings.Join(in.Allow, ", "))
 	}
 	if len(in.Deny) > 0 {
-		all = append(all, &rbacv3.Principal{Identifier: &rbacv3.Principal_NotId{NotId: within(g.Addresses.Deny)}})
+		all = append(all, not(widely.addresses(g.Addresses.Deny)))
 		g.describe("addresses.deny", strings.Join(in.Deny, ", "))
 	}
 	g.demand("addresses", all...)
@@ -56,6 +58,14 @@ func ranges(field string, in []string) (out []netip.Prefix, _ error) {
 		out = append(out, p.Masked())
 	}
 	return out, nil
+}
+
+// addresses returns the condition that the client is within some ranges. An unknown client may be within any of them.
+func (r reading) addresses(ranges []netip.Prefix) condition {
+	if r == widely {
+		ranges = append(slices.Clip(ranges), netip.PrefixFrom(oneform.UnknownClient, oneform.UnknownClient.BitLen()))
+	}
+	return within(ranges)
 }
 
 func within(ranges []netip.Prefix) *rbacv3.Principal {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -20,7 +21,8 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 	}
 	read := func(field, header string) {
 		r := record.HeaderRead{Field: field, Header: strings.ToLower(header)}
-		if header != "" && !slices.Contains(out.Sets, r.Header) && !slices.Contains(out.Reads, r) {
+		afterLogin := field == "rules" || field == "rateLimits"
+		if header != "" && (!afterLogin || !slices.Contains(out.Sets, r.Header)) && !slices.Contains(out.Reads, r) {
 			out.Reads = append(out.Reads, r)
 		}
 	}
@@ -42,13 +44,15 @@ func HeadersOf(spec *v1alpha1.AccessPolicySpec) *record.GuardHeaders {
 		}
 	}
 	for _, s := range valueOf(a.JWT).From {
-		read("authentication.jwt.from", s.Header)
+		read(headerplan.FieldToken, s.Header)
 	}
 	for _, s := range valueOf(a.APIKey).From {
-		read("authentication.apiKey.from", string(s.Header))
+		read(headerplan.FieldAPIKey, string(s.Header))
 	}
 	for _, name := range valueOf(a.Forward).RequestHeaders {
-		read("authentication.forward.requestHeaders", name)
+		if !slices.Contains(out.Sets, strings.ToLower(name)) { // The check removes those itself.
+			read("authentication.forward.requestHeaders", name)
+		}
 	}
 	if len(out.Reads)+len(out.Sets)+len(out.Removes) == 0 {
 		return nil

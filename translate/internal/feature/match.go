@@ -41,7 +41,7 @@ func (g *Guard) match(in *v1alpha1.RequestMatch, r reading) (condition, string, 
 	}
 	all := slices.Concat(r.methods(in.Methods), paths, headers, claims)
 	if len(addresses) > 0 {
-		all = append(all, within(addresses))
+		all = append(all, r.addresses(addresses))
 	}
 	if len(all) == 0 {
 		return nil, "", errors.New("the match is empty: give it a condition")
