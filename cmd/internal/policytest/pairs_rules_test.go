@@ -27,6 +27,18 @@ var selectiveFeatures = []*pairFeature{
 			tr.refuses(http.StatusForbidden, tr.base.with("x-agent: a-Bot/1"))
 		}
 	}},
+	// The logins and servers of other features send a forged identity, and expect to pass. This policy is the oldest.
+	{name: "rules on the headers of others", class: headerReader, add: func(tr *trial, d dice) func() {
+		var rules []string
+		for _, name := range []string{"x-nobodys", "x-user", "x-client", "x-subject", "x-email", "x-by-forward",
+			"x-by-http", "x-by-body", "x-by-listener-http"} {
+			rules = append(rules, "{action: Deny, match: {headers: [{name: "+name+", anyOf: [forged, client]}]}}")
+		}
+		spec := d.fields("AccessPolicy", "rules: ["+strings.Join(rules, ", ")+", {action: Allow}]")
+		spec["targetRefs"] = tr.targetsOf([]string{"route", "rule"}[tr.seed%2])
+		tr.others = append(tr.others, objectOfKind("AccessPolicy", "a-"+tr.name, spec))
+		return func() { tr.refuses(http.StatusForbidden, tr.base.with("x-nobodys: forged")) }
+	}},
 	{name: "skipAuthentication", takes: "authorization subject", add: func(tr *trial, d dice) func() {
 		tr.access(d, pairJWT+onlyAnn+", mode: Enforce, satisfy: All, skipAuthentication: [{"+pairRequests+
 			"headers: [{name: x-open, anyOf: [now]}, {name: x-open, contains: [ow]}]}]")

@@ -26,22 +26,25 @@ type fieldSchema = apiextensionsv1.JSONSchemaProps
 // featureSchemas returns the schemas whose fields act on requests: the spec of each of Fleetgate's policies, and the
 // rules of routes.
 var featureSchemas = sync.OnceValue(func() map[string]fieldSchema {
-	spec := func(file string) fieldSchema {
-		var crd apiextensionsv1.CustomResourceDefinition
-		text, err := os.ReadFile("../../../deploy/" + file + ".yaml")
-		if err != nil || yaml.Unmarshal(text, &crd) != nil {
-			panic(fmt.Sprint("cannot read the CRD ", file, ": ", err))
-		}
-		return crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"]
-	}
 	return map[string]fieldSchema{
-		"AccessPolicy":  spec("crds/fleetgate.io_accesspolicies"),
-		"TrafficPolicy": spec("crds/fleetgate.io_trafficpolicies"),
-		"RouteFilter":   spec("crds/fleetgate.io_routefilters"),
-		"HTTPRoute":     spec("experimental/gateway.networking.k8s.io_httproutes").Properties["rules"],
-		"GRPCRoute":     spec("experimental/gateway.networking.k8s.io_grpcroutes").Properties["rules"],
+		"AccessPolicy":  specSchema("crds/fleetgate.io_accesspolicies"),
+		"TrafficPolicy": specSchema("crds/fleetgate.io_trafficpolicies"),
+		"RouteFilter":   specSchema("crds/fleetgate.io_routefilters"),
+		"HTTPRoute":     specSchema("experimental/gateway.networking.k8s.io_httproutes").Properties["rules"],
+		"GRPCRoute":     specSchema("experimental/gateway.networking.k8s.io_grpcroutes").Properties["rules"],
 	}
 })
+
+var fleetSchema = sync.OnceValue(func() fieldSchema { return specSchema("crds/fleetgate.io_envoyfleets") })
+
+func specSchema(file string) fieldSchema {
+	var crd apiextensionsv1.CustomResourceDefinition
+	text, err := os.ReadFile("../../../deploy/" + file + ".yaml")
+	if err != nil || yaml.Unmarshal(text, &crd) != nil {
+		panic(fmt.Sprint("cannot read the CRD ", file, ": ", err))
+	}
+	return crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"]
+}
 
 func elementOf(s fieldSchema) fieldSchema {
 	if s.Items != nil {
@@ -66,7 +69,10 @@ func oneOf[T any](d dice, all ...T) T { return all[d.below(len(all))] }
 // $ by a value that the schema there allows.
 func (d dice) fields(path, text string) tree {
 	names := strings.Split(path, ".")
-	s := featureSchemas()[names[0]]
+	s, ok := featureSchemas()[names[0]]
+	if !ok {
+		s = fleetSchema()
+	}
 	for _, name := range names[1:] {
 		s = elementOf(s).Properties[name]
 	}

@@ -56,7 +56,8 @@ func TestPairs(t *testing.T) {
 				cases = append(cases, c)
 			}
 		case len(sharing) > 1 || len(sharing) == 1 && sharing[0] != lucky: // only TestMeasurePairs runs these
-		case len(c.features) == 1 || c.has(neighbour):
+		case len(c.features) == 1 || c.has(neighbour) || c.has(headerReader) && c.kind == onlyHTTP &&
+			slices.ContainsFunc(c.features, setsHeaders):
 			cases = append(cases, c)
 		default:
 			rest = append(rest, c)
@@ -64,6 +65,10 @@ func TestPairs(t *testing.T) {
 	}
 	random.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	runPairs(t, append(cases, rest[:sampledPairs]...))
+}
+
+func setsHeaders(f *pairFeature) bool {
+	return f.class == calledServer || slices.Contains(loginFeatures, f)
 }
 
 func TestMeasurePairs(t *testing.T) {

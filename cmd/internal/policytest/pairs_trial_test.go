@@ -36,6 +36,7 @@ const (
 	calledServer                           // Envoy sends requests of its own to a peer
 	backendSetting                         // it changes the clusters of peers
 	neighbour                              // it adds a second route
+	headerReader                           // it reads the headers that other features set
 )
 
 // pairCase determines a trial. The seed 0 makes the plainest choices.

@@ -14,6 +14,7 @@ TestMeasureRestore: TestRestore # without a cluster that a Secret registers
 TestMeasureComparison: "not run: it compiles the program for each fault, and needs an idle machine"
 TestMeasureMistakesFindFaults: "not run: it compiles the tests for each fault"
 TestMeasureRemovalsAreFound: "not run: it compiles a changed copy of the tree"
+TestMeasureRequestsFindFaults: "not run: it compiles the tests for each fault"
 TestMeasureSeededFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededLastingFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededLevelFaults: "not run: it compiles the simulation for each fault"
