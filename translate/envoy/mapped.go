@@ -32,5 +32,6 @@ func withMapped(ranges []netip.Prefix) []netip.Prefix {
 func unmapPeer(hops uint32) *mutationv3.HeaderMutation {
 	entries := strings.Join(slices.Repeat([]string{`\1`}, int(max(hops, 1))), ",")
 	return addIfAbsent(&corev3.HeaderValue{Key: forwardedFor, Value: fmt.Sprintf(
-		`%%CEL(source.address.startsWith('[::ffff:') ? re.extract(source.address, r':([.\d]+)\]', r'%s') : '')%%`, entries)})
+		`%%CEL(source.address.startsWith('[::ffff:') ? re.extract(source.address, r':([.\d]+)\]', r'%s') : '')%%`,
+		entries)})
 }

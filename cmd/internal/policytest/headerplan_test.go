@@ -47,7 +47,8 @@ func TestAPolicyReadsWhatItsLoginSets(t *testing.T) {
 	user, admin := key.bearer(tokenClaims{"role": "user"}), key.bearer(tokenClaims{"role": "admin"})
 	r := start(t, route("a")+textMap("keys", keySet(key)))
 	for _, target := range []string{"HTTPRoute/a", "Gateway/edge"} {
-		r.apply(policy("AccessPolicy", "admins", target, onlyAdmins) + policy("AccessPolicy", "login", target, roleFromToken))
+		r.apply(policy("AccessPolicy", "admins", target, onlyAdmins) + policy("AccessPolicy", "login", target,
+			roleFromToken))
 		r.becomes("401", "GET a.example/", "X-Role: admin")
 		r.answers("403", "GET a.example/", user, "X-Role: admin")
 		r.answers("200|> x-role: admin\n", "GET a.example/", admin)

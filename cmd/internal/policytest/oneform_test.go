@@ -28,7 +28,8 @@ const denySome = `addresses: {deny: [203.0.113.0/24]}`
 // name has no balancer's rights.
 func TestOnlyTrustedEntriesNameTheClient(t *testing.T) {
 	t.Parallel()
-	for trusted, inner := range map[string]string{"trustedCIDRs: [127.0.0.0/8]": "", "numTrustedHops: 2": ",127.0.0.2"} {
+	for trusted, inner := range map[string]string{"trustedCIDRs: [127.0.0.0/8]": "",
+		"numTrustedHops: 2": ",127.0.0.2"} {
 		r := start(t, behind(trusted)+route("open")+protected("office", "addresses: {allow: [127.0.0.0/8, 192.0.2.7]}")+
 			protected("most", denySome)+
 			protected("rule", "rules: [{action: Deny, match: {addresses: [203.0.113.0/24]}}, {action: Allow}]"))
@@ -59,8 +60,10 @@ func TestProxyHeaderNamesTheClientInAnyForm(t *testing.T) {
 		r := start(t, fleetWith(setForwarded+", proxyProtocol: {}, "+more)+serviceAt("greeter", greeter(t))+
 			edgeWith(httpListener+fmt.Sprintf(", {name: tcp, port: %d, protocol: TCP}", tcp), "")+route("a")+
 			streamRoute("TCPRoute", "db", "", "greeter")+
-			policy("AccessPolicy", "edge", "Gateway/edge", `addresses: {allow: [203.0.113.0/24, "::/0"], deny: [203.0.113.7]}`))
-		for client, want := range map[string]string{"TCP4 203.0.113.7 192.0.2.1": "403", "TCP6 ::ffff:203.0.113.7 ::1": "403",
+			policy("AccessPolicy", "edge", "Gateway/edge",
+				`addresses: {allow: [203.0.113.0/24, "::/0"], deny: [203.0.113.7]}`))
+		for client, want := range map[string]string{"TCP4 203.0.113.7 192.0.2.1": "403",
+			"TCP6 ::ffff:203.0.113.7 ::1":  "403",
 			"TCP6 ::ffff:198.51.100.1 ::1": "403", "TCP6 ::ffff:203.0.113.8 ::1": "200|> x-real-ip: 203.0.113.8\n",
 			"TCP6 2001:db8::1 ::1": "200|> x-real-ip: 2001:db8::1\n"} {
 			header := "PROXY " + client + " 5000 80\r\n"

@@ -92,7 +92,8 @@ func placesOf(g gate) (out []place) {
 	}
 	for i := 0; a.APIKey != nil && i < len(a.APIKey.From); i++ {
 		s := a.APIKey.From[i]
-		out = append(out, place{way: "apiKey", header: string(s.Header), cookie: string(s.Cookie), query: string(s.Query)})
+		out = append(out, place{way: "apiKey", header: string(s.Header), cookie: string(s.Cookie),
+			query: string(s.Query)})
 	}
 	if a.Forward != nil {
 		out = append(out, place{way: "forward", header: "x-ticket"})
@@ -205,7 +206,8 @@ func (m mischief) meetMatch() {
 }
 
 func (m mischief) headerName() string {
-	return oneOf(m.dice, "x-user", "x-user", "x-role", "x-role", "x_user", "user-agent", "x-real-ip", "x-forwarded-host",
+	return oneOf(m.dice, "x-user", "x-user", "x-role", "x-role", "x_user", "user-agent", "x-real-ip",
+		"x-forwarded-host",
 		"x-envoy-ip-tags", "x-envoy-external-address", "x-fleetgate-claims", "authorization", "cookie")
 }
 

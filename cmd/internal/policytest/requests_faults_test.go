@@ -23,7 +23,8 @@ func TestMeasureRequestsFindFaults(t *testing.T) {
 		"an upgrade takes any method": {{File: "translate/envoy/ambiguous.go", Right: "fails(offers(websocket)),"}},
 		"a policy reads a header before its login": {{File: "translate/internal/headerplan/headerplan.go",
 			Right: "if r.Header == header {", Wrong: "if false {"}},
-		"a request has several tokens": {{File: "translate/internal/feature/jwt.go", Right: "requireSingleToken(g, shared)"}},
+		"a request has several tokens": {{File: "translate/internal/feature/jwt.go",
+			Right: "requireSingleToken(g, shared)"}},
 		"a route removes headers before the Gateway's checks": {{File: "translate/assemble/inherit.go",
 			Right: "case removes && g.policies.planned:", Wrong: "case false:"}},
 	}

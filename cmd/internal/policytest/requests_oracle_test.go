@@ -268,7 +268,8 @@ func (p place) read(m *message) (out []string) {
 // follow finds the gates on the way of a request, and returns why the backend may take it for another one.
 func (h *arrival) follow(w *district) string {
 	h.method = strings.ToUpper(h.got.method)
-	if strings.EqualFold(strings.Join(slices.Concat(h.got.values("upgrade"), h.got.values(":protocol")), ""), "websocket") {
+	if strings.EqualFold(strings.Join(slices.Concat(h.got.values("upgrade"), h.got.values(":protocol")), ""),
+		"websocket") {
 		h.method = "GET"
 	}
 	host := strings.ToLower(h.got.host + ":")
@@ -301,7 +302,8 @@ func (h *arrival) verdict(w *district) string {
 	}
 	for _, header := range identityNames {
 		for _, value := range h.got.values(header) {
-			if setters(header, h.claimed[:]...) > 0 && !slices.Contains(h.earned(header, slices.Concat(h.owners[:]...)), value) {
+			if setters(header, h.claimed[:]...) > 0 && !slices.Contains(h.earned(header,
+				slices.Concat(h.owners[:]...)), value) {
 				return "no check has set " + header
 			}
 		}

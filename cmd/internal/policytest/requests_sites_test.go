@@ -94,12 +94,14 @@ func (d dice) way(name string) string {
 		return "basic: {secretRef: {name: users}, forwardCredentials: $, userHeader: " + identity() + "}"
 	case "apiKey":
 		return "apiKey: {" + some("secretRef: {name: keys}, forwardCredentials: $, clientHeader: "+identity(),
-			d.maybe(60, "from: ["+some(d.maybe(50, "{cookie: key}"), "{header: x-key}", d.maybe(50, "{query: key}"))+"]")) + "}"
+			d.maybe(60, "from: ["+some(d.maybe(50, "{cookie: key}"), "{header: x-key}", d.maybe(50,
+				"{query: key}"))+"]")) + "}"
 	case "forward":
 		return "forward: {backendRef: {name: auth, port: 80}, requestHeaders: [x-ticket], responseHeaders: [" +
 			identity() + "]}"
 	}
-	first := oneOf(d, "{header: authorization, prefix: 'Bearer '}", "{header: x-token, prefix: T-}", "{header: x-token}")
+	first := oneOf(d, "{header: authorization, prefix: 'Bearer '}", "{header: x-token, prefix: T-}",
+		"{header: x-token}")
 	cookie := d.maybe(60, "{cookie: t}") // A token there is always forwarded.
 	return "jwt: {" + some("issuer: "+tokenIssuer+", keys: {configMapRef: {name: keys}}",
 		"claimHeaders: [{claim: "+oneOf(d, "sub", "role", "team")+", header: "+identity()+"}]",
@@ -129,7 +131,8 @@ func (d dice) logins() (fields string, claims bool) {
 	return fields, claims
 }
 
-// accessSpec returns the spec of an AccessPolicy. A global one has no login, and one for many sites admits most requests.
+// accessSpec returns the spec of an AccessPolicy. A global one has no login, and one for many sites admits most
+// requests.
 func (d dice) accessSpec(target string) tree {
 	global, wide := target == "global", target == "global" || target == "Gateway/edge"
 	login, claims := "", false
@@ -171,6 +174,7 @@ func (w *district) policies(d dice, n int, target string) (enforced []gate) {
 		name, spec := fmt.Sprintf("p%03d", len(w.objects)), d.accessSpec(target)
 		if parts := append(strings.Split(target, "/"), ""); len(parts) > 2 {
 			spec["targetRefs"] = []any{treeOf(some("group: gateway.networking.k8s.io, kind: "+parts[0]+", name: "+parts[1],
+				spec["targetRefs"] = []any{treeOf(some("group: gateway.networking.k8s.io, kind: "+parts[0]+", name: "+parts[1],
 				d.maybe(100*min(len(parts[2]), 1), "sectionName: "+parts[2])))}
 		}
 		w.objects = append(w.objects, objectOfKind("AccessPolicy", name, spec))
@@ -249,7 +253,8 @@ func (w *district) addRoute(d dice, s *site, parent tree) {
 		}
 		rules = append(rules, tree{"name": name, "backendRefs": backends,
 			"filters": append(filters, stamp("x-rule", s.name+"/"+name)),
-			"matches": []any{treeOf(some("path: {value: "+r.prefix+"}", d.maybe(25*len(r.method), "method: "+r.method)))}})
+			"matches": []any{treeOf(some("path: {value: "+r.prefix+"}", d.maybe(25*len(r.method),
+				"method: "+r.method)))}})
 	}
 	s.whole = whole
 	w.objects = append(w.objects, objectOfKind("HTTPRoute", s.name,

@@ -26,7 +26,8 @@ import (
 var (
 	requestsFirst     = flag.Uint64("requests.first", 1, "the seed of the first Gateway")
 	requestsDistricts = flag.Int("requests.gateways", 0, "the number of Gateways, 0 = 12, or 130 for make measure")
-	requestsHarm      = flag.Bool("requests.harm", false, "judge only what backends get, behind a balancer that names all")
+	requestsHarm      = flag.Bool("requests.harm", false,
+		"judge only what backends get, behind a balancer that names all")
 )
 
 const sitesPerDistrict = 8

@@ -45,7 +45,8 @@ func startPeers(t *testing.T) *peers {
 			go p.serveHTTP1(conn)
 		}
 	}()
-	two, auth := httptest.NewUnstartedServer(http.HandlerFunc(p.serveHTTP2)), httptest.NewServer(http.HandlerFunc(authorize))
+	two, auth := httptest.NewUnstartedServer(http.HandlerFunc(p.serveHTTP2)),
+		httptest.NewServer(http.HandlerFunc(authorize))
 	two.Config.Protocols = new(http.Protocols)
 	two.Config.Protocols.SetUnencryptedHTTP2(true)
 	two.Start()
@@ -53,7 +54,8 @@ func startPeers(t *testing.T) *peers {
 	port := func(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
 	const hash = ":{SHA}N8bFe+30MF70EknBeUdgtcuPrRc=\n" // changed
 	p.manifests = serviceAt("one", port(one)) + serviceAt("auth", port(auth.Listener)) +
-		strings.Replace(serviceAt("two", port(two.Listener)), "port: 80}", "port: 80, appProtocol: kubernetes.io/h2c}", 1) +
+		strings.Replace(serviceAt("two", port(two.Listener)), "port: 80}", "port: 80, appProtocol: kubernetes.io/h2c}",
+			1) +
 		textMap("keys", keySet(p.key)) + opaqueSecret("users", "auth", "ann"+hash+"bob"+hash) +
 		opaqueSecret("keys", "ann", "key-of-ann", "bob", "key-of-bob")
 	return p
