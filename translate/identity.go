@@ -31,9 +31,9 @@ func (a *action) forged(auths []*anypb.Any) []string {
 	}
 	var checks []headerplan.Check
 	for _, g := range a.guards {
-		if !g.Reports {
-			checks = append(checks, headerplan.OfPolicy(g.Policy.Name, feature.HeadersOf(g.Spec)))
-		}
+		check := headerplan.OfPolicy(g.Policy.Name, feature.HeadersOf(g.Spec))
+		check.Reports = g.Reports
+		checks = append(checks, check)
 	}
 	for _, slot := range auths {
 		checks = append(checks, headerplan.OfAuthorization(slot))

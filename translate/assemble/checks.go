@@ -20,7 +20,6 @@ type ownerChecks struct {
 // addOwner fills the checks of one owner, and returns their stages. The first begins by removing forged headers.
 func (g *listenerFilters) addOwner(o *ownerChecks, policies []*record.Attached, own *record.Filters) (stages [][]byte) {
 	var claimed []string
-	var enforced []headerplan.Check
 	for _, a := range policies {
 		if a.Guard.Reports && g.crowded {
 			continue
@@ -30,18 +29,14 @@ func (g *listenerFilters) addOwner(o *ownerChecks, policies []*record.Attached, 
 		}
 		removed, checks := splitStages(a.Guard)
 		stages, g.refs = append(stages, checks...), append(g.refs, a.Guard.Refs...)
-		o.checks, claimed = append(o.checks, checkOf(a)), append(claimed, removed...)
-		if !a.Guard.Reports {
-			enforced = append(enforced, checkOf(a))
-		}
+		o.checks, claimed = append(o.checks, checkOf(a)), slices.Concat(claimed, removed, checkOf(a).Identities())
 	}
 	for i := 0; own != nil && i < len(own.Run); i++ {
 		check := headerplan.OfAuthorization(slotOf(own.Run[i].Config))
 		stages, g.refs = append(stages, own.Run[i].Config), append(g.refs, own.Run[i].Backend)
-		o.checks, enforced = append(o.checks, check), append(enforced, check)
-		claimed = append(claimed, check.Identities()...)
+		o.checks, claimed = append(o.checks, check), append(claimed, check.Identities()...)
 	}
-	o.forged = headerplan.Spare(headerplan.Forged(claimed, enforced), g.checks)
+	o.forged = headerplan.Spare(headerplan.Forged(claimed, o.checks), g.checks)
 	g.checks = append(g.checks, o.checks...)
 	if len(o.forged) == 0 {
 		return stages
@@ -67,7 +62,9 @@ func (g *listenerFilters) removeFirst(stages [][]byte, names []string) [][]byte 
 }
 
 func checkOf(a *record.Attached) headerplan.Check {
-	return headerplan.OfPolicy(a.Policy.Name, a.Guard.Headers)
+	out := headerplan.OfPolicy(a.Policy.Name, a.Guard.Headers)
+	out.Reports = a.Guard.Reports
+	return out
 }
 
 // slotOf unmarshals the configuration of a slot. One that cannot be read is empty, and Envoy would reject it.

@@ -60,8 +60,7 @@ func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []record.Problem) 
 	for _, c := range slices.Backward(o.checks) {
 		for _, h := range c.Identities() {
 			if slices.Contains(o.forged, h) {
-				t.change(c.Name+" sets it only afterwards, so clients must not: name another header, or set it earlier", h)
-				t.change(c.Name+" sets it only afterwards, so clients must not: name another header, or set it earlier", h)
+				t.change(c.Name+" sets it only afterwards, so clients must not: name another header", h)
 			}
 			if reader := t.trusted[h]; reader != "" {
 				out = append(out, headerDropped(rule, fmt.Sprintf("header %q reaches %s as the client has sent it, "+

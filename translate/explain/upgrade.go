@@ -20,8 +20,14 @@ func offerOf(m *hcmv3.HttpConnectionManager, header map[string]string) string {
 	}), ",")
 }
 
-func tokens(list string) []string {
-	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(", \t\n", r) })
+// tokens splits a list as Envoy does: only at commas.
+func tokens(list string) (out []string) {
+	for token := range strings.SplitSeq(list, ",") {
+		if token = strings.TrimSpace(token); token != "" {
+			out = append(out, token)
+		}
+	}
+	return out
 }
 
 // refuseOffer returns an outcome if a route does not allow the upgrade that the probe offers. No filter runs before.

@@ -73,6 +73,8 @@ func TestAHeaderThatIsSetTooLateIsRemoved(t *testing.T) {
 	r.saysOfHeaders("a", "an ExternalAuth filter sets it only afterwards")
 	r.answers("401", "GET b.example/", "X-Role: admin")
 	r.saysOfHeaders("b", "never reaches skipAuthentication of AccessPolicy b")
+	r.apply(protected("c", roleFromToken) + policy("AccessPolicy", "trial", "HTTPRoute/c", "mode: Report, "+onlyAdmins))
+	r.saysOfHeaders("c", "never reaches rules of AccessPolicy trial")
 }
 
 // TestTenantsChangeNothingThatTheGatewayChecks, and keep what its login sets.

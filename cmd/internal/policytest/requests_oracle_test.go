@@ -217,7 +217,8 @@ func (h *arrival) passes(g gate, owner int, e entry) string {
 func (h *arrival) unchecked(g gate) string {
 	found := map[string][]string{} // the users, by way
 	for _, p := range placesOf(g) {
-		if p.way != "jwt" && (p.way != "apiKey" || p.header == "authorization" || len(g.ways()) > 1) {
+		expectsKey := p.way == "apiKey" && g.Authentication.APIKey.ForwardCredentials && p.header != "authorization"
+		if p.way != "jwt" && (!expectsKey || len(g.ways()) > 1) {
 			continue // The credentials of ways that are not taken reach the backend, unless they are tokens.
 		}
 		for _, value := range p.read(h.got) {

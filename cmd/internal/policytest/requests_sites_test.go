@@ -173,9 +173,11 @@ func (w *district) policies(d dice, n int, target string) (enforced []gate) {
 	for range n {
 		name, spec := fmt.Sprintf("p%03d", len(w.objects)), d.accessSpec(target)
 		if parts := append(strings.Split(target, "/"), ""); len(parts) > 2 {
-			spec["targetRefs"] = []any{treeOf(some("group: gateway.networking.k8s.io, kind: "+parts[0]+", name: "+parts[1],
-				spec["targetRefs"] = []any{treeOf(some("group: gateway.networking.k8s.io, kind: "+parts[0]+", name: "+parts[1],
-				d.maybe(100*min(len(parts[2]), 1), "sectionName: "+parts[2])))}
+			ref := refTo(parts[0], parts[1])
+			if parts[2] != "" {
+				ref["sectionName"] = parts[2]
+			}
+			spec["targetRefs"] = []any{ref}
 		}
 		w.objects = append(w.objects, objectOfKind("AccessPolicy", name, spec))
 		if spec["mode"] != "Report" {

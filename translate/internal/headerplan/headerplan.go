@@ -24,6 +24,8 @@ type Check struct {
 	record.GuardHeaders
 	// Optional means that a client's own value stays if the check has none to set.
 	Optional bool
+	// Reports means that the check changes no answer.
+	Reports bool
 	// Opaque means that the check may set any header.
 	Opaque bool
 }
@@ -104,12 +106,15 @@ func Forged(claimed []string, checks []Check) []string {
 		if !slices.ContainsFunc(checks, func(c Check) bool { return slices.Contains(c.Sets, h) }) {
 			return false
 		}
+		reported := false // A reporting check must not see a forged value, nor take another check's input away.
 		for _, c := range checks {
-			if trusting, input := c.reads(h); trusting || input {
+			switch trusting, input := c.reads(h); {
+			case c.Reports:
+				reported = reported || trusting
+			case trusting || input:
 				return !trusting
-			}
-			if slices.Contains(c.Sets, h) {
-				return !c.Optional
+			case slices.Contains(c.Sets, h):
+				return !c.Optional && !reported
 			}
 		}
 		return false
