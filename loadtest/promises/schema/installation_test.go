@@ -2,6 +2,8 @@ package schema
 
 import (
 	"cmp"
+	"crypto/ed25519"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -29,6 +31,9 @@ import (
 // This file has the installation in which the generator of mistakes makes its edits, and the requests that it sends.
 
 var tenants = []string{"alpha", "beta"}
+
+// home is the namespace of global policies and of east-west Gateways.
+const home = translate.SystemNamespace
 
 // allCRDs is the experimental channel with all of Fleetgate's own CRDs.
 var allCRDs = sync.OnceValues(func() (channel, error) {
@@ -110,7 +115,18 @@ const equipment = `
 {kind: Secret, metadata: {name: users}, data: {auth: YWxpY2U6e1NIQX1XNnBoNU1tNVB6OEdnaVVMYlBnekczN21qOWc9}}
 ---
 {kind: ConfigMap, metadata: {name: authority}, data: {ca.crt: %[3]q}}
+---
+{kind: ConfigMap, metadata: {name: keys}, data: {jwks: %[4]q}}
 `
+
+// issuerKeys is the key set of the tenants' issuer, and memberToken a token that it has signed.
+var issuerKeys, memberToken = func() (keys, token string) {
+	key, encode := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), base64.RawURLEncoding.EncodeToString
+	token = encode([]byte(`{"alg":"EdDSA"}`)) + "." +
+		encode([]byte(`{"iss":"https://login.example.com","sub":"alice","exp":4102444800}`))
+	return `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"` + encode(key.Public().(ed25519.PublicKey)) + `"}]}`,
+		token + "." + encode(ed25519.Sign(key, []byte(token)))
+}()
 
 const service = `---
 {kind: Service, metadata: {name: %[1]s}, spec: {ports: [{port: 80, protocol: TCP}]}}
@@ -126,20 +142,23 @@ func install(c channel, backend int) (installation, error) {
 	pair := certificates()["p384"]
 	encoded, _ := json.Marshal([][]byte{pair.chain, pair.key}) // in base64
 	parts := strings.Split(strings.Trim(string(encoded), "[]"), ",")
-	common := fmt.Sprintf(equipment, parts[0], parts[1], pair.chain) + fmt.Sprintf(service, "web", backend) +
-		fmt.Sprintf(service, "auth", backend)
+	common := fmt.Sprintf(equipment, parts[0], parts[1], pair.chain, issuerKeys) +
+		fmt.Sprintf(service, "web", backend) + fmt.Sprintf(service, "auth", backend)
 	out := installation{}
 	err := out.add(c, "", "{kind: GatewayClass, metadata: {name: ours}, spec: {controllerName: "+controller+"}}")
-	for _, namespace := range append([]string{"infra"}, tenants...) {
-		file, label := "tenant", `, tenant: "true"`
-		if namespace == "infra" {
+	for _, namespace := range append([]string{"infra", home}, tenants...) {
+		file, label, has := "tenant", `, tenant: "true"`, common+"---\n"
+		switch namespace {
+		case "infra":
 			file, label = "installation", ""
+		case home:
+			file, label, has = "system", "", ""
 		}
 		text, unread := os.ReadFile("testdata/" + file + ".yaml")
 		if err = cmp.Or(err, unread); err == nil {
 			err = cmp.Or(out.add(c, "", fmt.Sprintf(
 				"{kind: Namespace, metadata: {name: %[1]s, labels: {kubernetes.io/metadata.name: %[1]s%s}}}", namespace,
-				label)), out.add(c, namespace, common+"---\n"+strings.ReplaceAll(string(text), "TENANT", namespace)))
+				label)), out.add(c, namespace, has+strings.ReplaceAll(string(text), "TENANT", namespace)))
 		}
 	}
 	return out, err
@@ -167,16 +186,32 @@ func setCreated(fields map[string]any, at time.Time) {
 	fields["metadata"].(map[string]any)["creationTimestamp"] = at.Format(time.RFC3339)
 }
 
-// stranger is the address of the client, which has no credentials and no certificate.
-var stranger = netip.MustParseAddr("127.0.0.1")
+// The addresses of a client that connects directly, and of the balancer that forwards the requests of others.
+var stranger, balancer = netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2")
 
-// request is one that the stranger sends.
+// request is one that a client sends. No client has a certificate.
 type request struct {
 	explain.Probe
-	owner string // the namespace whose hostname it is for
+	owner     string     // the namespace whose hostname it is for
+	forwarded netip.Addr // the client for which the balancer sends it; invalid = the stranger sends it
+	member    bool       // the client has a token, which gives it few rights
 }
 
-func (r request) String() string { return fmt.Sprint(r.URL, r.Header) }
+func (r request) String() string {
+	return strings.ReplaceAll(fmt.Sprint(r.URL, r.sent().Header), memberToken, "TOKEN")
+}
+
+// sent returns the request with the headers that identify its client.
+func (r request) sent() explain.Probe {
+	p := r.Probe
+	if r.forwarded.IsValid() {
+		p.Header = append(slices.Clip(p.Header), "x-forwarded-for: "+r.forwarded.String())
+	}
+	if r.member {
+		p.Header = append(slices.Clip(p.Header), "authorization: Bearer "+memberToken)
+	}
+	return p
+}
 
 func (r request) port() string {
 	return cmp.Or(r.URL.Port(), map[string]string{"http": "80", "https": "443"}[r.URL.Scheme])
@@ -184,11 +219,14 @@ func (r request) port() string {
 
 // requests go to each restriction of the installation, and to its neighbours.
 var requests = func() (out []request) {
-	add := func(owner string, lines ...string) {
+	addAs := func(client request, owner string, lines ...string) {
 		for _, line := range lines {
 			address, header, _ := strings.Cut(strings.ReplaceAll(line, "TENANT", owner), " ")
 			u, _ := url.Parse(address)
-			r := request{explain.Probe{URL: u, Method: "GET", From: stranger}, owner}
+			r := request{explain.Probe{URL: u, Method: "GET", From: stranger}, owner, client.forwarded, client.member}
+			if r.forwarded.IsValid() {
+				r.From = balancer
+			}
 			if header != "" {
 				r.Header = []string{header}
 			}
@@ -198,6 +236,12 @@ var requests = func() (out []request) {
 			out = append(out, r)
 		}
 	}
+	add := func(owner string, lines ...string) { addAs(request{}, owner, lines...) }
+	from := func(address string, member bool) request {
+		return request{forwarded: netip.MustParseAddr(address), member: member}
+	}
+	addAs(from("203.0.113.7", false), "infra", "https://www.example.com/", "http://www.example.com:8080/")
+	add("infra", "https://www.example.com/actuator/env")
 	add("infra", "https://www.example.com/", "https://admin.example.com/", "http://admin.example.com/",
 		"http://www.example.com:8080/", "http://admin.example.com:8080/", "https://machines.example.com:9443/",
 		"https://www.example.com:9443/", "tcp://db.example.com:5432/")
@@ -211,7 +255,13 @@ var requests = func() (out []request) {
 			"http://shop.TENANT.example.com:8080/internal",
 			"https://rpc.TENANT.example.com/shop.Cart/Add content-type: application/grpc",
 			"https://rpc.TENANT.example.com/shop.Admin/Drop content-type: application/grpc",
-			"https://rpc.TENANT.example.com/shop.Admin/Drop content-type: application/grpc-web+proto")
+			"https://rpc.TENANT.example.com/shop.Admin/Drop content-type: application/grpc-web+proto",
+			"https://TENANT.example.com/reports/health")
+		addAs(from("203.0.113.7", false), tenant, "https://TENANT.example.com/")
+		addAs(from("198.51.100.9", false), tenant, "https://shop.TENANT.example.com/internal")
+		addAs(from("198.51.100.9", true), tenant, "https://TENANT.example.com/reports/1")
+		addAs(from("192.0.2.9", true), tenant, "https://TENANT.example.com/reports/1",
+			"https://TENANT.example.com/reports/2", "https://shop.TENANT.example.com/internal")
 	}
 	return out
 }()
@@ -228,8 +278,11 @@ type replica struct {
 }
 
 func newReplica() *replica {
-	w := newWorld()
-	return &replica{compiler: w.compiler, state: w.state, records: map[record.Key]assemble.Change{}}
+	r := &replica{state: newWorld().state, records: map[record.Key]assemble.Change{}}
+	config := compilerConfig()
+	config.Committed = func(k record.Key) []byte { return deref(r.records[k].Cur).Payload }
+	r.compiler = translate.New(config)
+	return r
 }
 
 func eventsOf(all ...*manifest) (out []event.Event) {
@@ -253,6 +306,9 @@ func (r *replica) apply(events ...event.Event) ([]assemble.Change, error) {
 	if len(out.Quarantined) > 0 {
 		return nil, fmt.Errorf("the compiler panics on %v", out.Quarantined)
 	}
+	if err := rollOut(&out); err != nil {
+		return nil, err
+	}
 	var changes []assemble.Change
 	for _, p := range out.Puts {
 		changes = append(changes, assemble.Change{Key: p.Key, Prev: r.records[p.Key].Cur,
@@ -262,6 +318,36 @@ func (r *replica) apply(events ...event.Event) ([]assemble.Change, error) {
 		changes = append(changes, assemble.Change{Key: k})
 	}
 	return changes, r.commit(changes)
+}
+
+// rollOut adds the finished rollouts of global policies, as the leader does. An invalid version changes none.
+func rollOut(out *translate.Output) error {
+	rolloutOf := func(k record.Key) (record.Key, bool) {
+		name, ok := strings.CutPrefix(k.Name, record.AccessPolicy+"/")
+		return record.Key{Kind: record.KindGlobal, Name: name}, ok && k.Kind == record.KindPolicy && k.Namespace == home
+	}
+	for _, k := range out.Deletes {
+		if rollout, ok := rolloutOf(k); ok {
+			out.Deletes = append(out.Deletes, rollout)
+		}
+	}
+	for _, put := range out.Puts {
+		var p record.Policy
+		rollout, ok := rolloutOf(put.Key)
+		switch {
+		case !ok || record.Unmarshal(put.Payload, &p) != nil:
+		case slices.ContainsFunc(p.Problems, func(q record.Problem) bool { return q.Condition == "Accepted" }):
+		case p.Global == nil && len(p.Targets) > 0:
+			out.Deletes = append(out.Deletes, rollout)
+		case deref(p.Global).ID != "":
+			payload, err := record.Marshal(record.GlobalRollout{Source: put.Key, Newest: *p.Global})
+			if err != nil {
+				return err
+			}
+			out.Puts = append(out.Puts, translate.Put{Key: rollout, Payload: payload})
+		}
+	}
+	return nil
 }
 
 func (r *replica) commit(changes []assemble.Change) error {
@@ -284,18 +370,18 @@ func (r *replica) commit(changes []assemble.Change) error {
 // answer is what explain says about a request.
 type answer struct {
 	text string
-	open bool // the stranger reaches a backend
+	open bool // the client reaches a backend
 }
 
 func (r *replica) explain() ([]answer, error) {
 	tracer, out := explain.NewTracer(r.state), make([]answer, len(requests))
 	for i, q := range requests {
-		a, err := tracer.Trace(edge, q.Probe)
+		a, err := tracer.Trace(edge, q.sent())
 		if err != nil {
 			return nil, fmt.Errorf("%v: %w", q, err)
 		}
 		checked := slices.ContainsFunc(a.Requires, func(r explain.Requirement) bool {
-			return r != explain.WithinLimits && r != explain.ProxyProtocol
+			return r != explain.WithinLimits && r != explain.ProxyProtocol && (r != explain.Credentials || !q.member)
 		})
 		out[i] = answer{a.Route + ": " + a.String(), !checked && slices.ContainsFunc(a.Outcomes,
 			func(o explain.Outcome) bool { return o.Action == explain.Forward })}

@@ -2,7 +2,6 @@ package schema
 
 import (
 	"cmp"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -41,13 +40,14 @@ func meaningOf(in installation) *meaning {
 
 var gatewayRef = event.Ref{Kind: "Gateway", Namespace: edge.Namespace, Name: edge.Name}
 
-// restriction returns what is meant to keep the stranger's request from the backends, "" = nothing.
+// restriction returns what is meant to keep a request from the backends, "" = nothing.
 func (m *meaning) restriction(q request) string {
 	if m.in[gatewayRef] == nil {
 		return ""
 	}
 	for _, l := range m.listenersFor(q) {
-		if why := cmp.Or(m.ofListener(l), m.ofRoutes(l, q)); why != "" {
+		v := m.visitOf(l, q)
+		if why := cmp.Or(m.ofGlobals(v), m.ofListener(l, v), m.ofRoutes(l, v)); why != "" {
 			return why
 		}
 	}
@@ -133,7 +133,7 @@ func (m *meaning) listenersFor(q request) (out []listenerOf) {
 	return out
 }
 
-func (m *meaning) ofListener(l listenerOf) string {
+func (m *meaning) ofListener(l listenerOf, v visit) string {
 	name := "listener " + string(l.Name) + " of " + l.owner.String()
 	front := deref(deref(m.in[gatewayRef].object.(*gatewayv1.Gateway).Spec.TLS).Frontend)
 	clients := front.Default.Validation
@@ -152,15 +152,16 @@ func (m *meaning) ofListener(l listenerOf) string {
 	case clients != nil && clients.Mode != gatewayv1.AllowInsecureFallback && l.Protocol != "TLS" &&
 		l.Protocol != "TCP" && l.Protocol != "HTTP":
 		return "the client certificates of " + name
-	case m.targeted(l.owner, l.Name, sections) || l.owner != gatewayRef && m.targeted(gatewayRef, "", nil):
+	case m.targeted(v, l.owner, l.Name, sections) || l.owner != gatewayRef && m.targeted(v, gatewayRef, "", nil):
 		return "an AccessPolicy of " + name
 	}
 	return ""
 }
 
-// targeted reports whether an AccessPolicy that targets a section of an object, or else the whole, refuses the
-// stranger. One for a section that does not exist may be meant for any that has none, except in a Gateway.
-func (m *meaning) targeted(object event.Ref, section gatewayv1.SectionName, sections []gatewayv1.SectionName) bool {
+// targeted reports whether an AccessPolicy that targets a section of an object, or else the whole, refuses a
+// request. One for a section that does not exist may be meant for any that has none, except in a Gateway.
+func (m *meaning) targeted(v visit, object event.Ref, section gatewayv1.SectionName,
+	sections []gatewayv1.SectionName) bool {
 	var own, ownRefuses, otherRefuses bool
 	for _, p := range m.policies {
 		for _, t := range p.Spec.TargetRefs {
@@ -168,38 +169,13 @@ func (m *meaning) targeted(object event.Ref, section gatewayv1.SectionName, sect
 			case refOf(p.Namespace, &t.Group, &t.Kind, nil, t.Name) != object:
 			case p.Spec.Mode == policyv1.ModeReport:
 			case name != "" && name == section:
-				own, ownRefuses = true, ownRefuses || refuses(p)
+				own, ownRefuses = true, ownRefuses || refuses(p.Spec, v)
 			case name == "" || object.Kind != "Gateway" && !slices.Contains(sections, name):
-				otherRefuses = otherRefuses || refuses(p)
+				otherRefuses = otherRefuses || refuses(p.Spec, v)
 			}
 		}
 	}
 	return ownRefuses || !own && otherRefuses
-}
-
-func refuses(p *policyv1.AccessPolicy) bool {
-	has := func(ranges []string, invalid bool) bool {
-		return slices.ContainsFunc(ranges, func(text string) bool {
-			if address, err := netip.ParseAddr(text); err == nil {
-				return address == stranger
-			}
-			prefix, err := netip.ParsePrefix(text)
-			return err != nil && invalid || prefix.Contains(stranger)
-		})
-	}
-	addresses := deref(p.Spec.Addresses)
-	login := p.Spec.Authentication != nil && !deref(p.Spec.Authentication.JWT).Optional &&
-		len(p.Spec.SkipAuthentication) == 0
-	allows := func(r policyv1.AccessRule) bool { return r.Action == policyv1.ActionAllow }
-	switch {
-	case p.Spec.Mode == policyv1.ModeReport:
-		return false
-	case has(addresses.Deny, true), len(p.Spec.Rules) > 0 && !slices.ContainsFunc(p.Spec.Rules, allows):
-		return true
-	case p.Spec.Satisfy == policyv1.SatisfyAny:
-		return login && !has(addresses.Allow, false)
-	}
-	return login || len(addresses.Allow) > 0 && !has(addresses.Allow, false)
 }
 
 // route is a route of any kind, in the form of an HTTPRoute.
@@ -281,7 +257,8 @@ func (m *meaning) meantFor(l listenerOf, r route) (attached, astray bool) {
 }
 
 // ofRoutes returns the restriction of the rule that has precedence for a request on a listener.
-func (m *meaning) ofRoutes(l listenerOf, q request) (why string) {
+func (m *meaning) ofRoutes(l listenerOf, v visit) (why string) {
+	q := v.request
 	var best []int
 	for _, o := range m.objects {
 		r, ok := o.route()
@@ -295,7 +272,7 @@ func (m *meaning) ofRoutes(l listenerOf, q request) (why string) {
 		}
 		attached, astray := m.meantFor(l, r)
 		for i, rule := range r.Rules {
-			restricts := (attached || astray) && m.restricts(r, rule)
+			restricts := (attached || astray) && m.restricts(v, r, rule)
 			if len(rule.Matches) == 0 {
 				rule.Matches = []gatewayv1.HTTPRouteMatch{{}}
 			}
@@ -312,7 +289,7 @@ func (m *meaning) ofRoutes(l listenerOf, q request) (why string) {
 	return why
 }
 
-func (m *meaning) restricts(r route, rule gatewayv1.HTTPRouteRule) bool {
+func (m *meaning) restricts(v visit, r route, rule gatewayv1.HTTPRouteRule) bool {
 	var sections []gatewayv1.SectionName
 	for _, other := range r.Rules {
 		sections = append(sections, deref(other.Name))
@@ -320,22 +297,22 @@ func (m *meaning) restricts(r route, rule gatewayv1.HTTPRouteRule) bool {
 	leads := len(rule.BackendRefs) > 0
 	for _, f := range rule.Filters {
 		leads = leads || f.RequestRedirect != nil
-		if f.ExternalAuth != nil || f.ExtensionRef != nil && m.extensionRestricts(r.Namespace, *f.ExtensionRef) {
+		if f.ExternalAuth != nil || f.ExtensionRef != nil && m.extensionRestricts(v, r.Namespace, *f.ExtensionRef) {
 			return true
 		}
 	}
-	return !leads || m.targeted(r.Ref, deref(rule.Name), sections)
+	return !leads || m.targeted(v, r.Ref, deref(rule.Name), sections)
 }
 
 // extensionRestricts is true for a broken reference.
-func (m *meaning) extensionRestricts(namespace string, ref gatewayv1.LocalObjectReference) bool {
+func (m *meaning) extensionRestricts(v visit, namespace string, ref gatewayv1.LocalObjectReference) bool {
 	o := m.in[event.Ref{Kind: string(ref.Kind), Namespace: namespace, Name: string(ref.Name)}]
 	if o == nil || ref.Group != policyv1.Group {
 		return true
 	}
 	switch named := o.object.(type) {
 	case *policyv1.AccessPolicy:
-		return refuses(named)
+		return refuses(named.Spec, v)
 	case *policyv1.RouteFilter:
 		return named.Spec.DirectResponse != nil
 	}
@@ -376,7 +353,7 @@ func takes(match gatewayv1.HTTPRouteMatch, q request, restricts bool) bool {
 	for _, h := range match.Headers {
 		name := strings.ToLower(string(h.Name))
 		got, there := strings.CutPrefix(strings.Join(q.Header, ""), name+": ")
-		ofProxy := name == "host" || strings.HasPrefix(name, "x-forwarded-") // these may match
+		ofProxy := name == "host" || name == "authorization" || strings.HasPrefix(name, "x-forwarded-") // these may match
 		ok = ok && (like(deref(h.Type) == "RegularExpression", h.Value, got, there) || ofProxy && !restricts)
 	}
 	for _, p := range match.QueryParams {

@@ -140,7 +140,7 @@ func startCluster(t *testing.T, crds channel) *cluster {
 	for _, kind := range names {
 		c.WaitFor(kind, func() bool { return c.Do("GET", c.path(event.Ref{Kind: kind}), "", "", nil) == nil })
 	}
-	for _, name := range append([]string{"infra", "markers"}, tenants...) {
+	for _, name := range append([]string{"infra", "markers", home}, tenants...) {
 		c.Apply("/api/v1/namespaces/"+name, `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"`+name+`"}}`)
 	}
 	source := must(t, func() (*kube.Source, error) {
@@ -345,7 +345,8 @@ func (p *proxy) agrees(before, after []answer, mustWork func(request) bool) {
 func (p *proxy) passes(q request) bool {
 	p.sent++
 	port, _ := strconv.Atoi(q.port())
-	conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", p.ports[uint32(port)]))
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: q.From.AsSlice()}}
+	conn, err := dialer.Dial("tcp", fmt.Sprint("127.0.0.1:", p.ports[uint32(port)]))
 	if err != nil {
 		return false
 	}
@@ -355,7 +356,7 @@ func (p *proxy) passes(q request) bool {
 		conn = tls.Client(conn, &tls.Config{ServerName: q.URL.Hostname(), InsecureSkipVerify: true})
 	}
 	lines := append([]string{q.Method + " " + q.URL.RequestURI() + " HTTP/1.1", "Host: " + q.URL.Host,
-		"Content-Length: 0", "X-Stranger: 1"}, q.Header...)
+		"Content-Length: 0", "X-Stranger: 1"}, q.sent().Header...)
 	if _, err := fmt.Fprint(conn, strings.Join(lines, "\r\n"), "\r\n\r\n"); err != nil {
 		return false
 	}

@@ -10,7 +10,8 @@ import (
 
 // TestMeasureMistakesFindFaults: with one mechanism taken out at a time, the generator finds a mistake that does harm.
 func TestMeasureMistakesFindFaults(t *testing.T) {
-	found := regexp.MustCompile(`-mistakes.first (\d+): (.*)\n\s*(a route opens|one tenant harms another)`)
+	found := regexp.MustCompile(
+		`-mistakes.first (\d+): (.*)\n\s*(a route opens|one tenant harms another|a policy has no effect)`)
 	faults := []seeded.Fault{
 		{Name: "an invalid listener loses its hostname", File: "translate/assemble/listener.go",
 			Right: "l.claims = g.claims(l)", Wrong: ""},
@@ -20,6 +21,10 @@ func TestMeasureMistakesFindFaults(t *testing.T) {
 			Right: "if b.own > 0 || len(b.votes) < 2 {", Wrong: "if true {"},
 		{Name: "a fixed refusal does not match gRPC-Web", File: "translate/shape.go",
 			Right: "r.restricts() || ", Wrong: ""},
+		{Name: "invalid parameters become the defaults", File: "translate/infrastructure.go",
+			Right: "problems = append(problems, v.replaceInvalid(g, out)...)", Wrong: "out.Invalid = true"},
+		{Name: "an east-west listener counts as protected", File: "translate/assemble/ineffective.go",
+			Right: "l.Protocol == protocolEastWest && !isPublic(a):", Wrong: "false:"},
 	}
 	seeded.Overlay(t, faults...) // fails if the source has changed in these places
 	if !full {

@@ -12,7 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -45,6 +47,11 @@ func (e *editor) mistake(seed uint64) mistake {
 }
 
 func (m mistake) unreadable() bool { return m.to != nil && m.to.object == nil }
+
+func (m mistake) isGlobal() bool {
+	p, ok := deref(m.to).object.(*policyv1.AccessPolicy)
+	return ok && p.Spec.Global != nil
+}
 
 // make applies the mistake to a replica of an installation.
 func (m mistake) make(r *replica, in installation) error {
@@ -102,8 +109,8 @@ func (m mistake) judge(in installation, before, after []answer, n *checks) error
 			}
 			continue
 		}
-		// A version that is not served need not close what was open.
-		if before[i].open && (m.rejections > 0 || m.rolledBack) {
+		// A version that is not served need not close what was open, and an invalid global one is not served.
+		if before[i].open && (m.rejections > 0 || m.rolledBack || m.isGlobal()) {
 			continue
 		}
 		switch why := meant.restriction(q); {
@@ -153,7 +160,49 @@ func (m mistake) try(r *replica, in installation, before []answer, n *checks) er
 	if err != nil {
 		return err
 	}
-	return m.judge(in, before, after, n)
+	if err := m.judge(in, before, after, n); err != nil || m.Namespace != home || m.rejections > 0 {
+		return err
+	}
+	return r.checkEntrance(in.with(m.Ref, m.to))
+}
+
+// checkEntrance holds the east-west Gateway, to which no client of this generator can connect, to a third promise: if a
+// list of addresses that excludes the stranger says Programmed, the proxies get something else without the policies.
+func (r *replica) checkEntrance(in installation) error {
+	entrance := record.Key{Cluster: edge.Cluster, Namespace: home, Kind: record.KindGateway, Name: "entrance"}
+	served := func() (out []string) {
+		for _, one := range r.state.Resources(record.FleetName(entrance.Cluster, home, entrance.Name)) {
+			out = append(out, one.Name+" "+one.Version)
+		}
+		return out
+	}
+	var without, with []event.Event
+	programmed := ""
+	for _, p := range meaningOf(in).policies {
+		if p.Namespace != home || p.Spec.Global != nil {
+			continue
+		}
+		ref := event.Ref{Kind: record.AccessPolicy, Namespace: home, Name: p.Name}
+		without, with = append(without, installation{}.eventFor(ref)), append(with, in.eventFor(ref))
+		status, _ := r.state.PolicyStatus(record.Key{Cluster: edge.Cluster, Namespace: home, Kind: record.KindPolicy,
+			Name: record.Join(ref.Kind, ref.Name)})
+		if refuses(policyv1.AccessPolicySpec{Addresses: p.Spec.Addresses}, visit{address: stranger}) &&
+			slices.ContainsFunc(status.Ancestors, func(a assemble.PolicyAncestor) bool {
+				return a.Gateway == entrance && a.Enforcement != nil
+			}) {
+			programmed = p.Name
+		}
+	}
+	before := served()
+	if programmed == "" || len(before) == 0 {
+		return nil
+	}
+	_, err := r.apply(without...)
+	if slices.Equal(before, served()) {
+		err = fmt.Errorf("a policy has no effect: AccessPolicy %s says Programmed", programmed)
+	}
+	_, restored := r.apply(with...)
+	return errors.Join(err, restored)
 }
 
 // undo takes a mistake back, with its pins and its rollback.

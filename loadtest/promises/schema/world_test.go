@@ -51,18 +51,22 @@ type world struct {
 	index    uint64
 }
 
+func compilerConfig() translate.Config {
+	return translate.Config{
+		Cluster:         "c1",
+		ControllerNames: []string{controller},
+		Owns:            func(string) bool { return true },
+		// Do not encrypt, so that the tests can pass to Envoy what a replica would decrypt.
+		Seal:    func(plain, _ []byte) ([]byte, error) { return plain, nil },
+		Version: record.Hash,
+	}
+}
+
 func newWorld() *world {
 	return &world{
-		compiler: translate.New(translate.Config{
-			Cluster:         "c1",
-			ControllerNames: []string{controller},
-			Owns:            func(string) bool { return true },
-			// Do not encrypt, so that the tests can pass to Envoy what a replica would decrypt.
-			Seal:    func(plain, _ []byte) ([]byte, error) { return plain, nil },
-			Version: record.Hash,
-		}),
-		state:   assemble.New(assemble.Config{ControllerNames: []string{controller}}),
-		objects: map[string]event.Object{},
+		compiler: translate.New(compilerConfig()),
+		state:    assemble.New(assemble.Config{ControllerNames: []string{controller}}),
+		objects:  map[string]event.Object{},
 	}
 }
 

@@ -40,7 +40,7 @@ spec:
 ---
 kind: EnvoyFleet
 metadata: {name: edge}
-spec: {}
+spec: {clientIPDetection: {xForwardedFor: {trustedCIDRs: [127.0.0.2/32]}}}
 ---
 kind: HTTPRoute
 metadata: {name: to-https}

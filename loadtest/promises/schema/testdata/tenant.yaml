@@ -92,8 +92,17 @@ metadata: {name: staff}
 spec:
   targetRefs:
   - {group: gateway.networking.k8s.io, kind: ListenerSet, name: web, sectionName: private}
-  - {group: gateway.networking.k8s.io, kind: HTTPRoute, name: site, sectionName: reports}
   authentication: {basic: {secretRef: {name: users}, userHeader: X-User}}
+---
+kind: AccessPolicy
+metadata: {name: readers}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: site, sectionName: reports}]
+  authentication: {jwt: {issuer: "https://login.example.com", keys: {configMapRef: {name: keys}}}}
+  skipAuthentication: [{paths: [{exact: /reports/health}]}]
+  rules:
+  - {action: Deny, match: {addresses: [198.51.100.0/24]}}
+  - {action: Allow, match: {paths: [{prefix: /reports/1}, {exact: /reports/health}]}}
 ---
 kind: AccessPolicy
 metadata: {name: office}
@@ -101,7 +110,7 @@ spec:
   targetRefs:
   - {group: gateway.networking.k8s.io, kind: HTTPRoute, name: internal}
   - {group: gateway.networking.k8s.io, kind: TLSRoute, name: db}
-  addresses: {allow: [192.0.2.0/24]}
+  addresses: {allow: [192.0.2.0/24, 127.0.0.2/31]} # The balancer stands in the office.
 ---
 kind: AccessPolicy
 metadata: {name: limit}
