@@ -223,11 +223,14 @@ func (m mischief) addCredentials() {
 	}
 	p := oneOf(m.dice, all...)
 	secret := oneOf(m.dice, m.users...).credentials[p.way]
+	if m.percent(15) {
+		secret = strings.ReplaceAll(secret, ".", "=.") // as with padding
+	}
 	if m.percent(30) {
 		p.prefix = oneOf(m.dice, strings.ToLower(p.prefix), strings.ToLower(p.prefix[:min(1, len(p.prefix))])+
 			strings.ToUpper(p.prefix[min(1, len(p.prefix)):]), p.prefix+" ", "x "+p.prefix)
 		if p.query != "" {
-			p.query = fmt.Sprintf("%%%02x%s", p.query[0], p.query[1:])
+			p.query = oneOf(m.dice, fmt.Sprintf("%%%02x%s", p.query[0], p.query[1:]), "+"+p.query)
 		}
 	}
 	p.put(&m.message, secret)

@@ -222,6 +222,7 @@ func (h *arrival) unchecked(g gate) string {
 			continue // The credentials of ways that are not taken reach the backend, unless they are tokens.
 		}
 		for _, value := range p.read(h.got) {
+			value = strings.ReplaceAll(value, "=.", ".")
 			for _, u := range h.users {
 				if strings.Contains(value, u.credentials[p.way]) && !slices.Contains(found[p.way], u.name) {
 					found[p.way] = append(found[p.way], u.name)
@@ -249,7 +250,7 @@ func (p place) read(m *message) (out []string) {
 	_, query, _ := strings.Cut(m.target, "?")
 	for pair := range strings.SplitSeq(query, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		if name, _ = url.QueryUnescape(name); name != "" && name == p.query {
+		if name, _ = url.QueryUnescape(name); p.query != "" && strings.TrimSpace(name) == p.query {
 			out = append(out, value)
 		}
 	}

@@ -27,7 +27,7 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 	t.Parallel()
 	key := newTokenKey(t, "k", jose.ES256)
 	values := strings.NewReplacer("VALID", key.token(nil), "OTHER", key.token(tokenClaims{"sub": "eve"}),
-		"UNSIGNED", unsignedToken)
+		"UNSIGNED", unsignedToken, "PADDED", strings.ReplaceAll(unsignedToken, ".", "=."))
 	const skip = ", skipAuthentication: [{paths: [{exact: /open}]}]"
 	r := start(t, textMap("keys", keySet(key))+protected("usual", localJWT(userFromToken))+
 		protected("skips", localJWT(userFromToken)+skip)+
@@ -53,8 +53,12 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 			"/?access_token=VALID&access_token=UNSIGNED", "/?access_token=VALID&access%5Ftoken=UNSIGNED",
 			"/?access_token=VALID&a=1;access.token=UNSIGNED", "/?access_token=OTHER|cookie: t=VALID",
 			"/?%41ccess_token=UNSIGNED", "/?a=1;access_token=UNSIGNED", "/|cookie: a=1, t=UNSIGNED",
+			"/?access_token=VALID&access%5Ftoken=PADDED", "/|cookie: t=VALID|authorization: bEARER PADDED",
+			"/?access_token=VALID&access+token=UNSIGNED", "/?access[token=UNSIGNED", "/?+access_token=PADDED",
+			"/|cookie: t=VALID"+strings.Repeat("; t1=1", 1001),
 			"/|cookie: T=UNSIGNED", "/|authorization: UNSIGNED")...)
 		r.answersEach("200|> x-user: ann\n", host, values, "/|cookie: t=VALID; t=VALID",
+			"/|cookie: t=VALID; prefs=a=1,t=dark", "/|cookie: t=VALID"+strings.Repeat("; a=1", 5000),
 			`/?access_token=VALID|authorization: bearer VALID|cookie: a=1; t="VALID"`,
 			"/?ACCESS_TOKEN=1&other=OTHER|cookie: T=1; at=OTHER; t=VALID|"+asAlice)
 	}
@@ -64,6 +68,8 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 	r.answersEach("200", "report", values, "/|cookie: t=VALID; t=UNSIGNED")
 	r.answersEach("200", "prefix", values, "/|x-token: jwt=VALID")
 	r.answersEach("401", "prefix", values, "/|x-token: jwt=VALID|x-token: jwt=UNSIGNED", "/|x-token: UNSIGNED jwt=VALID")
+	r.answersEach("200", "bare", values, "/|x-token: VALID")
+	r.answersEach("401", "bare", values, "/|x-token: VALID|x-token: OTHER")
 	r.answersEach("401", "bare", values, "/|x-token: VALID|x-token: UNSIGNED", "/|x-token: VALID UNSIGNED")
 }
 

@@ -12,8 +12,9 @@ import (
 // These expressions say what counts as a credential where it is not spelled as its place says.
 const (
 	anyText = `[^;& \t]`
-	// tokenText ends after the second part of a JWT, which is long enough for a claim.
-	tokenText = `[^;&]*[\w-](?:\.|%2e)[\w%-]{12,}(?:\.|%2e)`
+	// tokenText ends after the second part of a JWT, which is long enough for a claim. Lenient
+	// decoders take padding, and the other alphabet of base64.
+	tokenText = `[^;&]*[\w=+/-](?:\.|%2e)[\w%=+/-]{12,}(?:\.|%2e)`
 )
 
 // presents holds if a request has credentials for a way, valid or not. It takes more spellings than the way's own
@@ -83,13 +84,14 @@ func presentIn(s v1alpha1.TokenSource, dotted bool, odd string) condition {
 }
 
 // nameSpellings returns the expression for the names that a backend may take for that of a cookie or a parameter. It
-// must ignore case. PHP turns dots into underscores.
+// must ignore case. PHP drops leading spaces, and turns dots, spaces and an open bracket into underscores.
 func nameSpellings(name string) string {
 	var b strings.Builder
+	b.WriteString(`(?:\+|%20)*`)
 	for _, c := range []byte(strings.ToLower(name)) {
 		switch {
 		case c == '.' || c == '_':
-			b.WriteString(`(?:[._]|%2e|%5f)`)
+			b.WriteString(`(?:[._+\[]|%2[0e]|%5[bf])`)
 		case 'a' <= c && c <= 'z':
 			fmt.Fprintf(&b, `(?:%c|%%[%x%x]%x)`, c, c>>4, c>>4-2, c&15)
 		default:

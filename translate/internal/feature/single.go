@@ -42,14 +42,11 @@ func requireSingleToken(g *Guard, p *jwtv3.JwtProvider) {
 		}
 		prefixes[name] = append(prefixes[name], h.ValuePrefix)
 	}
-	if len(names) == 1 && len(p.FromCookies)+len(p.FromParams) == 0 {
-		switch only := prefixes[names[0]]; {
-		case slices.Contains(only, ""): // Envoy checks all lines together, as one token
-			return
-		case names[0] == "authorization":
+	if slices.Equal(names, []string{"authorization"}) && len(p.FromCookies)+len(p.FromParams) == 0 {
+		if only := prefixes[names[0]]; !slices.Contains(only, "") { // Otherwise Envoy takes the whole header for a token.
 			g.demand("authentication.jwt", g.ways.only(singleInAuthorization(only), byJWT))
-			return
 		}
+		return
 	}
 	var places []string
 	for _, name := range names {

@@ -1,10 +1,10 @@
 -- Admits a request if its places for credentials hold at most one value, however a backend reads them: see single.go.
 local function decode(text) return (text:gsub("%%(%x%x)", function(h) return string.char(tonumber(h, 16)) end)) end
 
-local function fold(name) return (decode(name):lower():gsub("%.", "_")) end
+local function fold(name) return (decode(name):lower():gsub("^[+ ]+", ""):gsub("[.+ %[]", "_")) end
 
 local function hasToken(text)
-  for word in text:gmatch("[%w_.-]+") do
+  for word in text:gmatch("[%w_.=+/-]+") do
     if #(word:match("^[^.]+%.([^.]+)%.") or "") >= 12 then return true end
   end
 end
@@ -20,14 +20,18 @@ local function afterPrefix(value, prefixes, add)
   if odd or hasToken(value) then add(nil) end
 end
 
-local function inPairs(list, pattern, wanted, ofKeys, add)
-  local folded = fold(wanted)
-  for pair in list:gmatch(pattern) do
-    local at = pair:find("=", 1, true)
+-- A pair is exact if Envoy reads it too. Only names that may begin like the wanted one are decoded, at most 1,000.
+local function inPairs(list, usual, others, wanted, ofKeys, add)
+  local folded, left = fold(wanted), 1000
+  local initials = folded:sub(1, 1) .. folded:sub(1, 1):upper() .. "%+.["
+  for before, pair in list:gmatch("([" .. usual .. others .. "]?)([^" .. usual .. others .. "]+)") do
+    local at = initials:find(pair:sub(1, 1), 1, true) and pair:find("=", 1, true)
     local name = at and at > #wanted and pair:sub(1, at - 1)
+    left = left - (name and 1 or 0)
+    if left < 0 then return add(nil) end
     if name and fold(name) == folded then
       local value = decode(pair:sub(at + 1)):gsub('"', "")
-      if name == wanted or ofKeys or hasToken(value) then add(value) end
+      if (before == "" or before == usual) and decode(name) == wanted or ofKeys or hasToken(value) then add(value) end
     end
   end
 end
@@ -43,15 +47,15 @@ function envoy_on_request(request)
   for kind, header, rest in settings.places:gmatch("(%a+) (%S+) ([^\n]*)\n") do
     local value = headers:get(header)
     if value and kind == "query" then
-      inPairs(value:sub((value:find("?", 1, true) or #value) + 1), "[^&;]+", rest, settings.keys, add)
+      inPairs(value:sub((value:find("?", 1, true) or #value) + 1), "&", ";", rest, settings.keys, add)
     elseif value and kind == "cookie" then
-      inPairs(value:gsub("%s+", " "):gsub(" =", "="), "[^;, ]+", rest, settings.keys, add)
+      inPairs(value:gsub("%s+", " "):gsub(" =", "="):gsub("; ", ";"), ";", ", ", rest, settings.keys, add)
     elseif value and kind == "bearer" then
       if value:lower():find("bearer", 1, true) then add(value:lower():find("^bearer ") and value:match("%S.*", 8)) end
     elseif value and rest ~= "" then
       afterPrefix(value, rest, add)
     elseif value then
-      add(value)
+      add((settings.keys or not value:find(",", 1, true)) and value)
     end
   end
   if single then

@@ -95,4 +95,7 @@ var table = []change{
 		"EnvoyFleet first.", hidesClients},
 	{format.ClientAddresses, "A change of trustedCIDRs also drains the connections from other addresses. These drain " +
 		"once now. Choose a time at which their WebSockets may end.", trustsRanges},
+	{format.RelayedChecks, "The checks of ExternalAuth filters take another way through Envoy, which the Envoys of " +
+		"earlier releases lack: there they get 403. Replace all Envoys first, and do not use --force. An object " +
+		"whose last good version is served may admit nobody, so correct that too.", asksServer},
 }
