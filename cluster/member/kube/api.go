@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -45,7 +46,7 @@ func newAPI(c *rest.Config) (*api, error) {
 		return nil, err
 	}
 	a := &api{client: client, typed: map[schema.GroupVersion]*rest.RESTClient{}}
-	a.losses = &losses{api: a, last: map[*kind]definition{}}
+	a.losses = &losses{api: a, last: map[*kind]definition{}, read: map[*kind]time.Time{}}
 	if a.metadata, err = metadata.NewForConfigAndClient(c, client); err != nil {
 		return nil, err
 	}
@@ -180,7 +181,7 @@ func (a *api) readObject(ctx context.Context, k *kind, version, namespace, name 
 // an object that has lost a field, which the write would drop for good.
 func (a *api) putStatus(ctx context.Context, k *kind, version string, now object, status []byte) (object, error) {
 	of := now.Metadata
-	switch why, err := a.losses.lostField(ctx, k, &of, now.raw); {
+	switch why, err := a.losses.lostField(ctx, k, &of, now.raw, time.Now()); {
 	case err != nil:
 		return object{}, err
 	case why != "":

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -69,7 +70,7 @@ func (s oneByOne) Decode(text []byte, defaults *schema.GroupVersionKind, into ru
 	if isList {
 		out, err = s.decodeList(k, text)
 	} else {
-		out, err = s.decodeObject(k, text)
+		out, err = s.decodeObject(k, text, time.Now())
 	}
 	if err != nil || into == nil {
 		return out, gvk, err
@@ -96,10 +97,10 @@ func (s oneByOne) decodeList(k *kind, text []byte) (runtime.Object, error) {
 	if err := event.Decode(text, &parts); err != nil {
 		return nil, err
 	}
-	items := make([]runtime.Object, len(parts.Items))
+	items, got := make([]runtime.Object, len(parts.Items)), time.Now()
 	for i, item := range parts.Items {
 		var err error
-		if items[i], err = s.decodeObject(k, item); err != nil {
+		if items[i], err = s.decodeObject(k, item, got); err != nil {
 			return nil, err
 		}
 	}
@@ -110,12 +111,12 @@ func (s oneByOne) decodeList(k *kind, text []byte) (runtime.Object, error) {
 }
 
 // decodeObject is like kind.decode, and also returns a stand-in for an object that has lost a field.
-func (s oneByOne) decodeObject(k *kind, text []byte) (member.Object, error) {
+func (s oneByOne) decodeObject(k *kind, text []byte, got time.Time) (member.Object, error) {
 	o, err := k.decode(text)
 	if err != nil || s.losses == nil || (member.Event{Object: o}).Unreadable() != "" {
 		return o, err
 	}
-	why, err := s.losses.lostField(context.Background(), k, o, text) // A decoder gets no context.
+	why, err := s.losses.lostField(context.Background(), k, o, text, got) // A decoder gets no context.
 	if why != "" {
 		return k.standIn(text, why)
 	}

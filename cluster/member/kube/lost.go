@@ -52,6 +52,7 @@ type losses struct {
 
 	mu   sync.Mutex
 	last map[*kind]definition
+	read map[*kind]time.Time // when the request for last began
 }
 
 // definition is what a CRD says about lost fields. Its zero value lacks all fields.
@@ -61,14 +62,15 @@ type definition struct {
 	changed  *metav1.Time // when its spec may last have changed, nil = never
 }
 
-// lostField returns why an object is not what its author wrote, or "" if it is. text is its JSON.
-func (l *losses) lostField(ctx context.Context, k *kind, o metav1.Object, text []byte) (string, error) {
+// lostField returns why an object is not what its author wrote, or "" if it is. text is its JSON, and got is
+// when that had arrived.
+func (l *losses) lostField(ctx context.Context, k *kind, o metav1.Object, text []byte, got time.Time) (string, error) {
 	for _, field := range laterFieldsOf[k.name] {
 		managers := managersOf(o.GetManagedFields(), field)
 		if len(managers) == 0 || hasPath(text, strings.Split(field, ".")) {
 			continue
 		}
-		d, err := l.definition(ctx, k)
+		d, err := l.definition(ctx, k, got)
 		if err != nil {
 			return "", fmt.Errorf("reading the CRD of %s: %w", k.name, err)
 		}
@@ -81,13 +83,17 @@ func (l *losses) lostField(ctx context.Context, k *kind, o metav1.Object, text [
 	return "", nil
 }
 
-// definition returns the present CRD of a kind. One that may not be read counts as an earlier one.
-func (l *losses) definition(ctx context.Context, k *kind) (definition, error) {
+// definition returns the CRD of a kind as of some time or later, so all objects of a list share one request. A CRD that
+// may not be read counts as an earlier one.
+func (l *losses) definition(ctx context.Context, k *kind, since time.Time) (definition, error) {
 	ctx, cancel := context.WithTimeout(ctx, definitionTimeout)
 	defer cancel()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	crds := kindOf(kindCRD)
+	if l.read[k].After(since) {
+		return l.last[k], nil
+	}
+	crds, began := kindOf(kindCRD), time.Now()
 	head, err := l.api.readObject(ctx, crds, crds.versions[0], "", k.definition())
 	if err == nil && head.GetResourceVersion() != l.last[k].revision {
 		var crd object
@@ -96,7 +102,10 @@ func (l *losses) definition(ctx context.Context, k *kind) (definition, error) {
 		}
 	}
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
-		return definition{}, nil
+		l.last[k], err = definition{}, nil
+	}
+	if err == nil {
+		l.read[k] = began
 	}
 	return l.last[k], err
 }
