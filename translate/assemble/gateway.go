@@ -47,6 +47,7 @@ type gateway struct {
 	crowded      map[*listenerSet]struct{} // owners with a certificate that the budget had no room for
 	managers     map[managerKey]managerSettings
 	upgrading    upgradingRoutes
+	rewriting    map[record.Key]struct{} // the routes that rewrite paths
 
 	secrets        map[record.Key]int       // number of served listeners that use each; client counts as one
 	configs        map[string]*config       // by name
@@ -82,6 +83,7 @@ func newGateway(k record.Key, l live, class *record.Class, withheld string, s *S
 		budget:   certificateBudget{max: s.config.MaxCertificates, taken: map[record.Key]int{}},
 		managers: map[managerKey]managerSettings{}, plaintext: map[*port]struct{}{},
 		upgrading: newUpgradingRoutes(),
+		rewriting: map[record.Key]struct{}{},
 
 		secrets: map[record.Key]int{}, configs: map[string]*config{}, backends: map[record.Key][]*config{},
 		streams: map[string]*stream{}, streamBackends: map[record.Key][]*stream{},

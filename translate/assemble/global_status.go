@@ -20,8 +20,9 @@ type GlobalTarget struct {
 	HTTP, Streams, Datagrams bool
 	CountsGlobally           bool // it has a rate limit service
 	// Outdated means that its proxies run a version from before format.GlobalPolicies, or that it is withheld.
-	Outdated bool
-	EastWest bool // it also has a listener for other clusters, which runs no policy
+	Outdated  bool
+	EastWest  bool // it also has a listener for other clusters, which runs no policy
+	Rewriting int  // the number of its routes that rewrite paths
 
 	addressing addressing
 }
@@ -64,7 +65,7 @@ func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint6
 			Version: g.globals.version, HTTP: g.serves(protocolHTTP, protocolHTTPS),
 			Streams: g.serves(protocolTCP, protocolTLS), Datagrams: g.serves(protocolUDP),
 			Outdated: !g.applies(format.GlobalPolicies), CountsGlobally: g.record.RateLimitService != nil,
-			EastWest: g.serves(protocolEastWest), addressing: g.addressing}
+			EastWest: g.serves(protocolEastWest), Rewriting: len(g.rewriting), addressing: g.addressing}
 		if e := s.labelsOf(k.Cluster); e != nil {
 			t.Index = max(t.Index, e.cur.Index)
 		}

@@ -196,6 +196,7 @@ func (s *State) reattach(k record.Key, g *gateway, old, next *routeState, w *wor
 	}
 	w.fleet(g.key)
 	g.placeUpgrades(k, use, bound)
+	g.placeRewriting(k, use, bound)
 	touched, passed := g.place(k, use, before, bindings)
 	for _, r := range passed {
 		w.status[r] = struct{}{}

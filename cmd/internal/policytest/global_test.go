@@ -260,3 +260,20 @@ func (r *rig) heapMiB() int {
 	r.must(json.Unmarshal([]byte(r.adminPage("/memory")), &memory))
 	return memory.Allocated >> 20
 }
+
+// TestRoutesThatRewritePathsAreCounted, because a global policy sees only the path that the client has sent.
+func TestRoutesThatRewritePathsAreCounted(t *testing.T) {
+	t.Parallel()
+	r := start(t, route("plain")+everywhere("block",
+		"rules: [{action: Deny, match: {paths: [{prefix: /actuator}]}}, {action: Allow}]")+
+		routeWithRules("shop", "{matches: [{path: {value: /shop}}], filters: [{type: URLRewrite, urlRewrite: "+
+			"{path: {type: ReplacePrefixMatch, replacePrefixMatch: /}}}], "+toWeb+"}"))
+	r.answers("403", "GET plain.example/actuator")
+	r.answers("200|GET /actuator\n", "GET shop.example/shop/actuator")
+	for _, want := range []int{1, 0} {
+		if _, _, all := r.state.GlobalRollout("block"); all[0].Rewriting != want {
+			t.Errorf("%d routes are counted, want %d", all[0].Rewriting, want)
+		}
+		r.apply(route("shop"))
+	}
+}

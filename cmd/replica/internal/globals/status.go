@@ -90,6 +90,7 @@ type census struct {
 	clusters          map[string]bool // those with a selected Gateway: whether all of these are protected
 	protected, envoys int
 	unselected        int       // Gateways
+	rewriting         int       // routes of the selected Gateways that rewrite paths
 	eastWest          []string  // Gateways with an east-west listener that the policy's selectors match
 	lapses            []verdict // the gravest first
 }
@@ -104,6 +105,7 @@ func count(r *record.GlobalRollout, all []gateway) census {
 			c.unselected++
 			continue
 		}
+		c.rewriting += g.Rewriting
 		protected, why := protection(r, g)
 		c.protected, c.envoys = c.protected+protected, c.envoys+g.acks.Counted
 		whole, seen := c.clusters[g.Cluster]
@@ -192,6 +194,10 @@ func (c census) summary(p *record.GlobalPolicy) string {
 	}
 	if c.unselected > 0 {
 		text += fmt.Sprintf(". Gateways that it does not apply to: %d", c.unselected)
+	}
+	hasPaths := func(r record.AccessRule) bool { return len(r.Paths) > 0 }
+	if c.rewriting > 0 && slices.ContainsFunc(p.Attached.Guard.Rules, hasPaths) {
+		text += fmt.Sprintf(". Routes that rewrite paths after its rules: %d", c.rewriting)
 	}
 	if len(c.eastWest) > 0 {
 		text += ". It does not apply to the east-west listeners of " + some(c.eastWest, ", ", 10)
