@@ -20,7 +20,8 @@ local function afterPrefix(value, prefixes, add)
   if odd or hasToken(value) then add(nil) end
 end
 
--- A pair is exact if Envoy reads it too. Only names that may begin like the wanted one are decoded, at most 1,000.
+-- A pair is exact if Envoy reads it too. An empty value may go on after a space.
+-- Only names that may begin like the wanted one are decoded, at most 1,000.
 local function inPairs(list, usual, others, wanted, ofKeys, add)
   local folded, left = fold(wanted), 1000
   local initials = folded:sub(1, 1) .. folded:sub(1, 1):upper() .. "%+.["
@@ -31,7 +32,8 @@ local function inPairs(list, usual, others, wanted, ofKeys, add)
     if left < 0 then return add(nil) end
     if name and fold(name) == folded then
       local value = decode(pair:sub(at + 1)):gsub('"', "")
-      if (before == "" or before == usual) and decode(name) == wanted or ofKeys or hasToken(value) then add(value) end
+      local exact = (before == "" or before == usual) and decode(name) == wanted
+      if exact or ofKeys or value == "" or hasToken(value) then add(value) end
     end
   end
 end
