@@ -353,7 +353,8 @@ func takes(match gatewayv1.HTTPRouteMatch, q request, restricts bool) bool {
 	for _, h := range match.Headers {
 		name := strings.ToLower(string(h.Name))
 		got, there := strings.CutPrefix(strings.Join(q.Header, ""), name+": ")
-		ofProxy := name == "host" || name == "authorization" || strings.HasPrefix(name, "x-forwarded-") // these may match
+		// These may match.
+		ofProxy := name == "host" || name == "authorization" || strings.HasPrefix(name, "x-forwarded-")
 		ok = ok && (like(deref(h.Type) == "RegularExpression", h.Value, got, there) || ofProxy && !restricts)
 	}
 	for _, p := range match.QueryParams {
