@@ -45,7 +45,7 @@ func (h *host) flush() (gone bool, passed []record.Key) {
 	if len(h.items) == 0 && h.status == 0 {
 		return true, passed
 	}
-	h.bytes = h.marshal()
+	h.bytes = append(h.marshal(), h.unlogged()...)
 	h.hash = sha256.Sum256(h.bytes)
 	return false, passed
 }

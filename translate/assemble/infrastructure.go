@@ -2,6 +2,7 @@ package assemble
 
 import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -62,6 +63,12 @@ func (g *gateway) requested() []record.Address {
 
 // accessLog returns the access log settings of the fleet, or else those of the installation.
 func (g *gateway) accessLog(c Config) envoy.AccessLog {
+	out := g.chosenLog(c)
+	out.HidesQueries = g.applies(format.UnloggedQueries)
+	return out
+}
+
+func (g *gateway) chosenLog(c Config) envoy.AccessLog {
 	var own *record.AccessLog
 	if i := g.record.Infrastructure; i != nil {
 		own = i.AccessLog

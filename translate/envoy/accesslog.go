@@ -28,6 +28,8 @@ type AccessLog struct {
 	Format    string            // of a text line, "" = our default
 	Fields    map[string]string // none = our default
 	Collector bool              // send to CollectorCluster, not to Path
+	// HidesQueries leaves out the queries that may hold credentials: see HideQueries.
+	HidesQueries bool
 }
 
 // accessFormat is the default text format. It contains the client address as determined by Edge, and the name of the

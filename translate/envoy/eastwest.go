@@ -112,6 +112,9 @@ func eastWestStreams(accessLog AccessLog) (*listenerv3.FilterChain, error) {
 }
 
 func eastWestHTTP(accessLog AccessLog) (*listenerv3.FilterChain, error) {
+	if accessLog.HidesQueries { // Only the Gateway of another cluster knows the policies of a request.
+		accessLog = accessLog.withoutQuery(true)
+	}
 	logs, err := accessLogs(accessLog, accessFormat)
 	if err != nil {
 		return nil, err

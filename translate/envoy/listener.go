@@ -167,7 +167,7 @@ func DownstreamTLS(secrets []string, clients *Clients, protocols ...string) *tls
 func HTTPConnectionManager(
 	statPrefix, routeConfig string, accessLog AccessLog, tracing *Tracing, edge Edge,
 ) (*hcmv3.HttpConnectionManager, error) {
-	logs, err := accessLogs(accessLog, accessFormat)
+	logs, err := requestLogs(accessLog)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,7 @@ type Tracing struct {
 	PerMillion   uint32 // sampling rate of the traces that begin here
 	IgnoreParent bool   // ignore the caller's sampling decision: PerMillion applies to all traces
 	Attributes   []Attribute
+	HidesQueries bool // as in AccessLog
 }
 
 // Pair is a name with a value.
@@ -63,7 +64,7 @@ func (t *Tracing) tracing() (*hcmv3.HttpConnectionManager_Tracing, error) {
 	}
 	out.Provider = &tracev3.Tracing_Http{Name: "envoy.tracers.opentelemetry",
 		ConfigType: &tracev3.Tracing_Http_TypedConfig{TypedConfig: packed}}
-	for _, a := range t.Attributes {
+	for _, a := range t.attributes() {
 		out.CustomTags = append(out.CustomTags, a.tag())
 	}
 	return out, nil

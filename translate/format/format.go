@@ -124,6 +124,8 @@ const (
 	Challenges = 10
 	// RelayedChecks sends the checks of ExternalAuth filters through the asker, which earlier bootstraps cannot do.
 	RelayedChecks = 10
+	// UnloggedQueries keeps the queries that may hold credentials out of logs and spans, whoever answers.
+	UnloggedQueries = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

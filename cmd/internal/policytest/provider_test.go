@@ -147,6 +147,12 @@ func (l *agentLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+func (l *agentLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text
+}
+
 // check fails a test whose agent has logged the client secret or a token.
 func (l *agentLog) check(t *testing.T) {
 	l.mu.Lock()

@@ -63,3 +63,14 @@ func mayServeHTTP(_ stored, _ record.Key, value any) bool {
 	http := func(l record.Listener) bool { return strings.HasPrefix(l.Protocol, "HTTP") }
 	return g.AllowedListeners != nil && g.AllowedListeners.From != "None" || slices.ContainsFunc(g.Listeners, http)
 }
+
+// recordsRequests reports whether an object is a Gateway that serves HTTP and may log or trace. The replicas' own
+// setting decides for one without an access log of its own.
+func recordsRequests(all stored, k record.Key, value any) bool {
+	g, ok := value.(*record.Gateway)
+	if !ok {
+		return false
+	}
+	off := g.Infrastructure != nil && g.Infrastructure.AccessLog != nil && g.Infrastructure.AccessLog.Type == "Off"
+	return (!off || g.Tracing != nil) && mayServeHTTP(all, k, value)
+}

@@ -98,4 +98,7 @@ var table = []change{
 	{format.RelayedChecks, "The checks of ExternalAuth filters take another way through Envoy, which the Envoys of " +
 		"earlier releases lack: there they get 403. Replace all Envoys first, and do not use --force. An object " +
 		"whose last good version is served may admit nobody, so correct that too.", asksServer},
+	{format.UnloggedQueries, "Access logs and spans leave out the queries of a host whose AccessPolicy reads credentials " +
+		"from the query, and the code of a login. The connections of a Gateway that logs or traces then drain once. " +
+		"Choose a time at which WebSockets may end.", recordsRequests},
 }

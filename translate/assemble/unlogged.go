@@ -1,0 +1,43 @@
+package assemble
+
+import (
+	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+var hidingQueries, hidingCodes = envoy.HideQueries(true), envoy.HideQueries(false)
+
+// unlogged returns the fields of a virtual host that keep the credentials of its policies out of logs and spans. They
+// hold for the whole host, because a request with credentials may also meet a redirect, a closed rule, or no route.
+func (h *host) unlogged() []byte {
+	var queries, codes bool
+	note := func(a *record.Attached) {
+		for i := range a.Settings {
+			switch strings.TrimPrefix(a.Settings[i].Field, "report.") {
+			case "authentication.jwt.from.query", "authentication.apiKey.from.query":
+				queries = true
+			case "authentication.oidc.issuer", "authentication.forward":
+				codes = true
+			}
+		}
+	}
+	if h.guard != nil {
+		for _, a := range h.guard.policies.access {
+			note(a)
+		}
+	}
+	for _, it := range h.items {
+		for i := range it.route.route.Policies {
+			note(&it.route.route.Policies[i])
+		}
+	}
+	switch {
+	case queries:
+		return hidingQueries
+	case codes:
+		return hidingCodes
+	}
+	return nil
+}
