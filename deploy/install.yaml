@@ -588,6 +588,14 @@ spec:
           spec:
             description: AccessPolicySpec is what a request must pass.
             properties:
+              absentClaims:
+                description: |-
+                  absentClaims says what a Deny rule or a rate limit does with a token or session that lacks a claim of its match.
+                  With Match, it takes the request. With Ignore, it does not. If left out, it does not, and the status warns.
+                enum:
+                - Match
+                - Ignore
+                type: string
               addresses:
                 description: addresses restricts the addresses of clients.
                 minProperties: 1

@@ -24,6 +24,7 @@ type watch struct {
 	admin    *http.Client
 	ready    readiness
 	draining atomic.Bool
+	absent   traffic.AbsentClaims // the agent counts them
 }
 
 // handler serves the kubelet and Prometheus. /live covers only this process: an Envoy that is still starting, or
@@ -42,7 +43,7 @@ func (w *watch) handler() http.Handler {
 		r *http.Request) {
 		w.pass(out, r, "/stats/prometheus")
 	})
-	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster))
+	mux.Handle("GET /metrics", traffic.Handler(w.admin.Transport, "http://envoy", w.cluster, &w.absent))
 	return mux
 }
 

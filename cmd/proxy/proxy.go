@@ -90,7 +90,7 @@ func (p *pod) run(ctx context.Context) error {
 		return err
 	}
 	defer func() { _ = names.Close() }()
-	checks, err := agent.Start(agent.Config{Dir: p.StateDir, Log: p.log, Admin: socket})
+	checks, err := agent.Start(agent.Config{Dir: p.StateDir, Log: p.log, Admin: socket, AbsentClaims: &w.absent})
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func (g *gateway) tracing() *envoy.Tracing {
 	out := &envoy.Tracing{Collector: record.ClusterName(t.Collector), Authority: t.Authority,
 		ServiceName: t.ServiceName, SpanName: t.SpanName, IgnoreParent: t.IgnoreParent,
 		HidesQueries: g.applies(format.UnloggedQueries),
-		PerMillion: uint32(int64(t.Rate.Numerator) * 1_000_000 / int64(t.Rate.Denominator))}
+		PerMillion:   uint32(int64(t.Rate.Numerator) * 1_000_000 / int64(t.Rate.Denominator))}
 	for _, h := range t.Headers {
 		out.Headers = append(out.Headers, envoy.Pair(h))
 	}

@@ -47,6 +47,9 @@ type Settings struct {
 	Session         Contents `json:"session"`
 	// Seconds is the time after a login at which its session ends, 0 = DefaultLifetime.
 	Seconds int64 `json:"seconds,omitempty"`
+	// Challenge is the WWW-Authenticate of a 401, "" = none. PasswordChallenge precedes it, except for browsers.
+	Challenge         string `json:"challenge,omitempty"`
+	PasswordChallenge string `json:"passwordChallenge,omitempty"`
 }
 
 // DefaultLifetime is the time after a login at which its session ends, unless the policy states one.

@@ -29,7 +29,7 @@ import (
 // policy admits fewer, but they count too: otherwise nothing would say why, or why its status stays as it is.
 var laterFields = []string{"spec.rules", "spec.global", "spec.mode", "spec.satisfy", "spec.skipAuthentication",
 	"spec.authentication.jwt.optional", "spec.authentication.jwt.otherIssuers",
-	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime"}
+	"spec.authentication.oidc.clientIDRef", "spec.authentication.oidc.sessionLifetime", "spec.absentClaims"}
 
 // laterFieldsOf has the like of laterFields for each of Fleetgate's kinds that has any.
 var laterFieldsOf = map[string][]string{

@@ -83,6 +83,9 @@ type AccessPolicySpec struct {
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.filter(r, !has(r.match)).size() == (has(self[size(self) - 1].match) ? 0 : 1)",message="a rule without a match takes all requests, so the rules after it are never reached: put it last"
 	// +listType=atomic
 	Rules []AccessRule `json:"rules,omitempty"`
+	// absentClaims says what a Deny rule or a rate limit does with a token or session that lacks a claim of its match.
+	// With Match, it takes the request. With Ignore, it does not. If left out, it does not, and the status warns.
+	AbsentClaims AbsentClaims `json:"absentClaims,omitempty"`
 	// rateLimits must all have room for a request, or it is answered with 429.
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
@@ -97,6 +100,16 @@ type AccessMode string
 const (
 	ModeEnforce AccessMode = "Enforce"
 	ModeReport  AccessMode = "Report"
+)
+
+// AbsentClaims says whether a claim that is absent counts against a request.
+// +kubebuilder:validation:Enum=Match;Ignore
+type AbsentClaims string
+
+// The values of AbsentClaims.
+const (
+	AbsentMatch  AbsentClaims = "Match"
+	AbsentIgnore AbsentClaims = "Ignore"
 )
 
 // Satisfy says how many of a policy's ways to enter a client needs.

@@ -33,6 +33,8 @@ type Config struct {
 	Log *slog.Logger
 	// Admin is the socket of Envoy's admin interface. Without it, the agent tells replicas nothing about traffic.
 	Admin string
+	// AbsentClaims counts the logins that lack a claim. It may be nil.
+	AbsentClaims *traffic.AbsentClaims
 	// Loopback lets identity providers have loopback addresses. It is for a single machine, which has no tenants.
 	Loopback bool
 	Now      func() time.Time // the clock of sessions and of fetched keys; nil = time.Now

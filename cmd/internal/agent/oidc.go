@@ -57,7 +57,7 @@ func (p *providers) checkLogin(ctx context.Context, r *request) (*authv3.CheckRe
 	case v.awaitsWinner(ctx, failure.refused):
 		return v.redirect(typev3.StatusCode_TemporaryRedirect, v.origin+r.GetPath()), nil
 	case !v.navigates():
-		return v.offerLogin(typev3.StatusCode_Unauthorized, "Log in with a browser first.", r.GetPath()), nil
+		return v.challenge(), nil
 	}
 	return v.begin(ctx, r.GetPath()), nil
 }

@@ -26,14 +26,15 @@ type oidcClient struct {
 	endpoints fetched[*endpoints]
 	keys      fetched[[]jose.JSONWebKey]
 
-	slowUntil      atomic.Int64 // until when valid sessions begin no refresh, in Unix milliseconds
-	revocations    atomic.Int32 // the number of revocations that wait for another try
-	warnings       sync.Map     // a *rate.Sometimes for each message, since anyone can cause a failed login
-	noRefreshToken sync.Once    // warns that offline_access has no effect
+	slowUntil      atomic.Int64  // until when valid sessions begin no refresh, in Unix milliseconds
+	revocations    atomic.Int32  // the number of revocations that wait for another try
+	warnings       sync.Map      // a *rate.Sometimes for each message, since anyone can cause a failed login
+	noRefreshToken sync.Once     // warns that offline_access has no effect
+	absences       *rate.Limiter // of the lines about absent claims
 }
 
 func (p *providers) parseClient(data []byte) (c *oidcClient, err error) {
-	c = &oidcClient{providers: p}
+	c = &oidcClient{providers: p, absences: rate.NewLimiter(1, reportBurst)}
 	if json.Unmarshal(data, &c.Client) != nil || len(c.CookieKey) != 32 {
 		return nil, errors.New("the credentials of the login are malformed")
 	}

@@ -139,7 +139,7 @@ func (c *oidcClient) successor(ctx context.Context, e *endpoints, want login.Con
 		return nil, err
 	}
 	maps.Copy(all, signed)
-	s.Claims = pickClaims(all, want.Claims)
+	s.Claims, s.received = pickClaims(all, want.Claims), slices.Sorted(maps.Keys(all))
 	for name := range s.Claims {
 		if signed[name] == nil {
 			s.FromUserInfo = append(s.FromUserInfo, name)

@@ -103,6 +103,7 @@ func (v *visit) finish(ctx context.Context, a attempt, query url.Values) *authv3
 		s, err = v.client.redeem(ctx, v.Session, a, v.origin+v.CallbackPath, code)
 	}
 	if err == nil {
+		v.noteAbsentClaims(s)
 		v.jar.setSession(s)
 		return v.returnTo(string(a.Return))
 	}

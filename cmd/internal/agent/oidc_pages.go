@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html"
 	"net/url"
+	"strings"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
@@ -39,6 +40,26 @@ func (v *visit) offerLogin(code typev3.StatusCode, text, path string) *authv3.Ch
 			header("content-security-policy", "default-src 'none'"))
 	}
 	return out
+}
+
+// challenge answers 401, and names the other ways to enter. They share one line: the clients of registries read only the
+// first scheme of a line, and would prefer Bearer to a password. A browser would answer Basic with a dialog.
+func (v *visit) challenge() *authv3.CheckResponse {
+	out := v.offerLogin(typev3.StatusCode_Unauthorized, "Log in with a browser first.", v.GetPath())
+	value := v.Challenge
+	if v.PasswordChallenge != "" && !v.isBrowser() {
+		value = v.PasswordChallenge + ", " + value
+	}
+	if page := out.GetDeniedResponse(); value != "" {
+		page.Headers = append(page.Headers, header("www-authenticate", value))
+	}
+	return out
+}
+
+// isBrowser relies on the user agent only without TLS, where browsers send no Sec-Fetch-Mode.
+func (v *visit) isBrowser() bool {
+	return len(v.headers("sec-fetch-mode")) > 0 ||
+		!v.jar.secure && strings.HasPrefix(strings.Join(v.headers("user-agent"), ""), "Mozilla/")
 }
 
 func (v *visit) redirect(code typev3.StatusCode, to string) *authv3.CheckResponse {

@@ -37,6 +37,8 @@ type session struct {
 	ID           string   `json:"sid,omitempty"`     // random, and new at each refresh
 	Parent       string   `json:"parent,omitempty"`  // ID of the session that this one has replaced in the browser
 	Landing      string   `json:"landing,omitempty"` // the path to which the login has led
+
+	received []string // the names of all claims that the provider has sent; cookies do not hold them
 }
 
 // began returns the time of the login. A session that does not have it counts from when it was issued, which is the

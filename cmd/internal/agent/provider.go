@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
 	"github.com/fleetgate/fleetgate/translate/address"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
@@ -33,12 +35,13 @@ type providers struct {
 	credentials *Credentials
 	keys        *fetchedByKey[keySet]
 	renewals    *renewals
+	absent      *traffic.AbsentClaims
 }
 
 // registerProviders adds remote keys and logins to what the agent serves.
 func (a *Agent) registerProviders(c Config) {
 	p := &providers{log: a.log, now: c.Now, loopback: c.Loopback, credentials: &a.Credentials,
-		keys: newFetchedByKey[keySet](maxKeySets)}
+		keys: newFetchedByKey[keySet](maxKeySets), absent: cmp.Or(c.AbsentClaims, new(traffic.AbsentClaims))}
 	if p.now == nil {
 		p.now = time.Now
 	}

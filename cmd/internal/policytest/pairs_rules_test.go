@@ -17,8 +17,9 @@ const (
 
 var selectiveFeatures = []*pairFeature{
 	{name: "rules", takes: "authorization subject", add: func(tr *trial, d dice) func() {
-		tr.access(d, pairJWT+", rules: [{action: Deny, match: {"+pairRequests+"headers: [{name: x-role, anyOf: "+
-			"[guest, $]}]}}, {action: Deny, match: {headers: [{name: x-agent, contains: [bot, crawler]}]}}, "+
+		tr.access(d, pairJWT+", absentClaims: Ignore, rules: [{action: Deny, match: {"+pairRequests+
+			"headers: [{name: x-role, anyOf: [guest, $]}]}}, "+
+			"{action: Deny, match: {headers: [{name: x-agent, contains: [bot, crawler]}]}}, "+
 			"{action: Allow, match: {claims: [{name: sub, anyOf: [ann]}]}}]")
 		login := tr.requiresToken("authorization", "Bearer ")
 		return func() {
@@ -38,6 +39,16 @@ var selectiveFeatures = []*pairFeature{
 		spec["targetRefs"] = tr.targetsOf([]string{"route", "rule"}[tr.seed%2])
 		tr.others = append(tr.others, objectOfKind("AccessPolicy", "a-"+tr.name, spec))
 		return func() { tr.refuses(http.StatusForbidden, tr.base.with("x-nobodys: forged")) }
+	}},
+	{name: "absent claims", takes: "authorization subject", add: func(tr *trial, d dice) func() {
+		tr.access(d, pairJWT+", absentClaims: Match, rules: [{action: Deny, match: {headers: [{name: x-strict}], "+
+			"claims: [{name: roles, anyOf: [banned]}]}}, {action: Allow}]")
+		login := tr.requiresToken("authorization", "Bearer ")
+		return func() {
+			login()
+			tr.refuses(http.StatusForbidden, tr.base.with("x-strict: 1"))
+			tr.passes(tr.base.with("x-strict: 1", tr.key.bearer(tokenClaims{"roles": []string{}})))
+		}
 	}},
 	{name: "skipAuthentication", takes: "authorization subject", add: func(tr *trial, d dice) func() {
 		tr.access(d, pairJWT+onlyAnn+", mode: Enforce, satisfy: All, skipAuthentication: [{"+pairRequests+

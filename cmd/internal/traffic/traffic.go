@@ -30,8 +30,8 @@ const timeout = time.Minute
 
 // Handler serves the metrics of the Envoy whose admin interface is at the URL admin, such as "http://127.0.0.1:19000".
 // Each series has the name of the Envoy's cluster as its label "member". A label "cluster" would not do: Thanos
-// replaces that with the external label that most Prometheus servers have.
-func Handler(transport http.RoundTripper, admin, member string) http.Handler {
+// replaces that with the external label that most Prometheus servers have. more are the agent's own metrics.
+func Handler(transport http.RoundTripper, admin, member string, more ...prometheus.Collector) http.Handler {
 	client := &http.Client{Transport: transport, Timeout: timeout}
 	var reading sync.Mutex // Envoy lists statistics on the thread that applies its configuration
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -49,7 +49,9 @@ func Handler(transport http.RoundTripper, admin, member string) http.Handler {
 		}
 		s.keepBusiest(limit)
 		registry := prometheus.NewRegistry()
-		prometheus.WrapRegistererWith(prometheus.Labels{"member": member}, registry).MustRegister(s)
+		labelled := prometheus.WrapRegistererWith(prometheus.Labels{"member": member}, registry)
+		labelled.MustRegister(s)
+		labelled.MustRegister(more...)
 		promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(w, r)
 	})
 }

@@ -21,7 +21,7 @@ func (g *Guard) payloadKey() string { return g.Policy.Namespace + "/" + g.Policy
 
 // addClaims answers 403 unless all conditions on claims hold.
 func addClaims(g *Guard) error {
-	all, err := g.claimConditions(g.Spec.Claims)
+	all, err := g.claimConditions(g.Spec.Claims, narrowly)
 	if len(all) == 0 {
 		return err
 	}
@@ -39,7 +39,7 @@ func addClaims(g *Guard) error {
 	return nil
 }
 
-func (g *Guard) claimConditions(in []v1alpha1.Claim) (all []condition, _ error) {
+func (g *Guard) claimConditions(in []v1alpha1.Claim, r reading) (all []condition, _ error) {
 	if a := valueOf(g.Spec.Authentication); len(in) > 0 && a.JWT == nil && a.OIDC == nil {
 		return nil, errors.New("only a token has claims: add authentication.jwt or authentication.oidc")
 	}
@@ -48,7 +48,11 @@ func (g *Guard) claimConditions(in []v1alpha1.Claim) (all []condition, _ error) 
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, g.claimMatches(path, isOrContains(c.AnyOf)))
+		matches := g.claimMatches(path, isOrContains(c.AnyOf))
+		if r == widely && g.Spec.AbsentClaims == v1alpha1.AbsentMatch {
+			matches = oneOf(matches, g.lacksClaim(path))
+		}
+		all = append(all, matches)
 	}
 	return all, nil
 }

@@ -1,7 +1,6 @@
 package feature
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ func addBasic(g *Guard) error {
 	if err != nil {
 		return err
 	}
-	settings.Realm = cmp.Or(in.Realm, "Restricted")
+	settings.Realm = realmOf(in)
 	file, err := Value(g.Objects, "Secret", in.SecretRef, "auth", ".htpasswd")
 	if err != nil {
 		return err

@@ -48,6 +48,7 @@ func addForward(g *Guard) (err error) {
 	}
 	g.Refs = append(g.Refs, server.Key)
 	g.describe("authentication.forward", server.Authority+out.Path)
+	askForPassword(g)
 	g.await(out.Filters()...)
 	return nil
 }

@@ -35,6 +35,7 @@ var checks = []struct {
 	{"authentication.oidc", addSessionClaims},
 	{"authentication.jwt", correctJWT},
 	{"claims", addClaims},
+	{"absentClaims", checkAbsentClaims},
 	{"rules", addRules},
 	{"rateLimits", addLimitsOfUsers},
 	{"rateLimits", addGlobalLimits},

@@ -133,7 +133,11 @@ func chooseWay(g *Guard) error {
 	}
 	// A token comes first, because backends get it by default, and may trust it.
 	for _, to := range []way{byJWT, byBasic, byAPIKey} {
-		if len(logins) > 1 && slices.Contains(logins, to) {
+		switch {
+		case len(logins) < 2 || !slices.Contains(logins, to):
+		case to == byJWT:
+			w.add(to, choosesToken(g))
+		default:
 			w.add(to, presents(a, to))
 		}
 	}

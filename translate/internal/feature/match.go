@@ -33,7 +33,7 @@ func (g *Guard) match(in *v1alpha1.RequestMatch, r reading) (condition, string, 
 	paths, badPath := r.paths(in.Paths)
 	headers, badHeader := r.headers(in.Headers)
 	addresses, badAddress := ranges("addresses", in.Addresses)
-	claims, badClaim := g.claimConditions(in.Claims)
+	claims, badClaim := g.claimConditions(in.Claims, r)
 	for _, err := range []error{badPath, badHeader, badAddress, badClaim} {
 		if err != nil {
 			return nil, "", err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/login"
 )
 
@@ -31,12 +32,19 @@ func addOIDC(g *Guard) error {
 	if err != nil {
 		return err
 	}
+	headers := []string{"cookie", "accept", "sec-fetch-mode", "x-forwarded-proto"}
+	if g.Allows(format.Challenges) {
+		settings.PasswordChallenge, settings.Challenge = challenges(g.Spec.Authentication)
+	}
+	if settings.PasswordChallenge != "" {
+		headers = append(headers, "user-agent")
+	}
 	text, err := json.Marshal(settings)
 	if err != nil {
 		return err
 	}
 	ask, err := envoy.AskAgent(envoy.Question{Check: login.Check, Credentials: g.Seal("oidc", client), Settings: text},
-		"cookie", "accept", "sec-fetch-mode", "x-forwarded-proto")
+		headers...)
 	if err != nil {
 		return err
 	}
@@ -94,10 +102,8 @@ func loginSettings(g *Guard, in *v1alpha1.OIDC) (out login.Settings, _ error) {
 
 // claimsThatDeny returns the paths of the claims without which a request gets past a rule or a limit.
 func claimsThatDeny(spec *v1alpha1.AccessPolicySpec) (paths [][]string) {
-	denying := slices.DeleteFunc(slices.Clone(spec.Rules), func(r v1alpha1.AccessRule) bool {
-		return r.Action == v1alpha1.ActionAllow
-	})
-	for _, name := range comparedClaims(&v1alpha1.AccessPolicySpec{Rules: denying, RateLimits: spec.RateLimits}) {
+	denying := &v1alpha1.AccessPolicySpec{Rules: denyingRules(spec), RateLimits: spec.RateLimits}
+	for _, name := range comparedClaims(denying) {
 		if path, err := splitClaim(name); err == nil {
 			paths = append(paths, path)
 		}

@@ -101,4 +101,6 @@ var table = []change{
 	{format.UnloggedQueries, "Access logs and spans leave out the queries of a host whose AccessPolicy reads credentials " +
 		"from the query, and the code of a login. The connections of a Gateway that logs or traces then drain once. " +
 		"Choose a time at which WebSockets may end.", recordsRequests},
+	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no token " +
+		"of its jwt leaves the request to the session. Nothing needs to be prepared.", hasSession},
 }

@@ -36,3 +36,14 @@ func readsScheme(_ stored, _ record.Key, value any) bool {
 		return strings.EqualFold(s.Header, "authorization") && s.Prefix != ""
 	})
 }
+
+// hasSession reports whether an object has an AccessPolicy with oidc or forward beside another way to enter.
+func hasSession(_ stored, _ record.Key, value any) bool {
+	return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
+		has := func(field string) bool {
+			return slices.ContainsFunc(a.Settings, func(s record.Setting) bool { return s.Field == field })
+		}
+		return (has("authentication.oidc.issuer") || has("authentication.forward")) &&
+			(has("authentication.basic") || has("authentication.jwt.issuer"))
+	})
+}

@@ -43,6 +43,7 @@ var accessPolicyTable = newTable(
 		authentication.jwt.otherIssuers[].keys.configMapRef.key
 		authentication.jwt.otherIssuers[].keys.configMapRef.name authentication.jwt.otherIssuers[].keys.url`),
 	rowOf(upward("true", "true", "false"), "authentication.jwt.forwardToken"),
+	rowOf(upward("Ignore", "Ignore", "Match"), "absentClaims"),
 	rowOf(narrower, "authentication.jwt.audiences"),
 	rowOf(briefer("24h"), "authentication.oidc.sessionLifetime"),
 	rowOf(fixed, `
