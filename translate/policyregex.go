@@ -1,11 +1,13 @@
 package translate
 
 import (
+	"fmt"
 	"regexp/syntax"
 	"strings"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -37,6 +39,12 @@ func weigh(g *feature.Guard) guarded {
 			g.Problems = append(g.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), tooManyExpressions))
 			break
 		}
+	}
+	matches := record.Guard{Rules: g.Rules, Exceptions: g.Exceptions, Limits: g.Limits, Trial: g.Trial}
+	if n := matches.Scans(); n > record.MaxScans && g.Allows(format.RequestBudgets) {
+		why := fmt.Sprintf("its matches could cost a request %d scans of a path or header, and the limit is %d: use "+
+			"fewer conditions", n, record.MaxScans)
+		g.Problems = append(g.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), why))
 	}
 	if len(g.Problems) > 0 {
 		out.work = 0 // it does not run

@@ -19,6 +19,7 @@ type served struct {
 	live  live
 	index uint64 // index of the content, or of the backend that it waited for
 	part  string // PartID
+	cost  *cost  // nil = it has no regular expressions
 }
 
 // hash returns the ID of this form of the record in Resource.Parts.
@@ -356,7 +357,7 @@ func (c *config) flushHosts() {
 		p := &c.pieces[h.piece]
 		at, there := slices.BinarySearchFunc(p.hosts, h.domain,
 			func(h *host, d string) int { return strings.Compare(h.domain, d) })
-		gone, passed := h.flush()
+		gone, passed := h.flush(c.gateway)
 		c.overrulingChanged = append(c.overrulingChanged, passed...)
 		if gone {
 			delete(c.hosts, h.domain)

@@ -247,6 +247,9 @@ func (s *State) lapseOfPlaces(g *gateway, route record.Key, entries []record.Att
 	if why := g.closedForRanges(a.bindings); why != "" {
 		return &lapse{reason: record.ReasonNotEnforced, message: why}
 	}
+	if why := g.closedForBudgets(route, a.bindings); why != "" {
+		return &lapse{reason: record.ReasonNotEnforced, message: why}
+	}
 	access, idle, reached := entries[0].Guard != nil, (*lapse)(nil), false
 	for _, b := range a.bindings {
 		if b.claims {

@@ -174,6 +174,7 @@ func (x *excerpter) each(keys iter.Seq[record.Key], add func(record.Key)) {
 
 func (x *excerpter) affectRoute(k record.Key) {
 	x.wide = x.wide || !strings.HasPrefix(k.Name, "HTTPRoute/") && !strings.HasPrefix(k.Name, "GRPCRoute/")
+	x.wide = x.wide || x.sharesCopies(k.Cluster, k.Namespace)
 	x.exposeRoute(k)
 	matches, counted := 0, map[gatewayHost]bool{}
 	for _, d := range x.contents(k) {

@@ -125,6 +125,7 @@ func (f *fleet) adaptForms(s *State) bool {
 
 // flushConfigs updates the RouteConfigurations that changed.
 func (g *gateway) flushConfigs(s *State) {
+	g.settleCopies()
 	changed := slices.Collect(maps.Keys(g.dirtyConfigs))
 	g.dirtyConfigs = map[*config]struct{}{}
 	parallel.For(len(changed), func(i int) { changed[i].flush(g.cluster(s)) })

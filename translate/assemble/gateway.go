@@ -55,6 +55,7 @@ type gateway struct {
 	streams        map[string]*stream       // by name
 	streamBackends map[record.Key][]*stream // those that depend on each, as of the last flush
 	ranges         rangeBudgets
+	copies         copyBudgets
 	named          map[record.Key]int // by backend: number of listener filters and routes of streams that name it
 
 	// made holds the resources that are not those of a single record.

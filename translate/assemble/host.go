@@ -34,18 +34,18 @@ func (h *host) drop(s *served) {
 }
 
 // flush merges the routes that were added and removed, and rebuilds the bytes. It reports whether the host must be
-// deleted, and returns the routes whose overruling route changed.
-func (h *host) flush() (gone bool, passed []record.Key) {
+// deleted, and returns the routes whose statuses change.
+func (h *host) flush(g *gateway) (gone bool, passed []record.Key) {
 	claims := h.claims()
 	h.added = h.without(h.added)
 	h.items = merge(h.without(h.items), slices.Clone(h.added), compare)
 	h.updateIndex()
-	passed = h.findWinners(claims)
+	passed = append(h.findWinners(claims), h.settleBudgets()...)
 	h.added, h.removed, h.dirty = nil, nil, false
 	if len(h.items) == 0 && h.status == 0 {
 		return true, passed
 	}
-	h.bytes = append(h.marshal(), h.unlogged()...)
+	h.bytes = append(h.marshal(g), h.unlogged()...)
 	h.hash = sha256.Sum256(h.bytes)
 	return false, passed
 }
@@ -72,7 +72,7 @@ func (h *host) updateIndex() {
 
 // marshal returns the bytes of the virtual host: a fixed status, a tree or a list. If listener filters apply, every
 // request must match some route, because Envoy runs the filters only then.
-func (h *host) marshal() []byte {
+func (h *host) marshal(g *gateway) []byte {
 	domains := []string{h.domain}
 	switch {
 	case h.detour != nil:
@@ -87,11 +87,12 @@ func (h *host) marshal() []byte {
 		last = [][]byte{statusRoutes[404]}
 	}
 	if h.byKey != nil {
-		if leaves, otherwise, ok := treeOf(h.byKey, last...); ok {
+		if leaves, otherwise, ok := treeOf(g.withinBudgets(h.byKey), last...); ok {
 			return append(envoy.VirtualHostTreeBytes(h.domain, domains, leaves, otherwise), h.filters...)
 		}
 	}
-	return append(envoy.VirtualHostBytes(h.domain, domains, append(bytesOf(h.items), last...)), h.filters...)
+	routes := append(bytesOf(g.withinBudgets(h.items)), last...)
+	return append(envoy.VirtualHostBytes(h.domain, domains, routes), h.filters...)
 }
 
 func bytesOf(items []*item) [][]byte {

@@ -427,7 +427,8 @@ func parentStatus(k record.Key, r *record.Route, o outcome, a *attachment, l liv
 	if len(bindings) == 0 || o.reason != gatewayv1.RouteReasonAccepted {
 		return out
 	}
-	out.Closed = cmp.Or(closedBy(bindings), a.gateway.closedForRanges(bindings))
+	out.Closed = cmp.Or(closedBy(bindings), a.gateway.closedForRanges(bindings),
+		a.gateway.closedForBudgets(k, bindings))
 	everywhere := false
 	if l.decoded == newest {
 		out.Overruled, everywhere = a.gateway.overruled(k, bindings)

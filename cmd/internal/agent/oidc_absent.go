@@ -16,8 +16,8 @@ func (v *visit) noteAbsentClaims(s *session) {
 		}
 	}
 	if len(absent) > 0 && v.client.absences.AllowN(v.client.providers.now(), 1) {
-		v.client.providers.log.Warn("a login lacks claims that its policy reads: if every login does, let the provider "+
-			"add them to the ID token or the user info", "policy", v.Policy, "absent", strings.Join(absent, " "),
-			"received", fmt.Sprintf("%.1000s", strings.Join(s.received, " ")))
+		v.client.providers.log.Warn("a login lacks claims that its policy reads: if every login does, let the "+
+			"provider add them to the ID token or the user info", "policy", v.Policy,
+			"absent", strings.Join(absent, " "), "received", fmt.Sprintf("%.1000s", strings.Join(s.received, " ")))
 	}
 }

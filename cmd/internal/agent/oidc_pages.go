@@ -42,8 +42,8 @@ func (v *visit) offerLogin(code typev3.StatusCode, text, path string) *authv3.Ch
 	return out
 }
 
-// challenge answers 401, and names the other ways to enter. They share one line: the clients of registries read only the
-// first scheme of a line, and would prefer Bearer to a password. A browser would answer Basic with a dialog.
+// challenge answers 401, and names the other ways to enter. They share one line: the clients of registries read only
+// the first scheme of a line, and would prefer Bearer to a password. A browser would answer Basic with a dialog.
 func (v *visit) challenge() *authv3.CheckResponse {
 	out := v.offerLogin(typev3.StatusCode_Unauthorized, "Log in with a browser first.", v.GetPath())
 	value := v.Challenge

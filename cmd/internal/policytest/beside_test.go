@@ -102,7 +102,8 @@ func TestClaimThatTheProviderNeverSends(t *testing.T) {
 	const roles = "realm_access.roles"
 	var absent traffic.AbsentClaims
 	r := start(t, p.objects()+staffAndClients+textMap("keys", keySet(key))+protected("unset", bans(roles, ""))+
-		protected("ignore", bans(roles, ", absentClaims: Ignore"))+protected("match", bans(roles, ", absentClaims: Match"))+
+		protected("ignore", bans(roles, ", absentClaims: Ignore"))+
+		protected("match", bans(roles, ", absentClaims: Match"))+
 		protected("sent", bans("groups", ", absentClaims: Match")),
 		options{bootstrap: func(r *rig, c *xds.BootstrapConfig) {
 			checks, err := agent.Start(agent.Config{Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(log, nil)),
@@ -115,7 +116,8 @@ func TestClaimThatTheProviderNeverSends(t *testing.T) {
 	for host, want := range map[string]string{"unset": "200", "ignore": "200", "match": "403", "sent": "200"} {
 		(&browser{rig: r, provider: p}).visits(want, "http://"+host+".example/")
 		r.answers("200", "GET "+host+".example/", basicLogin(annsPassword))
-		if got := r.ancestorConditions("AccessPolicy", host); strings.Contains(got, "absentClaims") != (host == "unset") {
+		got := r.ancestorConditions("AccessPolicy", host)
+		if strings.Contains(got, "absentClaims") != (host == "unset") {
 			t.Errorf("the policy %s says\n%s", host, got)
 		}
 	}

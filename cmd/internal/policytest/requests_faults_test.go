@@ -63,6 +63,7 @@ var undrawnFields = map[string]string{
 	"AccessPolicy.authentication.forward.path":       "the same",
 	"AccessPolicy.authentication.forward.signIn":     "the same",
 	"AccessPolicy.global":                            "the same",
+	"AccessPolicy.absentClaims":                      "the same",
 	"AccessPolicy.rateLimits":                        "only limits by address and by header are drawn",
 	"AccessPolicy.skipAuthentication.claims":         "the schema refuses it",
 	"AccessPolicy.mode=Enforce":                      "it is the default",

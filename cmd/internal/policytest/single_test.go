@@ -41,7 +41,8 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 		"/|authorization: Token UNSIGNED|authorization: Bearer VALID"}
 	for _, host := range []string{"usual", "skips"} {
 		r.answersEach("403", host, values, inAuthorization...)
-		r.answersEach("401", host, values, "/|authorization: Bearer [object Object]", "/|authorization: Bearer UNSIGNED")
+		r.answersEach("401", host, values, "/|authorization: Bearer [object Object]",
+			"/|authorization: Bearer UNSIGNED")
 		r.answersEach("200|> x-user: ann\n", host, values, "/|authorization: Bearer  VALID")
 	}
 	for _, host := range []string{"places", "optional"} {
@@ -67,7 +68,8 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 	r.answersEach("200|!x-user", "skips", values, "/open|authorization: Bearer VALID OTHER")
 	r.answersEach("200", "report", values, "/|cookie: t=VALID; t=UNSIGNED")
 	r.answersEach("200", "prefix", values, "/|x-token: jwt=VALID")
-	r.answersEach("401", "prefix", values, "/|x-token: jwt=VALID|x-token: jwt=UNSIGNED", "/|x-token: UNSIGNED jwt=VALID")
+	r.answersEach("401", "prefix", values, "/|x-token: jwt=VALID|x-token: jwt=UNSIGNED",
+		"/|x-token: UNSIGNED jwt=VALID")
 	r.answersEach("200", "bare", values, "/|x-token: VALID")
 	r.answersEach("401", "bare", values, "/|x-token: VALID|x-token: OTHER")
 	r.answersEach("401", "bare", values, "/|x-token: VALID|x-token: UNSIGNED", "/|x-token: VALID UNSIGNED")

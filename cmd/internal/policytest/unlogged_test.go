@@ -41,7 +41,8 @@ func startCollector(t *testing.T) (port int, reports func() string) {
 func TestCredentialsReachNoLogOrSpan(t *testing.T) {
 	t.Parallel()
 	key, p := newTokenKey(t, "k", jose.ES256), startIdentityProvider(t)
-	const byKey = "authentication: {apiKey: {secretRef: {name: clients}, from: [{query: key}], forwardCredentials: true}}"
+	const byKey = "authentication: {apiKey: {secretRef: {name: clients}, from: [{query: key}], " +
+		"forwardCredentials: true}}"
 	rule := func(path, filter string) string {
 		return "{matches: [{path: {value: /" + path + "}}], filters: [" + filter + "]"
 	}
@@ -50,7 +51,8 @@ func TestCredentialsReachNoLogOrSpan(t *testing.T) {
 		rule("moved", "{type: RequestRedirect, requestRedirect: {scheme: https}}")+"}",
 		rule("rewritten", "{type: URLRewrite, urlRewrite: {path: {type: ReplaceFullPath, replaceFullPath: /new}}}")+
 			", "+toWeb+"}") +
-		policy("AccessPolicy", "a", "HTTPRoute/a", byKey) + protected("closed", strings.Replace(byKey, "clients", "x", 1)) +
+		policy("AccessPolicy", "a", "HTTPRoute/a", byKey) +
+		protected("closed", strings.Replace(byKey, "clients", "x", 1)) +
 		protected("token", localJWT("from: [{query: key}]")) + protected("login", p.login("")) +
 		policy("AccessPolicy", "edge", "Gateway/edge", denying("/gateway")) + everywhere("all", denying("/global"))
 	requests := []struct{ want, line string }{{"200", "OPTIONS a.example/preflight"}, {"302", "GET a.example/moved"},

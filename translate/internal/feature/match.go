@@ -86,29 +86,47 @@ func (r reading) headers(in []v1alpha1.HeaderMatch) (all []condition, _ error) {
 	return all, nil
 }
 
+// headerContains uses expressions, which read a header once for many texts. Envoy's own matcher reads it for each text,
+// and slowly if it ignores case.
 func (r reading) headerContains(name string, texts []string) condition {
-	var each []condition
-	for _, text := range texts {
-		each = append(each, headerIs(name, &matcherv3.StringMatcher{IgnoreCase: r == widely,
-			MatchPattern: &matcherv3.StringMatcher_Contains{Contains: text}}))
+	before := containsPrefix
+	if r == widely {
+		before += "(?i)"
 	}
-	return oneOf(each...)
+	return headerHas(name, before, texts, `\C*`)
 }
+
+// containsPrefix begins only the expressions of headerContains.
+const containsPrefix = `(?:)\C*`
 
 func (r reading) header(name string, values []string) condition {
 	if len(values) == 0 {
 		return hasHeader(name)
 	}
+	if r == widely { // Repeated headers are equal to a list with commas, of which a backend may read any element.
+		return headerHas(name, `(?i)(?:\C*,)?[ \t]*`, values, `[ \t]*(?:,\C*)?`)
+	}
+	var each []condition
+	for _, v := range values {
+		each = append(each, headerIs(name, exactly(v)))
+	}
+	return oneOf(each...)
+}
+
+// headerHas holds if a header has one of some texts between two expressions. An expression ends once it has a KiB of
+// texts, so that RE2 can keep its automaton.
+func headerHas(name, before string, texts []string, after string) condition {
 	var each []condition
 	var quoted []string
-	for _, v := range values {
-		each, quoted = append(each, headerIs(name, exactly(v))), append(quoted, regexp.QuoteMeta(v))
+	size := 0
+	for i, text := range texts {
+		quoted, size = append(quoted, regexp.QuoteMeta(text)), size+len(text)
+		if size >= 1024 || i == len(texts)-1 {
+			each = append(each, headerIs(name, like(before+"(?:"+strings.Join(quoted, "|")+")"+after)))
+			quoted, size = nil, 0
+		}
 	}
-	if r == narrowly {
-		return oneOf(each...)
-	}
-	// Repeated headers are equal to a list with commas, of which a backend may read any element.
-	return headerIs(name, like(`(?i)(?:\C*,)?[ \t]*(?:`+strings.Join(quoted, "|")+`)[ \t]*(?:,\C*)?`))
+	return oneOf(each...)
 }
 
 func hasHeader(name string) condition {

@@ -13,7 +13,7 @@ import (
 // choose the way jwt, where it would fail.
 
 // choosesToken holds for the requests that take the way jwt among several. Beside a session, a header must hold a JWT.
-// If backends get no tokens, it must also name an issuer of the policy. Otherwise they may trust every JWT in the header.
+// If backends get no tokens, it must also name an issuer of the policy. Otherwise they may trust every JWT there.
 func choosesToken(g *Guard) condition {
 	a := g.Spec.Authentication
 	if a.OIDC == nil && a.Forward == nil || !g.Allows(format.Challenges) {

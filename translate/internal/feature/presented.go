@@ -24,7 +24,8 @@ func presents(a *v1alpha1.Authentication, w way) condition {
 	switch w {
 	case byJWT:
 		for _, s := range tokenSources(a.JWT) {
-			each = append(each, presentIn(s, readsKeyFrom(a.APIKey, s.Header), misspelt(forwardsToken(a.JWT), tokenText)))
+			each = append(each,
+				presentIn(s, readsKeyFrom(a.APIKey, s.Header), misspelt(forwardsToken(a.JWT), tokenText)))
 		}
 	case byAPIKey:
 		for _, place := range keyPlaces(a.APIKey) {

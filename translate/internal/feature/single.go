@@ -114,7 +114,8 @@ func (g *Guard) requireSingle(w way, challenge string, places []string) {
 	g.run(&setmetadatav3.Config{Metadata: []*setmetadatav3.Metadata{
 		{MetadataNamespace: singleNamespace, AllowOverwrite: true, Value: settings}}},
 		&luav3.Lua{SharedVmId: "single", ClearRouteCache: wrapperspb.Bool(false),
-			DefaultSourceCode: &corev3.DataSource{Specifier: &corev3.DataSource_InlineString{InlineString: singleScript}}})
+			DefaultSourceCode: &corev3.DataSource{
+				Specifier: &corev3.DataSource_InlineString{InlineString: singleScript}}})
 	passed := holds(metadataAt(singleNamespace, []string{"passed"},
 		&matcherv3.ValueMatcher{MatchPattern: &matcherv3.ValueMatcher_BoolMatch{BoolMatch: true}}))
 	g.demand("authentication."+string(w), g.ways.only(passed, w))

@@ -98,9 +98,14 @@ var table = []change{
 	{format.RelayedChecks, "The checks of ExternalAuth filters take another way through Envoy, which the Envoys of " +
 		"earlier releases lack: there they get 403. Replace all Envoys first, and do not use --force. An object " +
 		"whose last good version is served may admit nobody, so correct that too.", asksServer},
-	{format.UnloggedQueries, "Access logs and spans leave out the queries of a host whose AccessPolicy reads credentials " +
-		"from the query, and the code of a login. The connections of a Gateway that logs or traces then drain once. " +
-		"Choose a time at which WebSockets may end.", recordsRequests},
-	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no token " +
-		"of its jwt leaves the request to the session. Nothing needs to be prepared.", hasSession},
+	{format.UnloggedQueries, "Access logs and spans leave out the queries of a host whose AccessPolicy reads " +
+		"credentials from the query, and the code of a login. The connections of a Gateway that logs or traces then " +
+		"drain once. Choose a time at which WebSockets may end.", recordsRequests},
+	{format.Challenges, "The 401 of oidc or forward asks for the policy's password, and a bearer value that is no " +
+		"token of its jwt leaves the request to the session. Nothing needs to be prepared.", hasSession},
+	{format.RequestBudgets, "A route is not served where the regular expressions of its namespace could cost a " +
+		"request more than 256 scans, or where its namespace has too many copies of AccessPolicies on another's " +
+		"Gateway. Use fewer or simpler expressions, or fewer matches and hostnames first.", exceedsBudgets},
+	{format.RequestBudgets, "An AccessPolicy whose matches could cost a request more than 100 scans of a path or " +
+		"header is invalid, so its targets admit nobody. Give it fewer conditions first.", scansTooOften},
 }
