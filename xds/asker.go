@@ -50,6 +50,7 @@ func withoutAddresses() object {
 	return object{"name": "envoy.filters.network.set_filter_state", "typed_config": object{
 		"@type": typeExtensions + "filters.network.set_filter_state.v3.Config",
 		"on_new_connection": []any{object{"object_key": "envoy.network.proxy_protocol_options",
-			"factory_key": "envoy.string", "format_string": object{"text_format_source": object{"inline_string": "-"}}}},
+			"factory_key":   "envoy.string",
+			"format_string": object{"text_format_source": object{"inline_string": "-"}}}},
 	}}
 }

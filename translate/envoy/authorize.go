@@ -187,8 +187,8 @@ func (a Authorization) httpService() *authzv3.HttpService {
 	return out
 }
 
-// firstHop returns the cluster that ext_authz calls, the headers that it sets for that cluster, and its timeout. A check
-// with the header Upgrade or Connection is not relayed, because the asker would hide these from the server.
+// firstHop returns the cluster that ext_authz calls, the headers that it sets for that cluster, and its timeout. A
+// check with the header Upgrade or Connection is not relayed, because the asker would hide these from the server.
 func (a Authorization) firstHop() (string, []*corev3.HeaderValue, *durationpb.Duration) {
 	sends := func(name string) bool { return !a.GRPC && slices.Contains(a.Allowed, name) }
 	if !a.Relayed || sends("upgrade") || sends("connection") {

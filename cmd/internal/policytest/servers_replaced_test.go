@@ -208,7 +208,8 @@ func TestRelayedCheckHasAProxyHeader(t *testing.T) {
 			defer conn.Close()
 		}
 	}()
-	for version, want := range map[string]string{"V1": "PROXY TCP4 127.0.0.1 127.0.0.1 ", "V2": "QUIT\x20\x00\x00\x00GET"} {
+	for version, want := range map[string]string{"V1": "PROXY TCP4 127.0.0.1 127.0.0.1 ",
+		"V2": "QUIT\x20\x00\x00\x00GET"} {
 		r.apply(tuning("auth", "Service/auth", "proxyProtocol: "+version))
 		r.becomes("401|"+want, "GET a.example/")
 	}

@@ -17,7 +17,8 @@ import (
 )
 
 // TestMeasureUpgradeWithPolicies upgrades the last release, in two clusters, while each kind of protection admits some
-// requests and refuses others. Each request keeps its answer throughout. make measure also goes back, and forward again.
+// requests and refuses others. Each request keeps its answer throughout. make measure also goes back, and forward
+// again.
 func TestMeasureUpgradeWithPolicies(t *testing.T) {
 	t.Parallel()
 	upgradesWithPolicies(t, "d03a56da", false)

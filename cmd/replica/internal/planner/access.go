@@ -50,7 +50,7 @@ func (c policyChange) successor() *guard {
 
 func (g guard) isNamed(other guard) bool { return g.String() == other.String() }
 
-// equals reports whether two guards are the same version of a policy, and have no exceptions, which depend on a request.
+// equals reports whether two guards are the same version of a policy without exceptions, which depend on a request.
 func (g guard) equals(other guard) bool {
 	if g.spec != nil && other.spec != nil {
 		return g.text == other.text && len(g.Guard.Exceptions) == 0

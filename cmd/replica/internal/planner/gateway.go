@@ -55,8 +55,9 @@ func (s side) sites(gateway record.Key) (map[place][]explain.Match, error) {
 	return out, err
 }
 
-// respecifiedGateways returns the Gateways that an edit of a policy or of an EnvoyFleet may concern. Their resources may
-// stay the same, as they do for another Secret with passwords. An edit of a policy also writes the records of its targets.
+// respecifiedGateways returns the Gateways that an edit of a policy or of an EnvoyFleet may concern. Their resources
+// may stay the same, as they do for another Secret with passwords. An edit of a policy also writes the records of its
+// targets.
 func (c *comparison) respecifiedGateways(newer map[record.Key]*record.Content) map[record.Key]bool {
 	out, edits := map[record.Key]bool{}, false
 	for k := range newer {

@@ -14,11 +14,11 @@ import (
 // leaves are the values of a spec by their paths, such as "authentication.jwt.issuer". A list is one value.
 type leaves map[string]any
 
-// A rule reports whether the new value of a leaf protects at least as much as another old one. nil = the leaf is absent.
+// A rule reports whether the new value of a leaf protects at least as much as the old one. nil = the leaf is absent.
 type rule func(was, now any) bool
 
-// A table has the rule for each leaf of a kind. In its paths, "[]" marks a list of objects. Such a list is compared as a
-// whole, so all its leaves have one row. A leaf without a row has the rule fixed.
+// A table has the rule for each leaf of a kind. In its paths, "[]" marks a list of objects. Such a list is compared as
+// a whole, so all its leaves have one row. A leaf without a row has the rule fixed.
 type table struct {
 	rows  []row
 	rules map[string]rule // by the paths of leaves

@@ -141,8 +141,9 @@ func corsLeaves(r *routev3.Route) leaves {
 		}
 		return out
 	}
-	return leaves{"cors.allowCredentials": true, "cors.allowOrigins": origins, "cors.allowMethods": list(p.AllowMethods),
-		"cors.allowHeaders": list(p.AllowHeaders), "cors.exposeHeaders": list(p.ExposeHeaders)}
+	return leaves{"cors.allowCredentials": true, "cors.allowOrigins": origins,
+		"cors.allowMethods": list(p.AllowMethods), "cors.allowHeaders": list(p.AllowHeaders),
+		"cors.exposeHeaders": list(p.ExposeHeaders)}
 }
 
 // within reports whether each inner range of addresses is a part of an outer one.

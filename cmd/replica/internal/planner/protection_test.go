@@ -149,11 +149,13 @@ func TestEditsThatOpenARoute(t *testing.T) {
 			"authentication.basic.userHeader (X-User) becomes unset"},
 		{claim("'Sales, Managers'"), claim("Sales"), "claims.team (Sales, Managers) becomes Sales"},
 		{claim("10.0.0.0/8"), claim("10.1.0.0/16"), "claims.team (10.0.0.0/8) becomes 10.1.0.0/16"},
-		{"satisfy: Any; " + basic("key: staff}, userHeader: X-User}, "+key[:len(key)-1]), "authentication: {" + key + "}",
+		{"satisfy: Any; " + basic("key: staff}, userHeader: X-User}, "+key[:len(key)-1]),
+			"authentication: {" + key + "}",
 			"the header x-user, which a client could then set"},
 	} {
 		text := planOfEdit(t, e.was, e.now)
-		if !strings.Contains(text, "loses:   AccessPolicy shop/a: "+e.says+"\n") || !strings.Contains(text, "differs:") {
+		if !strings.Contains(text, "loses:   AccessPolicy shop/a: "+e.says+"\n") ||
+			!strings.Contains(text, "differs:") {
 			t.Errorf("%s\nbecomes %s\nwant a difference and the loss %q, got:\n%s", e.was, e.now, e.says, text)
 		}
 	}
@@ -165,7 +167,8 @@ func TestEditsThatOpenARoute(t *testing.T) {
 		{claim("Sales, Managers"), claim("Sales"), false},
 		{jwt("audiences: [a]"), jwt(""), true},
 		{jwt("forwardToken: false"), jwt(""), true},
-		{jwt("claimHeaders: [{claim: sub, header: X-User}]"), jwt("claimHeaders: [{claim: name, header: X-User}]"), true},
+		{jwt("claimHeaders: [{claim: sub, header: X-User}]"),
+			jwt("claimHeaders: [{claim: name, header: X-User}]"), true},
 	})
 }
 
@@ -225,7 +228,8 @@ func TestLossesOfOtherKinds(t *testing.T) {
 	}
 	ofClass := func(spec string) string { return plain + inShop("EnvoyFleet", "class", spec) }
 	byRule := func(spec string) string {
-		return withFleet(spec) + inShop("AccessPolicy", "a", onRoute+"rules: [{action: Allow, match: {addresses: [10.0.0.1]}}]")
+		return withFleet(spec) +
+			inShop("AccessPolicy", "a", onRoute+"rules: [{action: Allow, match: {addresses: [10.0.0.1]}}]")
 	}
 	traffic := func(spec string) string { return plain + inShop("TrafficPolicy", "a", onRoute+spec) }
 	ofService := func(spec string) string {
@@ -269,8 +273,8 @@ func TestLossesOfOtherKinds(t *testing.T) {
 		{traffic("connectTimeout: 1s"), traffic("connectTimeout: 2s"), "", false},
 		{ofService("unverifiedTLS: {serverName: a}"), ofService("unverifiedTLS: {}"), "unverifiedTLS.serverName", true},
 		{cors(site + "]"), cors(site + "], allowCredentials: true"), "cors.allowCredentials", false},
-		{cors("allowCredentials: true, " + site + "]"), cors("allowCredentials: true, " + site + ", 'https://b.example']"),
-			"cors.allowOrigins", false},
+		{cors("allowCredentials: true, " + site + "]"),
+			cors("allowCredentials: true, " + site + ", 'https://b.example']"), "cors.allowOrigins", false},
 		{cors(site + "]"), cors("allowOrigins: ['*']"), "", false},
 		{ofRule("port: 80}, http: {}"), ofRule("port: 81}, http: {}"), "external authorization", true},
 		{ofRule("port: 80}, http: {allowedResponseHeaders: [X-User]}"), ofRule("port: 80}, http: {}"),

@@ -43,7 +43,8 @@ func load(text string) *gitops.Contents {
 
 func configOf(cluster string) translate.Config {
 	return translate.Config{Cluster: cluster, ControllerNames: []string{"fleetgate.io/test"}, Version: record.Hash,
-		KeepSpecs: true, Owns: func(string) bool { return true }, Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}
+		KeepSpecs: true, Owns: func(string) bool { return true },
+		Seal: func(plain, _ []byte) ([]byte, error) { return plain, nil }}
 }
 
 // newSite compiles the manifests of each cluster.

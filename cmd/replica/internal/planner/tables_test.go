@@ -56,7 +56,8 @@ func TestEveryLeafHasARow(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, version := range crd.Spec.Versions {
-			checkRows(t, crd.Spec.Names.Kind, tables[crd.Spec.Names.Kind], version.Schema.OpenAPIV3Schema.Properties["spec"])
+			checkRows(t, crd.Spec.Names.Kind, tables[crd.Spec.Names.Kind],
+				version.Schema.OpenAPIV3Schema.Properties["spec"])
 		}
 	}
 }
@@ -85,8 +86,8 @@ func checkRows(t *testing.T, kind string, of *table, spec schema) {
 
 // TestLeafWithoutARowIsALoss, whether it appears, changes or goes.
 func TestLeafWithoutARowIsALoss(t *testing.T) {
-	specs := []string{`{}`, `{"authentication": {"jwt": {"new": {}}}}`, `{"authentication": {"jwt": {"new": {"a": 1}}}}`,
-		`{"new": false}`}
+	specs := []string{`{}`, `{"authentication": {"jwt": {"new": {}}}}`,
+		`{"authentication": {"jwt": {"new": {"a": 1}}}}`, `{"new": false}`}
 	for _, was := range specs {
 		for _, now := range specs {
 			lost := accessPolicyTable.lost("", accessPolicyTable.read([]byte(was)), accessPolicyTable.read([]byte(now)))
