@@ -41,8 +41,8 @@ var selectiveFeatures = []*pairFeature{
 		return func() { tr.refuses(http.StatusForbidden, tr.base.with("x-nobodys: forged")) }
 	}},
 	{name: "absent claims", takes: "authorization subject", add: func(tr *trial, d dice) func() {
-		tr.access(d, pairJWT+", absentClaims: Match, rules: [{action: Deny, match: {headers: [{name: x-strict}], "+
-			"claims: [{name: roles, anyOf: [banned]}]}}, {action: Allow}]")
+		tr.access(d, pairJWT+onlyAnn+", absentClaims: Match, rules: [{action: Deny, match: {"+
+			"headers: [{name: x-strict}], claims: [{name: roles, anyOf: [banned]}]}}, {action: Allow}]")
 		login := tr.requiresToken("authorization", "Bearer ")
 		return func() {
 			login()
