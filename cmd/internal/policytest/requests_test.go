@@ -1,6 +1,7 @@
 package policytest
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"flag"
@@ -10,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -48,13 +51,14 @@ func TestMeasureRandomRequests(t *testing.T) {
 			for _, s := range v.sites {
 				v.trySite(d, s, size(1000, 150))
 			}
+			v.readLog(d)
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%8d %s", counts[name], name)
 	}
 	for _, name := range []string{"changed requests that reach a backend", "ordinary requests that must reach it",
-		"explanations that depend on nothing"} {
+		"explanations that depend on nothing", "queries in the log"} {
 		if counts[name]*50 < counts["requests"] && *requestsDistricts == 0 {
 			t.Errorf("too few %s", name)
 		}
@@ -71,12 +75,16 @@ type visit struct {
 	counts map[string]int
 	passed map[string]int // by limit and client
 	failed map[string]int // by site
+
+	log    string
+	secret map[string]bool // the IDs of the requests whose query may hold credentials
 }
 
 func startVisit(t *testing.T, p *peers, w *district, counts map[string]int) *visit {
 	v := &visit{district: w, peers: p, counts: counts, wires: map[line]*wire{}, passed: map[string]int{},
-		failed: map[string]int{}}
-	v.rig = start(t, p.manifests+strings.ReplaceAll(manifestsOf(w.objects), `"$PORT"`, "$PORT"), withAgent)
+		failed: map[string]int{}, log: filepath.Join(t.TempDir(), "access.log"), secret: map[string]bool{}}
+	v.rig = start(t, p.manifests+strings.ReplaceAll(manifestsOf(w.objects), `"$PORT"`, "$PORT"),
+		andAgent(options{accessLog: v.log, flags: []string{"--file-flush-interval-msec", "20"}}))
 	v.tracer = explain.NewTracer(v.rig.state)
 	t.Cleanup(func() {
 		for _, c := range v.wires {
@@ -110,6 +118,13 @@ func (v *visit) trySite(d dice, s *site, requests int) {
 	v.counts["configurations"]++
 	excused := v.reports(s)
 	gates := slices.Concat(v.global, s.owners[0], s.owners[1], s.ofRoute())
+	own := slices.Concat(s.owners[0], s.owners[1])
+	for _, r := range s.rules {
+		own = append(own, r.gates...)
+	}
+	readsQuery := slices.ContainsFunc(own, func(g gate) bool {
+		return slices.ContainsFunc(placesOf(g), func(p place) bool { return p.query != "" })
+	})
 	for range requests {
 		v.counts["requests"]++
 		m := mischief{d, &attempt{id: fmt.Sprint(v.counts["requests"]), site: s}, v.users, gates}
@@ -124,7 +139,26 @@ func (v *visit) trySite(d dice, s *site, requests int) {
 			change.do(m)
 			m.changes = append(m.changes, change.name)
 		}
+		v.secret[m.id] = readsQuery && m.host == s.name+".example"
 		v.try(d, &arrival{attempt: m.attempt, users: v.users, excused: excused})
+	}
+}
+
+var loggedProbe = regexp.MustCompile(`.*probe=(\d+).*`)
+
+// readLog checks that the access log has no query that may hold credentials.
+func (v *visit) readLog(d dice) {
+	last := &attempt{message: message{method: "GET", host: "a.example", target: "/the-end"}, client: balancerAddress}
+	v.send(v.balance(d, last))
+	var text []byte
+	v.rig.until("the last request is logged", func() bool {
+		text, _ = os.ReadFile(v.log)
+		return bytes.Contains(text, []byte(last.target))
+	})
+	for _, line := range loggedProbe.FindAllSubmatch(text, -1) {
+		if v.counts["queries in the log"]++; v.secret[string(line[1])] {
+			v.rig.t.Fatalf("the log has a query that may hold credentials: %.400s", line[0])
+		}
 	}
 }
 
