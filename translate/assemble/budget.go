@@ -31,6 +31,13 @@ type cost struct {
 	rewrite int // the steps of its most expensive rewrite
 }
 
+// cost meters each version of a route once, and only if some host has it. That can take 30 ms.
+func (s *served) cost() *cost {
+	d := s.live.decoded
+	d.metered.Do(func() { d.routeCost = costOf(s.route) })
+	return d.routeCost
+}
+
 // costOf returns nil for a route without expressions. It reads the Envoy routes, so it also covers the records of
 // earlier releases.
 func costOf(r *record.Route) *cost {
@@ -123,7 +130,7 @@ func (h *host) tooCostly() map[*served]bool {
 	var routes map[*served]bool
 	total := 0
 	for _, it := range h.items {
-		if c := it.route.cost; c != nil && !routes[it.route] {
+		if c := it.route.cost(); c != nil && !routes[it.route] {
 			if routes == nil {
 				routes = map[*served]bool{}
 			}
@@ -141,7 +148,7 @@ func (h *host) tooCostly() map[*served]bool {
 		if budgets[s.key.Namespace] == nil {
 			budgets[s.key.Namespace] = new(prefixTree)
 		}
-		routes[s] = !budgets[s.key.Namespace].afford(s.cost)
+		routes[s] = !budgets[s.key.Namespace].afford(s.cost())
 	}
 	return routes
 }
@@ -168,6 +175,9 @@ func (g *gateway) withinBudgets(items []*item) []*item {
 		if !exceeds(it) {
 			out = append(out, it)
 		} else if b, ok := claimOnly(&it.route.route.Rules[it.rule].Matches[it.match]); ok {
+			if exact, ok := answer500(it.bytes); ok && !it.costly { // Its match is affordable, and need not be widened.
+				b = exact
+			}
 			closed := *it
 			closed.bytes = b
 			out = append(out, &closed)

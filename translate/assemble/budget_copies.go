@@ -24,11 +24,12 @@ type copied struct {
 	copies int
 }
 
-// copiesOf returns the number of copies of AccessPolicies that a route has in one virtual host.
+// copiesOf returns the number of copies of AccessPolicies that a route has in one virtual host. Reporting
+// policies do not count, because they change no answer.
 func copiesOf(r *record.Route) (n int) {
 	for _, a := range r.Policies {
 		for _, rule := range a.Rules {
-			if a.Guard != nil && a.Guard.Steps > 0 && rule < len(r.Rules) {
+			if a.Enforces() && a.Guard.Steps > 0 && rule < len(r.Rules) {
 				n += len(r.Rules[rule].Matches)
 			}
 		}

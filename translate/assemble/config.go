@@ -19,7 +19,6 @@ type served struct {
 	live  live
 	index uint64 // index of the content, or of the backend that it waited for
 	part  string // PartID
-	cost  *cost  // nil = it has no regular expressions
 }
 
 // hash returns the ID of this form of the record in Resource.Parts.

@@ -85,7 +85,7 @@ func (s *State) resolved(k record.Key, l live) live {
 	if !ok || b.Import == nil {
 		return l
 	}
-	out, d := *b, *l.decoded
+	out, d := *b, decoded{Content: l.Content}
 	port, problem := s.clusterset(k).port(k, b.Import)
 	if problem == nil && !b.Import.Stream {
 		var protocol []byte

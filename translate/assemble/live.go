@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"unique"
 
 	"github.com/fleetgate/fleetgate/translate/internal/restrict"
@@ -18,6 +19,9 @@ type decoded struct {
 	Content
 	value any // *record.Route etc., by the kind of the key
 	err   error
+
+	metered   sync.Once // for routeCost: see cost
+	routeCost *cost
 }
 
 // entry is the last committed change of one record, with the content that is live.

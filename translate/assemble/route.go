@@ -267,6 +267,5 @@ func (r *routeState) servedIn(k record.Key, fleet string) *served {
 	if r.before != nil {
 		r.before(k, l.decoded)
 	}
-	route := l.value.(*record.Route)
-	return &served{key: k, route: route, live: l, index: r.indexIn(fleet), part: PartID(k), cost: costOf(route)}
+	return &served{key: k, route: l.value.(*record.Route), live: l, index: r.indexIn(fleet), part: PartID(k)}
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	accesslogv3 "github.com/envoyproxy/go-control-plane/envoy/config/accesslog/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
@@ -44,7 +45,7 @@ func newPathCommand(written, expr, source string) pathCommand {
 	const metadata = "xds.virtual_host_metadata.filter_metadata"
 	const hidden = "'" + hidesQueries + "' in " + metadata + " || '" + hidesCodes + "' in " + metadata +
 		" && request.query.contains('code=') || response.code == 421"
-	return pathCommand{regexp.MustCompile(`%%|%(?:` + written + `)(:[0-9]+)?%`), "%PATH(NQ:" + source + ")",
+	return pathCommand{regexp.MustCompile(`^%(?:` + written + `)(:[0-9]+)?%$`), "%PATH(NQ:" + source + ")",
 		`%COALESCE({"operators":[{"command":"CEL","param":"` + hidden + " ? request.headers[''] : " + expr + `"},` +
 			`{"command":"PATH","param":"NQ:` + source + `"}]})`}
 }
@@ -58,20 +59,21 @@ var (
 
 // withoutQuery replaces the commands of a format that show the query, for all requests or only where it must be hidden.
 func withoutQuery(format string, always bool) string {
-	for _, c := range []pathCommand{originalPath, currentPath} {
-		format = c.written.ReplaceAllStringFunc(format, func(command string) string {
-			switch length := c.written.FindStringSubmatch(command)[1]; {
-			case command == "%%":
-				return command
-			case always:
-				return c.bare + length + "%"
-			default:
-				return c.guarded + length + "%"
+	return nextCommand.ReplaceAllStringFunc(format, func(command string) string {
+		for _, c := range []pathCommand{originalPath, currentPath} {
+			switch found := c.written.FindStringSubmatch(command); {
+			case found != nil && always:
+				return c.bare + found[1] + "%"
+			case found != nil:
+				return c.guarded + found[1] + "%"
 			}
-		})
-	}
-	return format
+		}
+		return command
+	})
 }
+
+// nextCommand finds every command and escaped percent sign, so that the end of one is not taken for a beginning.
+var nextCommand = regexp.MustCompile(`%%|` + strings.TrimPrefix(command.String(), "^"))
 
 // withoutQuery returns an HTTP log whose format and fields have passed the function of that name.
 func (l AccessLog) withoutQuery(always bool) AccessLog {

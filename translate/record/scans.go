@@ -16,6 +16,9 @@ func (g *Guard) Scans() (n int) {
 		n += min(len(r.Paths), 1)
 		for _, h := range r.Headers {
 			size := 0
+			if r.Allows { // It compares whole values, which takes no scan.
+				h.AnyOf = nil
+			}
 			for _, text := range slices.Concat(h.AnyOf, h.Contains) {
 				size += len(text)
 			}

@@ -45,10 +45,11 @@ func TestAPolicyReadsWhatItsLoginSets(t *testing.T) {
 	t.Parallel()
 	key := newTokenKey(t, "e", jose.ES256)
 	user, admin := key.bearer(tokenClaims{"role": "user"}), key.bearer(tokenClaims{"role": "admin"})
-	r := start(t, route("a")+textMap("keys", keySet(key)))
+	r := start(t, route("a")+route("other")+textMap("keys", keySet(key)))
 	for _, target := range []string{"HTTPRoute/a", "Gateway/edge"} {
 		r.apply(policy("AccessPolicy", "admins", target, onlyAdmins) + policy("AccessPolicy", "login", target,
 			roleFromToken))
+		r.becomes(map[string]string{"HTTPRoute/a": "200", "Gateway/edge": "401"}[target], "GET other.example/")
 		r.becomes("401", "GET a.example/", "X-Role: admin")
 		r.answers("403", "GET a.example/", user, "X-Role: admin")
 		r.answers("200|> x-role: admin\n", "GET a.example/", admin)

@@ -60,7 +60,7 @@ func TestCredentialsReachNoLogOrSpan(t *testing.T) {
 		{"403", "GET a.example/global"}, {"403", "GET token.example/gateway"}, {"401", "GET token.example/invalid"},
 		{"500", "GET closed.example/closed"}, {"307", "GET a.example/slash%2F"}}
 	logs := map[string]string{"text": "", "otlp": "{type: OTLP, collector: 'collector.example:1'}",
-		"own": `{type: OTLP, collector: 'collector.example:1', fields: {a: "%REQ(:path):99% 100%%", b: "%PATH%"}}`}
+		"own": `{type: OTLP, collector: 'collector.example:1', fields: {a: "%REQ(:path):99% 100%%", b: "%PROTOCOL%%PATH%"}}`}
 	for name, log := range logs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -27,6 +27,8 @@ const ofFleet = "gateway.networking.k8s.io/gateway-name=nginx-gateway"
 func TestHomeClusterIsLost(t *testing.T) {
 	t.Parallel()
 	home, away := installsForTwo(t)
+	home.showsClients()
+	away.showsClients()
 	away.serves("before")
 	away.kubectl("create", "namespace", install.Namespace) // as `fleetgate cluster add` does, but no Secret
 	away.followsSection(section{page: "high-availability.md", heading: "## Edge replicas",

@@ -218,7 +218,7 @@ func (g guide) renews() {
 func (g guide) exemptsChallenges() {
 	const policy = `{"apiVersion": "fleetgate.io/v1alpha1", "kind": "AccessPolicy", "metadata": {"name": %q},
 		"spec": {%s, "targetRefs": [{"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "web"%s}]}}`
-	g.applies(fmt.Sprintf(policy, "office", `"addresses": {"allow": ["192.0.2.0/24"]}`, ""))
+	g.applies(fmt.Sprintf(policy, "office", `"rules": [{"action": "Allow", "match": {"methods": ["PUT"]}}]`, ""))
 	g.enters(0, "fleetgate --context "+g.c.Name+" wait accesspolicy/office")
 	g.asksForRenewal()
 	g.challengeFails("wrong status code '403'")

@@ -20,6 +20,12 @@ func (b bench) hurries() {
 		{"group": "fleetgate.io", "kind": "EnvoyFleet", "name": "lab", "namespace": "default"}}}`)
 }
 
+// showsClients gives these fleets a Service that does not hide the addresses of clients from policies.
+func (b bench) showsClients() {
+	b.Helper()
+	b.kubectl("patch", "envoyfleet/lab", "--type=merge", "-p", `{"spec": {"service": {"externalTrafficPolicy": "Local"}}}`)
+}
+
 func (b bench) appliesText(manifests string, flags ...string) {
 	b.Helper()
 	file := filepath.Join(b.TempDir(), "manifests.yaml")

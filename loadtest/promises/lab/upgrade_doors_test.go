@@ -118,9 +118,8 @@ func (d door) manifests() string {
 
 // hasDoors creates the doors in each cluster, and waits until all Envoys have them.
 func (u *upgrade) hasDoors() {
-	for _, y := range u.yards { // Policies of addresses need a Service that does not hide them.
-		y.kubectl("patch", "envoyfleet/lab", "--type=merge", "-p",
-			`{"spec": {"service": {"externalTrafficPolicy": "Local"}}}`)
+	for _, y := range u.yards {
+		y.showsClients()
 	}
 	manifests := `apiVersion: v1
 kind: Secret

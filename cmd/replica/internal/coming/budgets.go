@@ -16,6 +16,6 @@ func scansTooOften(_ stored, _ record.Key, value any) bool {
 		policies = []record.Attached{p.Global.Attached}
 	}
 	return slices.ContainsFunc(policies, func(a record.Attached) bool {
-		return a.Guard != nil && a.Guard.Scans() > record.MaxScans
+		return a.Enforces() && a.Guard.Scans() > record.MaxScans
 	})
 }
