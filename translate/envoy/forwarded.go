@@ -30,6 +30,8 @@ const (
 	anyEntry     = `(?:,[ -+\--~]*)`
 	plainAddress = ` *(?:\d+\.\d+\.\d+\.\d+|\w*:\w*:[:\w]*) *`
 	anyAddress   = ` *\[?(?:::(?i:ffff):)?(\d+\.[.\d]+|\w*:\w*:[.-:a-fA-F]*)\]?(?::\d+)? *`
+	// unbracketed is an address of IPv6 with a port, but without brackets, as far as that can be told.
+	unbracketed = ` *[0-:A-Fa-f]*(?::\d{5}|(?::[0-f]*){7}:\d+) *`
 	// tooLong finds more entries than lastEntries keeps, which leaves room for UnknownClient.
 	tooLong     = `(?:,\C*){19}`
 	lastEntries = `(` + anyEntry + `{0,16})$`
@@ -78,8 +80,10 @@ func respellForwarded(hops uint32) []*mutationv3.HeaderMutation {
 	case hops > 0:
 		unknown := fmt.Sprintf(`re.extract(%s, r'^(\C*)$', r'\1%s')`, header, unknownAfter(hops))
 		return []*mutationv3.HeaderMutation{overwrite(forwardedFor, fmt.Sprintf(
-			`%%CEL(%[1]s.matches(r'%[2]s') || %[1]s == '' ? %[1]s : %[1]s.matches(r'%[3]s') ? %[4]s : %[5]s)%%`,
-			header, hasAt(plainAddress, hops), hasAt(anyAddress, hops), respell(header), unknown))}
+			`%%CEL(%[1]s.matches(r'%[6]s') ? %[5]s : %[1]s.matches(r'%[2]s') || %[1]s == '' ? %[1]s : `+
+				`%[1]s.matches(r'%[3]s') ? %[4]s : %[5]s)%%`,
+			header, hasAt(plainAddress, hops), hasAt(anyAddress, hops), respell(header), unknown,
+			hasAt(unbracketed, hops)))}
 	}
 	cut := fmt.Sprintf(`re.extract(%s, r'%s', r'%s\1')`, header, lastEntries, oneform.UnknownClient)
 	return []*mutationv3.HeaderMutation{
@@ -116,7 +120,11 @@ func detectByRanges(trusted []*corev3.CidrRange) []*corev3.TypedExtensionConfig 
 // RespellForwarded returns what an Envoy that trusts some hops, or else ranges, makes of X-Forwarded-For.
 func RespellForwarded(header string, hops uint32) string {
 	switch {
-	case hops > maxRespelledHop, hops > 0 && (header == "" || inGo(hasAt(plainAddress, hops)).MatchString(header)):
+	case hops > maxRespelledHop:
+		return header
+	case hops > 0 && inGo(hasAt(unbracketed, hops)).MatchString(header):
+		return header + unknownAfter(hops)
+	case hops > 0 && (header == "" || inGo(hasAt(plainAddress, hops)).MatchString(header)):
 		return header
 	case hops > 0 && !inGo(hasAt(anyAddress, hops)).MatchString(header):
 		return header + unknownAfter(hops)

@@ -160,7 +160,7 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	slot := func(i int) *anypb.Any { return r.TypedPerFilterConfig[envoy.RouteSlot(i)] }
 	for i := before; unpack[compositev3.CompositePerRoute](slot(i+after)) != nil; i++ {
 		t.require(Authorization) // the rule has more slots than its policies take
-		t.answer.Authorizers += string(slot(i).GetValue())
+		t.answer.Authorizers += headerplan.Identify(slot(i))
 	}
 	return nil
 }

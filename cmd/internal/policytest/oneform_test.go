@@ -42,7 +42,10 @@ func TestOnlyTrustedEntriesNameTheClient(t *testing.T) {
 				r.explainsAsEnvoy(200, host, from("192.0.2.7:50123"))
 				r.explainsAsEnvoy(403, host, from("203.0.113.7"))
 				r.explainsAsEnvoy(403, host, from("unknown"))
+				r.explainsAsEnvoy(403, host, from("2001:db8::7:50123"))
+				r.explainsAsEnvoy(403, host, from("2001:db8:1:2:3:4:5:6:443"))
 			}
+			r.explainsAsEnvoy(200, "GET most.example/", from("2001:db8:1:2:3:4:5:6"))
 			r.answers("200|!x-envoy-ip-tags", "GET open.example/", from("unknown"))
 		}
 		r.explainsAsEnvoy(200, "GET office.example/") // The balancer itself asks.

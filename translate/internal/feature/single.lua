@@ -25,7 +25,7 @@ end
 local function inPairs(list, usual, others, wanted, ofKeys, add)
   local folded, left = fold(wanted), 1000
   local initials = folded:sub(1, 1) .. folded:sub(1, 1):upper() .. "%+.["
-  for before, pair in list:gmatch("([" .. usual .. others .. "]?)([^" .. usual .. others .. "]+)") do
+  for before, pair, after in list:gmatch("([" .. usual .. others .. "]?)([^" .. usual .. others .. "]+)()") do
     local at = initials:find(pair:sub(1, 1), 1, true) and pair:find("=", 1, true)
     local name = at and at > #wanted and pair:sub(1, at - 1)
     left = left - (name and 1 or 0)
@@ -33,7 +33,9 @@ local function inPairs(list, usual, others, wanted, ofKeys, add)
     if name and fold(name) == folded then
       local value = decode(pair:sub(at + 1)):gsub('"', "")
       local exact = (before == "" or before == usual) and decode(name) == wanted
-      if exact or ofKeys or value == "" or hasToken(value) then add(value) end
+      local counts = exact or ofKeys or hasToken(value)
+      if value == "" then counts = list:sub(after, after) == " " end
+      if counts then add(value) end
     end
   end
 end

@@ -56,6 +56,16 @@ func OfAuthorization(slot *anypb.Any) Check {
 	return out
 }
 
+// Identify returns a text that differs for slots with other checks, but not with other removals before them.
+func Identify(slot *anypb.Any) (out string) {
+	for _, f := range filtersOf(slot) {
+		if f.Name != removalName {
+			out += string(f.TypedConfig.GetValue())
+		}
+	}
+	return out
+}
+
 func removedBy(all *headermutationv3.Mutations) (out []string) {
 	for _, m := range all.GetRequestMutations() {
 		if m.GetRemove() != "" {

@@ -10,6 +10,7 @@ import (
 	"regexp/syntax"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 const (
@@ -39,6 +40,7 @@ func (m *Meter) Match(expr string) (steps int, prefix string) {
 	if small {
 		return longest(re), prefix
 	}
+	width = max(width-utf8.RuneCountInString(prefix), 1) // The positions of the prefix are active only once.
 	return longest(re) * width * slowStep, prefix
 }
 

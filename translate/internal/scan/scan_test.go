@@ -29,6 +29,9 @@ func TestLargeAutomataCostTheirSize(t *testing.T) {
 }
 
 func TestRewritesCostTheirWidth(t *testing.T) {
+	if steps, _ := new(Meter).Match(`/assets/.*-[a-zA-Z0-9_-]{20}\.js`); steps > 256*Whole {
+		t.Errorf("the names of hashed files take %d scans", steps/Whole)
+	}
 	if steps := new(Meter).Rewrite(`^(?:/api/v1/(.*))`); steps != slowStep*Whole {
 		t.Errorf("an ordinary rewrite takes %d scans", steps/Whole)
 	}
