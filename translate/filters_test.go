@@ -77,7 +77,7 @@ spec:
     hostname: "*.one.example"
     filters:
       requests:
-      - {type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: first, port: 80}, http: {allowedHeaders: [x-first], allowedResponseHeaders: [x-user, x-second]}}}
+      - {type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: first, port: 80}, http: {allowedHeaders: [x-first, x-second], allowedResponseHeaders: [x-user, x-second]}}}
       - {type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: second, port: 80}, grpc: {}}}
   - name: two
     port: {port http}
@@ -86,12 +86,12 @@ spec:
     filters:
       requests:
       - {type: ExternalAuth, externalAuth: {protocol: GRPC, backendRef: {name: second, port: 80}, grpc: {}}}
-      - {type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: first, port: 80}, http: {allowedHeaders: [x-first], allowedResponseHeaders: [x-user, x-second]}}}
+      - {type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: first, port: 80}, http: {allowedHeaders: [x-first, x-second], allowedResponseHeaders: [x-user, x-second]}}}
   - {name: open, port: {port http}, protocol: HTTP}
   - {name: idle, port: {port http}, protocol: HTTP, hostname: idle.example, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: idle, port: 80}}}]}}
   - {name: gone, port: {port http}, protocol: HTTP, hostname: gone.example, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: gone, port: 80}}}]}}
   - {name: unknown, port: {port http}, protocol: HTTP, hostname: "*.unknown.example", filters: {requests: [{type: ExtensionRef, extensionRef: {group: x.example, kind: Thing, name: t}}]}}
-  - {name: tls, port: {port https}, protocol: HTTPS, hostname: "*.tls.example", tls: {certificateRefs: [{name: cert}]}, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: first, port: 80}, http: {allowedHeaders: [x-first], allowedResponseHeaders: [x-user, x-second]}}}]}}
+  - {name: tls, port: {port https}, protocol: HTTPS, hostname: "*.tls.example", tls: {certificateRefs: [{name: cert}]}, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: first, port: 80}, http: {allowedHeaders: [x-first, x-second], allowedResponseHeaders: [x-user, x-second]}}}]}}
   - {name: tls-open, port: {port https}, protocol: HTTPS, hostname: open.tls.example, tls: {certificateRefs: [{name: cert}]}}
 ---
 kind: Service
@@ -297,7 +297,7 @@ spec: {parentRefs: [{name: gw}], rules: [{backendRefs: [{name: web, port: 80}]}]
 	}
 	auth := func(name string) string {
 		return `, filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, backendRef: {name: ` + name +
-			`, port: 80}, http: {allowedHeaders: [x-first], allowedResponseHeaders: [x-user, x-second]}}}]}`
+			`, port: 80}, http: {allowedHeaders: [x-first, x-second], allowedResponseHeaders: [x-user, x-second]}}}]}`
 	}
 	for _, step := range []struct{ filters, want string }{
 		{auth("first"), "401"},

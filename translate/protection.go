@@ -54,7 +54,7 @@ func (v *view) assume(g *feature.Guard) *feature.Guard {
 	if v.assumed == nil || len(g.Problems) == 0 {
 		return g
 	}
-	return &feature.Guard{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, Reports: g.Reports,
+	return &feature.Guard{Cluster: g.Cluster, Policy: g.Policy, Spec: g.Spec, Reports: g.Reports, Allows: g.Allows,
 		Settings: v.assumed[g.Policy.Name]}
 }
 

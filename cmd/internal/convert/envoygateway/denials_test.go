@@ -61,7 +61,8 @@ func TestLossesThatAdmitNobodyNew(t *testing.T) {
 			verdicts: verdicts{"customHeader": lost}},
 		"a header with the address, and a route's list": {denies: true,
 			in: secured(office) + onEdge("ClientTrafficPolicy", "", header)},
-		"a header with the address, and the Gateway's list": {denies: true,
+		// The listener's refusal replaces the Gateway's list, whose status then says Overridden.
+		"a header with the address, and the Gateway's list": {denies: true, refused: true,
 			in: policy("SecurityPolicy", "Gateway", office) + onEdge("ClientTrafficPolicy", "", header)},
 		"a header with the address, and a server": {denies: true,
 			in: secured("extAuth: {http: {backendRefs: [{name: a, port: 80}]}}") +
