@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/traffic"
@@ -29,10 +30,10 @@ import (
 )
 
 // scrape returns what /metrics of an Envoy's pod answers.
-func (r *rig) scrape(query string) string {
+func (r *rig) scrape(query string, ofAgent ...prometheus.Collector) string {
 	r.t.Helper()
 	w := httptest.NewRecorder()
-	traffic.Handler(transport, fmt.Sprint("http://127.0.0.1:", r.admin), r.cluster).ServeHTTP(w,
+	traffic.Handler(transport, fmt.Sprint("http://127.0.0.1:", r.admin), r.cluster, ofAgent...).ServeHTTP(w,
 		httptest.NewRequest(http.MethodGet, "/metrics?"+query, nil))
 	if w.Code != http.StatusOK {
 		r.t.Fatalf("%d %s", w.Code, w.Body)
@@ -141,7 +142,10 @@ func TestMetricsTellRoutesApart(t *testing.T) {
 	_, secret := selfSigned(t, "a")
 	r.apply(secret + protected("trial", reporting+nobody) + edgeWith(fmt.Sprintf("%s, %s", httpListener,
 		strings.Replace(httpsListener, "$PORT", strconv.Itoa(freeport.Take(t)), 1)), ""))
-	metrics = r.measures(map[string]float64{"gateway_tls_failures_total member=" + r.cluster: 0})
+	r.measures(map[string]float64{"gateway_tls_failures_total member=" + r.cluster: 0})
+	var absent traffic.AbsentClaims
+	absent.Add("shop/login", "groups")
+	metrics = r.scrape("", &absent)
 	checkTable(t, metrics)
 	if problems, err := promlint.New(strings.NewReader(metrics)).Lint(); err != nil || len(problems) > 0 {
 		t.Errorf("%v, %v", problems, err)

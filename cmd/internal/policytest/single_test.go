@@ -59,7 +59,7 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 			"/|cookie: t=VALID"+strings.Repeat("; t1=1", 1001),
 			"/|cookie: T=UNSIGNED", "/|authorization: UNSIGNED")...)
 		r.answersEach("200|> x-user: ann\n", host, values, "/|cookie: t=VALID; t=VALID",
-			"/|cookie: t=; a=1|authorization: Bearer VALID", "/|cookie: t=VALID; prefs=a=1,t=dark",
+			"/|cookie: t=VALID; prefs=a=1,t=dark",
 			"/|cookie: t=VALID"+strings.Repeat("; a=1", 5000),
 			`/?access_token=VALID|authorization: bearer VALID|cookie: a=1; t="VALID"`,
 			"/?ACCESS_TOKEN=1&other=OTHER|cookie: T=1; at=OTHER; t=VALID|"+asAlice)

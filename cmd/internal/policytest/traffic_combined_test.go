@@ -37,7 +37,7 @@ func TestUpgradeCarriesNoBody(t *testing.T) {
 	r := start(t, route("a")+policy("TrafficPolicy", "a", "HTTPRoute/a", "maxRequestBody: 10, upgrades: [DERP]"))
 	received := make(chan int64, 1)
 	r.apply(r.service("web", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.Method == http.MethodGet {
+		if req.Header.Get("Upgrade") == "" {
 			io.WriteString(w, "ready")
 		} else if conn, buffered, err := http.NewResponseController(w).Hijack(); err == nil {
 			defer conn.Close()
@@ -47,8 +47,8 @@ func TestUpgradeCarriesNoBody(t *testing.T) {
 		}
 	})))
 	r.becomes("200|ready", "GET a.example/")
-	for _, protocol := range []string{"websocket", "DERP"} {
-		got := send(r.request("POST a.example/", strings.Repeat("x", 100), "connection: Upgrade", "upgrade: "+protocol))
+	for protocol, line := range map[string]string{"websocket": "GET a.example/", "DERP": "POST a.example/"} {
+		got := send(r.request(line, strings.Repeat("x", 100), "connection: Upgrade", "upgrade: "+protocol))
 		if !matches(got, "200") {
 			t.Fatalf("a body with an upgrade to %s gets\n%s", protocol, got)
 		}
