@@ -44,7 +44,7 @@ func TestForwardedHeadersFollowWhatIsTrusted(t *testing.T) {
 		"|> x-original-forwarded-host: outer.example\n|> x-forwarded-prefix: /outer"
 	for fields, want := range map[string]string{
 		"replicas: 1": direct, trusting("trustedCIDRs: [10.0.0.0/8]", "AllHeaders"): direct,
-		trusting(hops, "AllHeaders") + `, accessLog: {type: Text, format: "%NO_SUCH%"}`: direct,
+		trusting(hops, "AllHeaders") + `, accessLog: {type: Text, format: "%NO_SUCH%"}`: all, // Its valid fields apply.
 		trusting(hops, "Address"): address, trusting(ranges, "Address"): address,
 		trusting(hops, "AllHeaders"): all, trusting(ranges, "AllHeaders"): all,
 	} {

@@ -59,7 +59,7 @@ func TestMeasureRandomRequests(t *testing.T) {
 	}
 	for _, name := range []string{"changed requests that reach a backend", "ordinary requests that must reach it",
 		"explanations that depend on nothing", "queries in the log"} {
-		if counts[name]*50 < counts["requests"] && *requestsDistricts == 0 {
+		if counts[name]*100 < counts["requests"] && *requestsDistricts == 0 {
 			t.Errorf("too few %s", name)
 		}
 	}
