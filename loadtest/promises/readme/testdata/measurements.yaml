@@ -9,6 +9,7 @@ TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
 TestMeasureProof: TestOneAPIServer
 TestMeasureRestore: TestRestore # without a cluster that a Secret registers
+TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
 
 # These check before they skip that their faults still fit the source.
 TestMeasureComparison: "not run: it compiles the program for each fault, and needs an idle machine"
