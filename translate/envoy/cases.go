@@ -86,7 +86,7 @@ func requestHeaderMatches(name string,
 	return inputMatches(&matcherv3.HttpRequestHeaderMatchInput{HeaderName: name}, values)
 }
 
-// inputMatches holds if an input matches any of the values. Envoy rejects an alternative with only one member.
+// inputMatches holds if an input matches any of the values.
 func inputMatches(input proto.Message,
 	values []*xdsmatcherv3.StringMatcher) *xdsmatcherv3.Matcher_MatcherList_Predicate {
 	var all []*xdsmatcherv3.Matcher_MatcherList_Predicate
@@ -98,9 +98,13 @@ func inputMatches(input proto.Message,
 		all = append(all, &xdsmatcherv3.Matcher_MatcherList_Predicate{
 			MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_SinglePredicate_{SinglePredicate: single}})
 	}
-	if len(all) == 1 {
-		return all[0]
+	return oneHolds(all...)
+}
+
+func oneHolds(each ...*predicate) *predicate {
+	if len(each) == 1 { // Envoy rejects an alternative with only one member.
+		return each[0]
 	}
-	return &xdsmatcherv3.Matcher_MatcherList_Predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
-		OrMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: all}}}
+	return &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
+		OrMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: each}}}
 }

@@ -28,11 +28,7 @@ func InSlotIf(conditions []*matcherv3.MetadataMatcher, filters ...proto.Message)
 	if failed != nil {
 		return nil, failed
 	}
-	when := each[0]
-	if len(each) > 1 { // Envoy rejects an alternative of one
-		when = &predicate{MatchType: &xdsmatcherv3.Matcher_MatcherList_Predicate_OrMatcher{
-			OrMatcher: &xdsmatcherv3.Matcher_MatcherList_Predicate_PredicateList{Predicate: each}}}
-	}
+	when := oneHolds(each...)
 	return Any(&compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{
 		MatcherType: &xdsmatcherv3.Matcher_MatcherList_{MatcherList: &xdsmatcherv3.Matcher_MatcherList{
 			Matchers: []*xdsmatcherv3.Matcher_MatcherList_FieldMatcher{{Predicate: when, OnMatch: run}}}}}})

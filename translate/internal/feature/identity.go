@@ -6,6 +6,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 )
 
 // IdentityHeaders returns the headers in which an AccessPolicy tells backends who the client is, in lower case.
@@ -27,8 +28,7 @@ func IdentityHeaders(spec *v1alpha1.AccessPolicySpec) []string {
 func Identifying(names []string) (out []string) {
 	for _, name := range names {
 		name = strings.ToLower(name)
-		credentials := name == "authorization" || name == "cookie" // backends verify these themselves
-		if headerName.MatchString(name) && envoy.CheckHeader(name) == nil && !credentials {
+		if headerName.MatchString(name) && envoy.CheckHeader(name) == nil && !headerplan.HoldsCredentials(name) {
 			out = append(out, name)
 		}
 	}

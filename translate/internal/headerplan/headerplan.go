@@ -20,7 +20,8 @@ const (
 
 // Check is an AccessPolicy or an ExternalAuth filter.
 type Check struct {
-	Name string // for messages
+	Name   string        // for messages
+	Policy record.Object // zero = it is a filter, or that does not matter
 	record.GuardHeaders
 	// Optional means that a client's own value stays if the check has none to set.
 	Optional bool
@@ -39,10 +40,12 @@ func OfPolicy(name string, headers *record.GuardHeaders) Check {
 	return out
 }
 
-// Identities returns the headers that a check sets, and that backends take on trust. They verify credentials
-// themselves.
+// HoldsCredentials reports whether backends verify a header themselves. Its name is in lower case.
+func HoldsCredentials(header string) bool { return header == "authorization" || header == "cookie" }
+
+// Identities returns the headers that a check sets, and that backends take on trust.
 func (c Check) Identities() []string {
-	return slices.DeleteFunc(slices.Clone(c.Sets), func(h string) bool { return h == "authorization" || h == "cookie" })
+	return slices.DeleteFunc(slices.Clone(c.Sets), HoldsCredentials)
 }
 
 // Trusts reports whether a check takes a header that it reads for a statement about the client.

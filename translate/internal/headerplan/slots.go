@@ -5,7 +5,6 @@ import (
 
 	xdscorev3 "github.com/cncf/xds/go/xds/core/v3"
 	xdsmatcherv3 "github.com/cncf/xds/go/xds/type/matcher/v3"
-	mutationv3 "github.com/envoyproxy/go-control-plane/envoy/config/common/mutation_rules/v3"
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
@@ -137,15 +136,11 @@ func RemoveFirst(slot *anypb.Any, names []string) (*anypb.Any, error) {
 	if len(names) == 0 {
 		return slot, nil
 	}
-	removal := &headermutationv3.Mutations{}
-	for _, name := range names {
-		removal.RequestMutations = append(removal.RequestMutations,
-			&mutationv3.HeaderMutation{Action: &mutationv3.HeaderMutation_Remove{Remove: name}})
-	}
-	first, err := envoy.Any(&headermutationv3.HeaderMutation{Mutations: removal})
+	removal, err := envoy.RemoveInSlot(names)
 	if err != nil {
 		return nil, err
 	}
+	first := filtersOf(removal)[0].TypedConfig
 	config := compositev3.CompositePerRoute{Matcher: &xdsmatcherv3.Matcher{}}
 	if slot != nil {
 		if err := slot.UnmarshalTo(&config); err != nil {
