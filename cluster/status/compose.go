@@ -191,7 +191,7 @@ func routeProgrammed(s assemble.RouteStatus, p assemble.ParentStatus, converge f
 	case pending != "":
 		c.Reason, c.Message = "Pending", pending
 	case p.Closed != "":
-		c.Reason, c.Message = record.ReasonNotEnforced, p.Closed
+		c.Reason, c.Message = cmp.Or(p.ClosedReason, record.ReasonNotEnforced), p.Closed
 	case p.Attached:
 		c = converge(p.Fleet).condition(c.Type, c.ObservedGeneration, present)
 		if p.Overruled != "" && !strings.HasSuffix(c.Message, p.Overruled) {

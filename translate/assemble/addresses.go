@@ -126,7 +126,7 @@ func (a addressing) closeGlobal(p *record.GlobalPolicy) *record.GlobalPolicy {
 	}
 	out := *p
 	out.Filters = [][]byte{refuseAll}
-	out.Attached.Guard = &record.Guard{Rules: []record.AccessRule{{}}} // No rule allows a request.
+	out.Attached.Guard = &record.Guard{Problem: new(a.problem(&p.Attached))}
 	if p.Attached.Guard.Addresses != nil {
 		out.Attached.Guard.Addresses = &record.Addresses{Deny: everybody}
 	}

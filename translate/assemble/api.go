@@ -157,4 +157,6 @@ type ParentStatus struct {
 	Closed     string             // why policies of its listeners admit nobody, "" = they do not
 	Overruled  string             // the routes that are served instead of this one, "" = none; see claim.go
 	Conditions []metav1.Condition // Accepted, ResolvedRefs (fleetgate.io/Programmed is the status writer's)
+
+	ClosedReason string // the reason of Closed, "" = record.ReasonNotEnforced
 }

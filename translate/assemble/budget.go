@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/restrict"
 	"github.com/fleetgate/fleetgate/translate/internal/scan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -29,6 +30,17 @@ type charge struct {
 type cost struct {
 	charges []charge
 	rewrite int // the steps of its most expensive rewrite
+	// dearest is the most expensive of all its expressions, which takes most steps.
+	dearest string
+	most    int
+}
+
+// note returns the steps of an expression, and remembers the most expensive one.
+func (c *cost) note(expr string, steps int) int {
+	if steps > c.most {
+		c.dearest, c.most = expr, steps
+	}
+	return steps
 }
 
 // cost meters each version of a route once, and only if some host has it. That can take 30 ms.
@@ -66,7 +78,7 @@ func (c *cost) add(meter *scan.Meter, b []byte) {
 	}
 	if expr := route.GetMatch().GetSafeRegex().GetRegex(); expr != "" {
 		steps, prefix := meter.Match(expr)
-		c.charges = append(c.charges, charge{prefix[:min(len(prefix), longestPrefix)], steps})
+		c.charges = append(c.charges, charge{prefix[:min(len(prefix), longestPrefix)], c.note(expr, steps)})
 	}
 	var others []string
 	for _, h := range route.GetMatch().GetHeaders() {
@@ -78,12 +90,12 @@ func (c *cost) add(meter *scan.Meter, b []byte) {
 	for _, expr := range others {
 		if expr != "" {
 			steps, _ := meter.Match(expr)
-			c.charges = append(c.charges, charge{"", steps})
+			c.charges = append(c.charges, charge{"", c.note(expr, steps)})
 		}
 	}
 	if expr := route.GetRoute().GetRegexRewrite().GetPattern().GetRegex() +
 		route.GetRedirect().GetRegexRewrite().GetPattern().GetRegex(); expr != "" {
-		c.rewrite = max(c.rewrite, meter.Rewrite(expr))
+		c.rewrite = max(c.rewrite, c.note(expr, meter.Rewrite(expr)))
 	}
 }
 
@@ -153,28 +165,38 @@ func (h *host) tooCostly() map[*served]bool {
 	return routes
 }
 
-// settleBudgets marks the matches that are too costly, and returns the routes for which that has changed.
-func (h *host) settleBudgets() (changed []record.Key) {
+// settleBudgets marks the matches that are too costly, and returns the routes for which that has changed. It adds to
+// claims those of the matches that leave the host or return to it.
+func (h *host) settleBudgets(g *gateway, claims map[uint64]*item) (changed []record.Key) {
 	costly := h.tooCostly()
 	for _, it := range h.items {
 		if costly[it.route] != it.costly {
 			it.costly, changed = !it.costly, append(changed, it.route.key)
 		}
+		if left := g.exceeds(it) && !restrict.Restricts(it.compiled()); left != it.left {
+			it.left, claims[it.claim.sum] = left, nil
+		}
 	}
 	return slices.Compact(changed)
 }
 
+// exceeds reports whether a match is not served for the cost of its route.
+func (g *gateway) exceeds(it *item) bool {
+	return (it.costly || g.copies.excess[it.route.key]) && g.applies(format.RequestBudgets)
+}
+
+func (it *item) compiled() *record.Match { return &it.route.route.Rules[it.rule].Matches[it.match] }
+
 // withinBudgets returns some matches of a host, with claims in place of those that exceed a budget.
 func (g *gateway) withinBudgets(items []*item) []*item {
-	exceeds := func(it *item) bool { return it.costly || g.copies.excess[it.route.key] }
-	if !g.applies(format.RequestBudgets) || !slices.ContainsFunc(items, exceeds) {
+	if !slices.ContainsFunc(items, g.exceeds) {
 		return items
 	}
 	out := make([]*item, 0, len(items))
 	for _, it := range items {
-		if !exceeds(it) {
+		if !g.exceeds(it) {
 			out = append(out, it)
-		} else if b, ok := claimOnly(&it.route.route.Rules[it.rule].Matches[it.match]); ok {
+		} else if b, ok := claimOnly(it.compiled()); ok {
 			if exact, ok := answer500(it.bytes); ok && !it.costly { // Its match is affordable, and need not be widened.
 				b = exact
 			}
@@ -199,9 +221,11 @@ func (g *gateway) overBudgets(k record.Key, bindings []binding) string {
 		}
 		m := b.configs[0].members[k] // all of them agree
 		if at := slices.Index(m.hosts, b.domain); at >= 0 && len(m.items[at]) > 0 && m.items[at][0].costly {
+			c := m.items[at][0].route.cost()
 			return fmt.Sprintf("the route is not served at %s, because the regular expressions of namespace %s could "+
-				"cost a request more than %d scans: begin paths with longer literal prefixes, use fewer expressions, "+
-				"and avoid counted repetitions after .*", b.place(), k.Namespace, maxScans)
+				"cost a request more than %d scans, of which %.80q takes %d: begin paths with longer literal "+
+				"prefixes, use fewer expressions, and avoid counted repetitions after .*", b.place(), k.Namespace,
+				maxScans, c.dearest, (c.most+scan.Whole-1)/scan.Whole)
 		}
 	}
 	return ""

@@ -63,7 +63,7 @@ func (g *listenerFilters) removeFirst(stages [][]byte, names []string) [][]byte 
 
 func checkOf(a *record.Attached) headerplan.Check {
 	out := headerplan.OfPolicy(a.Policy.Name, a.Guard.Headers)
-	out.Reports = a.Guard.Reports
+	out.Policy, out.Reports = a.Policy, a.Guard.Reports
 	return out
 }
 

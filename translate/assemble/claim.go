@@ -91,7 +91,7 @@ func (h *host) findWinners(first map[uint64]*item) (changed []record.Key) {
 		if !asked {
 			continue
 		}
-		if winner == nil && !it.claim.part {
+		if winner == nil && !it.claim.part && !it.left {
 			first[it.claim.sum] = it
 		}
 		before := it.overruledBy

@@ -143,7 +143,8 @@ func (s *State) lapseOf(g *gateway, policy record.Object, u use, l live, entries
 	switch u.key.Kind {
 	case record.KindRoute:
 		return cmp.Or(lapseOfRules(l.route(), entries), s.lapseOfBackends(g, l, policy),
-			s.lapseOfPlaces(g, u.key, entries), lapseOfStream(l.route(), entries))
+			s.lapseOfPlaces(g, u.key, entries), lapseOfStream(l.route(), entries),
+			s.lapseOfRouteHeaders(g, policy, u.key, l))
 	case record.KindBackend:
 		return g.lapseOfUnverified(policy, u.key, l)
 	}
@@ -308,9 +309,15 @@ func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, sec
 			return &lapse{reason: ReasonNotServed, message: fmt.Sprintf("listener %q has too few steps left for it, "+
 				"so it reports nothing there: remove another policy or a filter", l.Name)}
 		}
+		if why := lapseOfHeaders(policy, l.guard.headersOfPolicies(g.edge())); why != nil {
+			return why
+		}
 	}
 	if !served {
 		return &lapse{ReasonNotServed, "no listener that the policy applies to is served; see their conditions", true}
+	}
+	if owner == nil && section == "" { // ListenerSets run it too.
+		return lapseOfHeaders(policy, g.inherited.headersOfPolicies(g.edge()))
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ func (h *host) flush(g *gateway) (gone bool, passed []record.Key) {
 	h.added = h.without(h.added)
 	h.items = merge(h.without(h.items), slices.Clone(h.added), compare)
 	h.updateIndex()
-	passed = append(h.findWinners(claims), h.settleBudgets()...)
+	passed = h.settleBudgets(g, claims)
+	passed = append(passed, h.findWinners(claims)...)
 	h.added, h.removed, h.dirty = nil, nil, false
 	if len(h.items) == 0 && h.status == 0 {
 		return true, passed

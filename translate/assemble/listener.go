@@ -129,7 +129,7 @@ func (g *gateway) judge(s *State, set *listenerSet) []*listener {
 		l.validate(l.port.clients)
 		l.setFilters(s, g)
 		l.problems = append(l.problems, l.droppedHeaders(g.edge())...)
-		l.problems = append(l.problems, l.headersOfPolicies(g.edge())...)
+		l.problems = append(l.problems, problemsOf(l.guard.headersOfPolicies(g.edge()))...)
 		if withheld != "" {
 			l.refuse(withheld)
 		}

@@ -19,6 +19,28 @@ import (
 // A policy that never gets its header fails silently: all clients share one bucket, or reach random endpoints. This
 // file follows the headers of a request through the checks of its Envoy route, to find such policies.
 
+// lostHeader is the problem of a header that does not reach its reader as it should.
+type lostHeader struct {
+	record.Problem
+	by record.Object // the policy that never gets it; zero = its reader does all that it does without the route
+}
+
+func problemsOf(all []lostHeader) (out []record.Problem) {
+	for _, l := range all {
+		out = append(out, l.Problem)
+	}
+	return out
+}
+
+// lapseOfHeaders returns the lapse of a policy that never gets one of its headers, nil = it gets all.
+func lapseOfHeaders(policy record.Object, all []lostHeader) *lapse {
+	at := slices.IndexFunc(all, func(l lostHeader) bool { return l.by == policy })
+	if at < 0 {
+		return nil
+	}
+	return &lapse{reason: all[at].Reason, message: all[at].Message}
+}
+
 // headerTrail is what has happened to the headers of a request so far.
 type headerTrail struct {
 	edge envoy.Edge
@@ -38,8 +60,9 @@ func (t *headerTrail) change(why string, names ...string) {
 	}
 }
 
-// read returns a problem if a reader does not get its header.
-func (t *headerTrail) read(rule int, reader, header string) []record.Problem {
+// read returns a problem if a field of a policy does not get its header.
+func (t *headerTrail) read(rule int, policy record.Object, field, header string) []lostHeader {
+	reader := fmt.Sprintf("%s of %s %s", field, policy.Kind, policy.Name)
 	why, known := t.changed[strings.ToLower(header)]
 	if !known && !t.opaque {
 		if why = t.edge.WhyDropped(header, false); why == "" {
@@ -50,12 +73,13 @@ func (t *headerTrail) read(rule int, reader, header string) []record.Problem {
 		return nil
 	}
 	message := fmt.Sprintf("header %q never reaches %s, because %s", header, reader, why)
-	return []record.Problem{headerDropped(rule, message)}
+	return []lostHeader{{headerDropped(rule, message), policy}}
 }
 
 // passOwner follows the request through the checks of one owner, and returns their problems. One is that they set a
-// header whose value a check of an earlier owner has taken from the client.
-func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []record.Problem) {
+// header whose value a check of an earlier owner has taken from the client. That does not count against the earlier
+// check, because a tenant must not be able to change the status of the Gateway's policy.
+func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []lostHeader) {
 	t.change("a check of another rule or listener sets it, so clients must not: name another header", o.forged...)
 	for _, c := range slices.Backward(o.checks) {
 		for _, h := range c.Identities() {
@@ -63,8 +87,10 @@ func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []record.Problem) 
 				t.change(c.Name+" sets it only afterwards, so clients must not: name another header", h)
 			}
 			if reader := t.trusted[h]; reader != "" {
-				out = append(out, headerDropped(rule, fmt.Sprintf("header %q reaches %s as the client has sent it, "+
-					"because %s sets it only afterwards: give both the same target", h, reader, c.Name)))
+				p := headerDropped(rule, fmt.Sprintf("header %q reaches %s as the client has sent it, because %s sets "+
+					"it only afterwards: give both the same target", h, reader, c.Name))
+				p.Reason = "HeaderFromClient"
+				out = append(out, lostHeader{Problem: p})
 			}
 		}
 	}
@@ -76,12 +102,12 @@ func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []record.Problem) 
 
 // pass follows the request through a check, and returns its problems. Those of an ExternalAuth filter whose header the
 // Gateway drops are found by droppedHeaders.
-func (t *headerTrail) pass(rule int, c headerplan.Check) (out []record.Problem) {
+func (t *headerTrail) pass(rule int, c headerplan.Check) (out []lostHeader) {
 	for _, r := range c.Reads {
 		if r.Field == headerplan.FieldServer {
 			continue
 		}
-		if out = append(out, t.read(rule, r.Field+" of "+c.Name, r.Header)...); !c.Trusts(r) {
+		if out = append(out, t.read(rule, c.Policy, r.Field, r.Header)...); !c.Trusts(r) {
 			delete(t.trusted, r.Header)
 		}
 	}
@@ -95,32 +121,41 @@ func (t *headerTrail) pass(rule int, c headerplan.Check) (out []record.Problem) 
 	return out
 }
 
-// trail returns the trail of a request that has passed a listener, and the problems of the listener's policies.
-func (l *listener) trail(edge envoy.Edge) (t *headerTrail, problems []record.Problem) {
+// trail returns the trail of a request that has passed the filters, which may be nil, and the problems of the policies.
+func (g *listenerFilters) trail(edge envoy.Edge) (t *headerTrail, problems []lostHeader) {
 	t = &headerTrail{edge: edge, changed: map[string]string{}, trusted: map[string]string{}}
 	if edge.SetForwarded { // Routes' policies get them.
 		defer t.change("", "x-real-ip", "x-forwarded-host", "x-forwarded-port", "x-forwarded-scheme", "x-scheme")
 	}
-	if l.guard == nil || !l.http() {
+	if g == nil {
 		return t, nil
 	}
-	for _, o := range l.guard.owners {
+	for _, o := range g.owners {
 		problems = append(problems, t.passOwner(-1, o)...)
 	}
 	return t, problems
 }
 
 // headersOfPolicies returns a problem for each header that the AccessPolicies of a listener read, but never get.
-func (l *listener) headersOfPolicies(edge envoy.Edge) []record.Problem {
-	_, problems := l.trail(edge)
+func (g *listenerFilters) headersOfPolicies(edge envoy.Edge) []lostHeader {
+	_, problems := g.trail(edge)
 	return problems
+}
+
+// lapseOfRouteHeaders returns why a policy of a route never gets one of its headers on a Gateway, nil = it gets all.
+func (s *State) lapseOfRouteHeaders(g *gateway, policy record.Object, route record.Key, l live) *lapse {
+	a := s.routes[route].attachments.to(g.key)
+	if a == nil {
+		return nil
+	}
+	return lapseOfHeaders(policy, s.meetingOf(l.route(), l.Refs, a).headersOfPolicies())
 }
 
 var firstRouteSlot = []byte(envoy.RouteSlot(0))
 
 // headersOfPolicies returns a problem for each header that the AccessPolicies of a rule or the hashes of its backends
 // read, but never get.
-func (m meeting) headersOfPolicies() (out []record.Problem) {
+func (m meeting) headersOfPolicies() (out []lostHeader) {
 	if !m.gateway.applies(format.HeadersOfPolicies) {
 		return nil
 	}
@@ -135,7 +170,7 @@ func (m meeting) headersOfPolicies() (out []record.Problem) {
 		if !concerned || !b.listener.http() || slices.ContainsFunc(m.bindings[:i], same) {
 			continue
 		}
-		t, _ := b.listener.trail(m.gateway.edge())
+		t, _ := guard.trail(m.gateway.edge())
 		for rule := range m.route.Rules {
 			out = append(out, m.passRule(t, guard, rule, hashes)...)
 		}
@@ -144,7 +179,7 @@ func (m meeting) headersOfPolicies() (out []record.Problem) {
 }
 
 // passRule returns the problems of the Envoy routes of a rule, each once. Without hashes, only those with checks count.
-func (m meeting) passRule(t *headerTrail, guard *listenerFilters, rule int, hashes bool) (out []record.Problem) {
+func (m meeting) passRule(t *headerTrail, guard *listenerFilters, rule int, hashes bool) (out []lostHeader) {
 	for _, match := range m.route.Rules[rule].Matches {
 		var route routev3.Route
 		if !hashes && !bytes.Contains(match.Bytes, firstRouteSlot) || proto.Unmarshal(match.Bytes, &route) != nil {
@@ -180,7 +215,7 @@ func checksOf(r *record.Route, rule int, route *routev3.Route) []headerplan.Chec
 }
 
 // passRoute follows a request from its listener through an Envoy route to the choice of an endpoint.
-func (m meeting) passRoute(t *headerTrail, guard *listenerFilters, rule int, route *routev3.Route) []record.Problem {
+func (m meeting) passRoute(t *headerTrail, guard *listenerFilters, rule int, route *routev3.Route) []lostHeader {
 	own := ownerChecks{headerplan.RemovedInRoute(route), checksOf(m.route, rule, route)}
 	if guard != nil {
 		own.forged = headerplan.Spare(own.forged, guard.checks)
@@ -194,8 +229,7 @@ func (m meeting) passRoute(t *headerTrail, guard *listenerFilters, rule int, rou
 		removed, set := envoy.RequestChanges(route, b.Name)
 		last.change("a RequestHeaderModifier removes it first: keep the header, or name another", removed...)
 		last.change("", set...)
-		out = append(out, last.read(rule, fmt.Sprintf("%s of %s %s", record.FieldLoadBalancing, b.hashed.Kind,
-			b.hashed.Name), b.hash.GetHeader().HeaderName)...)
+		out = append(out, last.read(rule, *b.hashed, record.FieldLoadBalancing, b.hash.GetHeader().HeaderName)...)
 	}
 	return out
 }

@@ -427,8 +427,10 @@ func parentStatus(k record.Key, r *record.Route, o outcome, a *attachment, l liv
 	if len(bindings) == 0 || o.reason != gatewayv1.RouteReasonAccepted {
 		return out
 	}
-	out.Closed = cmp.Or(closedBy(bindings), a.gateway.closedForRanges(bindings),
-		a.gateway.closedForBudgets(k, bindings))
+	out.Closed = cmp.Or(closedBy(bindings), a.gateway.closedForRanges(bindings))
+	if why := a.gateway.closedForBudgets(k, bindings); why != "" && out.Closed == "" {
+		out.Closed, out.ClosedReason = why, "OverBudget"
+	}
 	everywhere := false
 	if l.decoded == newest {
 		out.Overruled, everywhere = a.gateway.overruled(k, bindings)

@@ -29,6 +29,9 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 		if a.Guard == nil || a.ReplacedBy != nil {
 			continue
 		}
+		if a.Global && a.Guard.Problem != nil {
+			return a.Guard.Problem.Message
+		}
 		for _, name := range a.Forged {
 			delete(q.Header, name)
 		}

@@ -106,6 +106,12 @@ func TestExpressionsOfAHostAreBounded(t *testing.T) {
 	if !strings.Contains(why, "256 scans") || r.whyClosed("tenant", "other") != "" {
 		t.Errorf("the newest route says %q, and that of another namespace %q", why, r.whyClosed("tenant", "other"))
 	}
+	r.mentions(r.whyClosed("shop", "slow"), `"/.*a.{600}x0" takes`)
+	r.apply(ofTenant(hostMatching("same", "wide", 1, regexPath("/.*/4-%d"))))
+	r.becomes("503", "GET wide.example/a/4-0") // The tenant's Service has no backend.
+	if status, _ := r.state.RouteStatus(routeKey("tenant", "same")); status.Parents[0].Overruled != "" {
+		t.Errorf("a route that gets its requests says %q", status.Parents[0].Overruled)
+	}
 	if got := r.conditions("AccessPolicy", "many"); !strings.Contains(got, "248 scans") {
 		t.Errorf("the policy says\n%s", got)
 	}

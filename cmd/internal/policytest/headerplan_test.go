@@ -12,6 +12,7 @@ import (
 
 const (
 	onlyAdmins = "rules: [{action: Allow, match: {headers: [{name: X-Role, anyOf: [admin]}]}}]"
+	neverGets  = "Programmed=False HeaderDropped"
 	noCrawlers = "rules: [{action: Deny, match: {headers: [{name: User-Agent, contains: [GPTBot]}]}}, {action: Allow}]"
 )
 
@@ -57,6 +58,7 @@ func TestAPolicyReadsWhatItsLoginSets(t *testing.T) {
 	}
 	r.apply(policy("AccessPolicy", "login", "HTTPRoute/a", roleFromToken))
 	r.saysOfHeaders("a", `"x-role" reaches rules of AccessPolicy admins as the client has sent it`)
+	r.mentions(r.ancestorConditions("AccessPolicy", "admins"), "Accepted=True|!Programmed=False")
 
 	r.apply(policy("AccessPolicy", "admins", "HTTPRoute/a", oneADayBy("X-Role")))
 	r.becomes("429", "GET a.example/", user, "X-Role: one")
@@ -76,6 +78,10 @@ func TestAHeaderThatIsSetTooLateIsRemoved(t *testing.T) {
 	r.saysOfHeaders("b", "never reaches skipAuthentication of AccessPolicy b")
 	r.apply(protected("c", roleFromToken) + policy("AccessPolicy", "trial", "HTTPRoute/c", "mode: Report, "+onlyAdmins))
 	r.saysOfHeaders("c", "never reaches rules of AccessPolicy trial")
+	for name, status := range map[string]string{"a": neverGets, "b": neverGets, "trial": neverGets,
+		"c": "!" + neverGets} {
+		r.mentions(r.ancestorConditions("AccessPolicy", name), "Accepted=True|"+status)
+	}
 }
 
 // TestTenantsChangeNothingThatTheGatewayChecks, and keep what its login sets.

@@ -67,6 +67,10 @@ func TestRouteSaysWhichHeaderAHashNeverGets(t *testing.T) {
 		if (pods == "a b") != (c.want != "") || (got != "") != (c.want != "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: one key reaches %s, and the route says %q", c, pods, got)
 		}
+		if got := r.ancestorConditions("TrafficPolicy", fmt.Sprint("r", i)); strings.Contains(got, neverGets) !=
+			(c.want != "") {
+			t.Errorf("%+v: the policy says %q", c, got)
+		}
 	}
 }
 
@@ -83,6 +87,9 @@ func TestStatusSaysWhichHeaderAnAccessPolicyNeverGets(t *testing.T) {
 		got := r.routeCondition("HTTPRoute", "a", record.ConditionHeadersEffective)
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("want %q, got %q", want, got)
+		}
+		if got = r.ancestorConditions("AccessPolicy", "a"); strings.Contains(got, neverGets) != (want != "") {
+			t.Errorf("want %q, but the policy says %q", want, got)
 		}
 	}
 	says(`header "tenant_id" never reaches rateLimits of AccessPolicy a, because the Gateway drops`)
@@ -110,6 +117,7 @@ func TestStatusSaysWhichHeaderAnAccessPolicyNeverGets(t *testing.T) {
 	if got := fmt.Sprintf("%+v", status); !strings.Contains(got, "never reaches rateLimits of AccessPolicy edge") {
 		t.Errorf("the Gateway says\n%s", got)
 	}
+	r.mentions(r.ancestorConditions("AccessPolicy", "edge"), neverGets+"|tenant_id")
 }
 
 func TestALimitReadsTheHeadersThatTheGatewaySets(t *testing.T) {

@@ -118,6 +118,7 @@ func TestWithoutValidParametersNoAddressIsTrusted(t *testing.T) {
 	}
 	r.apply(everywhere("block", "addresses: {deny: [203.0.113.7]}"))
 	r.explainsAsEnvoy(403, "GET paths.example/")
+	r.mentions(r.explained("127.0.0.1", "GET paths.example/").Outcomes[0].Reason, "parameters are invalid")
 	r.until("the global policy closes the stream", func() bool { return !greets("127.0.0.2", open) })
 
 	r.apply(fleetWith(balanced + ", " + invalidLog)) // What is valid of it applies.

@@ -3,6 +3,8 @@
 package statusview
 
 import (
+	"cmp"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -74,7 +76,7 @@ func ParentWithoutProxies(p assemble.ParentStatus, route record.Object) api.Pare
 	if p.Overruled != "" && !p.Attached {
 		never("Overruled", p.Overruled)
 	} else if p.Closed != "" {
-		never(record.ReasonNotEnforced, p.Closed)
+		never(cmp.Or(p.ClosedReason, record.ReasonNotEnforced), p.Closed)
 	}
 	return out
 }
