@@ -301,3 +301,30 @@ func TestLossesOfOtherKinds(t *testing.T) {
 		check(e.now, e.was, map[bool]string{true: e.says}[e.both])
 	}
 }
+
+// TestARuleThatComesToReadTheClientsHeader is a loss, wherever the rule or the login moves.
+func TestARuleThatComesToReadTheClientsHeader(t *testing.T) {
+	const (
+		rule  = "rules: [{action: Allow, match: {headers: [{name: X-User, anyOf: [ann]}]}}]"
+		login = "authentication: {basic: {secretRef: {name: teams, key: staff}, userHeader: X-User}}"
+		route = "targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: a}], "
+		edge  = "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: own}], "
+	)
+	with := func(first, second string) string {
+		return inShop("AccessPolicy", "first", first) + inShop("AccessPolicy", "second", second)
+	}
+	base := fleet(t) + certificates(t) + authServer + fmt.Sprintf(ownGateway, "", "", "")
+	for _, e := range []edit{
+		{with(route+rule, route+login), with(edge+rule, route+login), true},
+		{with(edge+rule, edge+login), with(edge+rule, route+login), true},
+		{with(edge+"addresses: {deny: ['::1']}", route+login+", "+rule),
+			with(edge+"addresses: {deny: ['::1']}, "+rule, route+login), true},
+		{with(route+rule, route+login), with(route+rule, edge+login), false},
+		{with(edge+rule, route+login), with(route+rule, route+login), false},
+	} {
+		text := newSite(t, map[string]string{"east": base + e.was}).plan(t, e.now, "", "").Text()
+		if strings.Contains(text, "x-user of a login") != e.loses {
+			t.Errorf("%s\nbecomes %s\nwant a loss = %t, got:\n%s", e.was, e.now, e.loses, text)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -54,7 +55,7 @@ func readPolicy(p *record.Policy) *spec {
 
 // guard is an enforced AccessPolicy on a passage.
 type guard struct {
-	record.Attached
+	assemble.Applied
 	// spec is nil if it is too large for a record, or if the passage has another version than the policy's record.
 	*spec
 }
@@ -69,7 +70,7 @@ func (s side) guards(gateway record.Key, a explain.Answer) (out []guard) {
 		if applied.Global {
 			cluster = s.home
 		}
-		g := guard{applied.Attached, s.specOf(applied.Key(cluster))}
+		g := guard{applied, s.specOf(applied.Key(cluster))}
 		if g.spec != nil && g.version != g.Policy.Version() {
 			g.spec = nil
 		}
