@@ -159,6 +159,7 @@ func TestEastWestGateways(t *testing.T) {
 	answers.take()
 	answers.keepAsking(t, url)
 	r.settles(answers, "north", "west") // the other Envoys are still starting
+	(&tally{from: map[string]int{}}).ask(client, url+"queried?key=secret", 0)
 	step := func(what string, mayLose int, servers ...string) {
 		t.Helper()
 		took, lost := r.settles(answers, servers...)
@@ -193,6 +194,25 @@ func TestEastWestGateways(t *testing.T) {
 	step("the pod of the other dies", askers, "west")
 
 	r.refusesStrangers(west)
+	r.entrancesLogNoQuery()
+}
+
+// entrancesLogNoQuery checks the access logs of the east-west Gateways, which know no policy of a request.
+func (r *rig) entrancesLogNoQuery() {
+	r.t.Helper()
+	logged := ""
+	r.until("an east-west Gateway has logged the request with a query", soon, func() bool {
+		files, _ := filepath.Glob(filepath.Join(r.state, "proxy", "*-entrance*", "access.log"))
+		logged = ""
+		for _, f := range files {
+			text, _ := os.ReadFile(f)
+			logged += string(text)
+		}
+		return strings.Contains(logged, "/queried")
+	})
+	if strings.Contains(logged, "secret") {
+		r.t.Error("an east-west Gateway has logged a query")
+	}
 }
 
 // converse sends a few messages over one connection.

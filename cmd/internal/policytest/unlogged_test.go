@@ -3,6 +3,7 @@ package policytest
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -138,4 +139,23 @@ func TestListenersHideQueriesOnceTheUpgradeIsFinished(t *testing.T) {
 	}
 	r.commit(r.compiler.SetLevel(format.UnloggedQueries))
 	r.until("the listener hides queries", hides)
+}
+
+// TestAMisdirectedQueryIsNotLogged: its client sends it again, to a host that may have a policy.
+func TestAMisdirectedQueryIsNotLogged(t *testing.T) {
+	t.Parallel()
+	_, ofEdge := selfSigned(t, "a")
+	_, ofTenant := selfSigned(t, "tenant")
+	log := filepath.Join(t.TempDir(), "access.log")
+	r := start(t, ofEdge+ofTenant+route("a")+tenantWithHTTPS("tenant", "tenant")+fleetWith("")+
+		edgeWith(httpsListener, ""), options{accessLog: log, flags: []string{"--file-flush-interval-msec", "20"}})
+	client := &http.Transport{TLSClientConfig: clientOf("a")}
+	r.becomesBy(client, "421", "GET tenant.example/misdirected?key="+annsKey)
+	r.becomesBy(client, "200", "GET a.example/last?page=1")
+	var text []byte
+	r.until("both requests are logged", func() bool {
+		text, _ = os.ReadFile(log)
+		return matches("\n"+string(text), "|/misdirected|/last?page=1")
+	})
+	r.mentions(string(text), "!"+annsKey)
 }
