@@ -42,7 +42,7 @@ func (d demanding) gateway() Change {
 func (d demanding) route(k record.Key) Change {
 	backend := serviceKey("a", "s1")
 	var matches []string
-	for i := range pick(d.r, 1, 100, 140) {
+	for i := range pick(d.r, 1, 1, 100, 140, 260) {
 		matches = append(matches, fmt.Sprint("regex /.*", i))
 	}
 	route := routeRecord(k, []string{"a.example", "b.example", "c.example"}[d.r.IntN(3):],
@@ -77,7 +77,7 @@ func (d demanding) edit() Change {
 func TestBudgetsAndHeadersFollowChanges(t *testing.T) {
 	t.Parallel()
 	seen := map[string]int{"scans": 0, "too many copies": 0, "never reaches": 0, "takes precedence": 0}
-	for seed := range uint64(12) {
+	for seed := range uint64(8) {
 		d := demanding{newWorld(t), rand.New(rand.NewPCG(seed, 0))}
 		d.put(classKey("one"), class("one", ours))
 		d.service(serviceKey("a", "s1"))
@@ -97,6 +97,7 @@ func TestBudgetsAndHeadersFollowChanges(t *testing.T) {
 				full := d.state()
 				full.Apply(shuffled(d.r, d.all()))
 				sameState(t, s, full)
+				sound(t, s)
 			}
 			if t.Failed() {
 				t.Fatalf("seed %d, step %d", seed, step)

@@ -55,7 +55,7 @@ func treeOf(byKey []*item, last ...[]byte) (leaves []envoy.Leaf, otherwise [][]b
 	if otherwise == nil {
 		otherwise = last
 	}
-	return leaves, otherwise, true
+	return leaves, otherwise, len(leaves) > 0 // Envoy rejects an empty tree.
 }
 
 // leafOf returns, in order, the routes of a key, and those of its prefixes that can match paths below it. It overwrites
