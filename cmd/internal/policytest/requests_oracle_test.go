@@ -106,7 +106,7 @@ func (h *arrival) readings(header string, owner int) (out [][]string) {
 	upTo := slices.Concat(h.owners[:owner+1]...)
 	switch {
 	case setters(header, h.claimed[:owner+1]...) == 0:
-		return [][]string{h.ownLines(header)}
+		return h.ownReadings(header)
 	case setters(header, upTo) == 1 && setters(header, h.owners[:]...) == 1 && !h.excused &&
 		setters(header, h.claimed[owner+1:]...) == 0:
 		return [][]string{h.got.values(header)}
@@ -117,15 +117,21 @@ func (h *arrival) readings(header string, owner int) (out [][]string) {
 	return append(out, nil)
 }
 
-// ownLines returns a header of the client. It has not sent one that it names in Connection, unless that arrives.
-func (h *arrival) ownLines(header string) []string {
-	if strings.Contains(strings.Join(h.values("connection"), ","), header) && h.got.values(header) == nil {
-		return nil
+// ownReadings returns a header of the client. It has not sent one that it names in Connection, unless that arrives. If
+// a later owner replaces the header, the backend cannot tell which is the case.
+func (h *arrival) ownReadings(header string) [][]string {
+	lines := h.values(header)
+	if header == "user-agent" && len(lines) > 1 {
+		lines = []string{strings.Join(lines, ",")}
 	}
-	if lines := h.values(header); header == "user-agent" && len(lines) > 1 {
-		return []string{strings.Join(lines, ",")}
+	switch {
+	case !strings.Contains(strings.Join(h.values("connection"), ","), header):
+	case setters(header, h.claimed[:]...) > 0:
+		return [][]string{lines, nil}
+	case h.got.values(header) == nil:
+		lines = nil
 	}
-	return h.values(header)
+	return [][]string{lines}
 }
 
 // matches reports whether a match can have the wanted result, in some right reading of the request.

@@ -40,19 +40,29 @@ const sitesPerDistrict = 8
 // must agree with Envoy.
 func TestMeasureRandomRequests(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short: it takes a quarter of a minute")
+		t.Skip("short: it starts a dozen Envoys")
 	}
-	p, counts := startPeers(t), map[string]int{}
-	for i := range cmp.Or(*requestsDistricts, size(130, 12)) {
-		seed := *requestsFirst + uint64(i)
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			d := dice{rand.New(rand.NewPCG(seed, 0))}
-			v := startVisit(t, p, drawDistrict(d, sitesPerDistrict), counts)
-			for _, s := range v.sites {
-				v.trySite(d, s, size(1000, 150))
-			}
-			v.readLog(d)
-		})
+	p, each := startPeers(t), make([]map[string]int, cmp.Or(*requestsDistricts, size(130, 12)))
+	t.Run("seed", func(t *testing.T) {
+		for i := range each {
+			seed := *requestsFirst + uint64(i)
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				t.Parallel()
+				d := dice{rand.New(rand.NewPCG(seed, 0))}
+				v := startVisit(t, p, drawDistrict(d, sitesPerDistrict))
+				v.seed, each[i] = seed, v.counts
+				for _, s := range v.sites {
+					v.trySite(d, s, size(1000, 150))
+				}
+				v.readLog(d)
+			})
+		}
+	})
+	counts := map[string]int{}
+	for _, own := range each {
+		for name, n := range own {
+			counts[name] += n
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%8d %s", counts[name], name)
@@ -69,6 +79,7 @@ func TestMeasureRandomRequests(t *testing.T) {
 type visit struct {
 	*district
 	*peers
+	seed   uint64
 	rig    *rig
 	tracer *explain.Tracer
 	wires  map[line]*wire
@@ -80,8 +91,8 @@ type visit struct {
 	secret map[string]bool // the IDs of the requests whose query may hold credentials
 }
 
-func startVisit(t *testing.T, p *peers, w *district, counts map[string]int) *visit {
-	v := &visit{district: w, peers: p, counts: counts, wires: map[line]*wire{}, passed: map[string]int{},
+func startVisit(t *testing.T, p *peers, w *district) *visit {
+	v := &visit{district: w, peers: p, counts: map[string]int{}, wires: map[line]*wire{}, passed: map[string]int{},
 		failed: map[string]int{}, log: filepath.Join(t.TempDir(), "access.log"), secret: map[string]bool{}}
 	v.rig = start(t, p.manifests+strings.ReplaceAll(manifestsOf(w.objects), `"$PORT"`, "$PORT"),
 		andAgent(options{accessLog: v.log, flags: []string{"--file-flush-interval-msec", "20"}}))
@@ -127,7 +138,8 @@ func (v *visit) trySite(d dice, s *site, requests int) {
 	})
 	for range requests {
 		v.counts["requests"]++
-		m := mischief{d, &attempt{id: fmt.Sprint(v.counts["requests"]), site: s}, v.users, gates}
+		id := fmt.Sprintf("%d%06d", v.seed, v.counts["requests"])
+		m := mischief{d, &attempt{id: id, site: s}, v.users, gates}
 		for range oneOf(d, 1, 8) { // Most clients are refused, so half of the requests look for one that is not.
 			m.ordinary(v.district)
 			if (&arrival{attempt: m.attempt, users: v.users}).entitled(v.district) {

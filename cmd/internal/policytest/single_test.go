@@ -34,6 +34,7 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 		protected("places", localJWT(threePlaces+", "+userFromToken)+onlyAnn)+
 		protected("optional", localJWT(threePlaces+", optional: true, "+userFromToken)+skip)+
 		protected("prefix", localJWT("from: [{header: X-Token, prefix: 'jwt='}]"))+
+		protected("kept", localJWT("from: [{query: t}], optional: true, forwardToken: false"))+
 		protected("bare", localJWT("from: [{header: X-Token}]"))+
 		protected("report", "mode: Report, "+localJWT(threePlaces)), withAgent)
 	inAuthorization := []string{"/|authorization: bEARER UNSIGNED Bearer VALID", "/|authorization: xBearer VALID",
@@ -67,6 +68,8 @@ func TestBackendsGetOnlyTheCheckedToken(t *testing.T) {
 	r.answersEach("200|!x-user", "optional", values, "/?ACCESS_TOKEN=1|cookie: T=1; at=OTHER",
 		"/open|cookie: t=VALID; t=OTHER")
 	r.answersEach("200|!x-user", "skips", values, "/open|authorization: Bearer VALID OTHER")
+	r.answersEach("401", "kept", values, "/?%74=UNSIGNED")
+	r.answersEach("200", "kept", values, "/?T=1", "/?t=VALID")
 	r.answersEach("200", "report", values, "/|cookie: t=VALID; t=UNSIGNED")
 	r.answersEach("200", "prefix", values, "/|x-token: jwt=VALID")
 	r.answersEach("401", "prefix", values, "/|x-token: jwt=VALID|x-token: jwt=UNSIGNED",

@@ -21,7 +21,7 @@ func choosesToken(g *Guard) condition {
 	}
 	var each []condition
 	for _, s := range tokenSources(a.JWT) {
-		c := presentIn(s, true, misspelt(forwardsToken(a.JWT), tokenText))
+		c := presentIn(s, true, misspeltToken(a.JWT, s))
 		if s.Header != "" && !forwardsToken(a.JWT) {
 			c = allOf(c, headerIs(strings.ToLower(s.Header), like(namesIssuer(a.JWT))))
 		}

@@ -24,8 +24,7 @@ func presents(a *v1alpha1.Authentication, w way) condition {
 	switch w {
 	case byJWT:
 		for _, s := range tokenSources(a.JWT) {
-			each = append(each,
-				presentIn(s, readsKeyFrom(a.APIKey, s.Header), misspelt(forwardsToken(a.JWT), tokenText)))
+			each = append(each, presentIn(s, readsKeyFrom(a.APIKey, s.Header), misspeltToken(a.JWT, s)))
 		}
 	case byAPIKey:
 		for _, place := range keyPlaces(a.APIKey) {
@@ -44,6 +43,11 @@ func misspelt(forwarded bool, expr string) string {
 		return ""
 	}
 	return expr
+}
+
+// misspeltToken is like misspelt for one place of a token. Only a header may hold the application's own token instead.
+func misspeltToken(in *v1alpha1.JWT, s v1alpha1.TokenSource) string {
+	return misspelt(forwardsToken(in) || s.Header == "", tokenText)
 }
 
 func forwardsToken(in *v1alpha1.JWT) bool { return in.ForwardToken == nil || *in.ForwardToken }
