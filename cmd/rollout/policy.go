@@ -22,8 +22,8 @@ func servedPolicies(v api.View) (out []served) {
 	return out
 }
 
-// Misapplied reports whether the target is a policy that is invalid, loses against another one or lacks a target.
-// Judge calls that Pending, since a change of another object may still be on its way.
+// Misapplied reports whether the target is a policy that is invalid, loses against another one, or lacks a target or a
+// header. Judge calls that Pending, since a change of another object may still be on its way.
 func (t Target) Misapplied(v api.View) bool {
 	if t.Deleted {
 		return false
@@ -31,7 +31,7 @@ func (t Target) Misapplied(v api.View) bool {
 	for _, o := range t.objects(api.View{Policies: v.Policies}) {
 		if slices.ContainsFunc(slices.Concat(o.parts...), func(c api.Condition) bool {
 			return c.Bad() && c.ObservedGeneration >= o.newest &&
-				(c.Type != o.programmed || c.Reason == "TargetNotFound")
+				(c.Type != o.programmed || c.Reason == "TargetNotFound" || c.Reason == "HeaderDropped")
 		}) {
 			return true
 		}

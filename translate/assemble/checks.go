@@ -64,6 +64,7 @@ func (g *listenerFilters) removeFirst(stages [][]byte, names []string) [][]byte 
 func checkOf(a *record.Attached) headerplan.Check {
 	out := headerplan.OfPolicy(a.Policy.Name, a.Guard.Headers)
 	out.Policy, out.Reports = a.Policy, a.Guard.Reports
+	out.Skippable = len(a.Guard.Anonymous) > 0 || hasField(*a, "satisfy")
 	return out
 }
 

@@ -104,7 +104,10 @@ func (g *gateway) flushGlobals(s *State) {
 		return
 	}
 	if next := s.globalsOf(g); g.globals.version == "" || next.unknown ||
-		!slices.Equal(next.policies, g.globals.policies) {
+		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobal) {
+		if next.closes() || g.globals.closes() { // Their statuses change.
+			g.overruling = slices.AppendSeq(g.overruling, s.attached[g.key].All())
+		}
 		g.setGlobals(next)
 	}
 	switch {
@@ -114,6 +117,28 @@ func (g *gateway) flushGlobals(s *State) {
 		g.offer(resource.Resource{Type: resource.Extension, Name: envoy.GlobalFilter, Version: g.globals.version,
 			Bytes: [][]byte{g.globals.extension}, Index: g.live.Index})
 	}
+}
+
+// sameGlobal also takes two results of closeGlobal for the same if they close the same version.
+func sameGlobal(a, b *record.GlobalPolicy) bool {
+	return a == b || isClosed(a) && isClosed(b) && reflect.DeepEqual(a, b)
+}
+
+func isClosed(p *record.GlobalPolicy) bool { return p.Attached.Guard.Problem != nil }
+
+// closes reports whether one of the policies admits nobody, for lack of addresses.
+func (g globals) closes() bool { return slices.ContainsFunc(g.policies, isClosed) }
+
+// closing returns why one of the policies admits nobody to a route, "" = none does.
+func (g globals) closing(bindings []binding) string {
+	for _, p := range g.policies {
+		if isClosed(p) && slices.ContainsFunc(bindings, func(b binding) bool {
+			return b.listener.http() || p.Attached.Guard.Addresses != nil && b.listener.Protocol != protocolUDP
+		}) {
+			return "the global " + p.Attached.Guard.Problem.Message
+		}
+	}
+	return ""
 }
 
 // setGlobals replaces the global policies, and marks the streams and routes that this changes.

@@ -1,12 +1,15 @@
 package assemble
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -25,11 +28,17 @@ type GlobalTarget struct {
 	Rewriting int  // the number of its routes that rewrite paths
 
 	addressing addressing
+	edge       envoy.Edge
 }
 
-// WrongAddresses returns why a policy may not get the addresses of the Gateway's clients, "" = it does, or it reads
-// none. behindService says whether the fleet runs behind a Service that Fleetgate has created.
-func (t GlobalTarget) WrongAddresses(g *record.Guard, behindService bool) string {
+// WrongInput returns why a policy does not get a header that it reads, or may not get the addresses of the Gateway's
+// clients; "" = it gets all. behindService says whether the fleet runs behind a Service that Fleetgate has created.
+func (t GlobalTarget) WrongInput(g *record.Guard, behindService bool) string {
+	for _, r := range headerplan.OfPolicy("", g.Headers).Reads {
+		if why := t.edge.WhyDropped(r.Header, false); why != "" && t.HTTP {
+			return fmt.Sprintf("header %q never reaches its %s, because %s", r.Header, r.Field, why)
+		}
+	}
 	switch {
 	case !g.ReadsAddress():
 		return ""
@@ -65,7 +74,8 @@ func (s *State) GlobalRollout(name string) (r *record.GlobalRollout, index uint6
 			Version: g.globals.version, HTTP: g.serves(protocolHTTP, protocolHTTPS),
 			Streams: g.serves(protocolTCP, protocolTLS), Datagrams: g.serves(protocolUDP),
 			Outdated: !g.applies(format.GlobalPolicies), CountsGlobally: g.record.RateLimitService != nil,
-			EastWest: g.serves(protocolEastWest), Rewriting: len(g.rewriting), addressing: g.addressing}
+			EastWest: g.serves(protocolEastWest), Rewriting: len(g.rewriting), addressing: g.addressing,
+			edge: g.edge()}
 		if e := s.labelsOf(k.Cluster); e != nil {
 			t.Index = max(t.Index, e.cur.Index)
 		}

@@ -22,7 +22,7 @@ import (
 // lostHeader is the problem of a header that does not reach its reader as it should.
 type lostHeader struct {
 	record.Problem
-	by record.Object // the policy that never gets it; zero = its reader does all that it does without the route
+	by record.Object // the policy that never gets it; zero = some requests bring it to its reader
 }
 
 func problemsOf(all []lostHeader) (out []record.Problem) {
@@ -46,33 +46,44 @@ type headerTrail struct {
 	edge envoy.Edge
 	// opaque means that an ExternalAuth filter has run which may have set any header.
 	opaque  bool
-	changed map[string]string // why a header is gone, "" = it has been set
+	changed map[string]headerChange
 	trusted map[string]string // who has taken a header of the client on trust
+	// withheld has the reporting policies whose logins would set a header.
+	withheld map[string]string
+}
+
+type headerChange struct {
+	why       string // the header is gone, "" = it has been set
+	sometimes bool   // it stays in some requests
 }
 
 func (t *headerTrail) clone() *headerTrail {
-	return &headerTrail{t.edge, t.opaque, maps.Clone(t.changed), maps.Clone(t.trusted)}
+	return &headerTrail{t.edge, t.opaque, maps.Clone(t.changed), maps.Clone(t.trusted), maps.Clone(t.withheld)}
 }
 
 func (t *headerTrail) change(why string, names ...string) {
 	for _, name := range names {
-		t.changed[strings.ToLower(name)] = why
+		t.changed[strings.ToLower(name)] = headerChange{why: why}
 	}
 }
 
 // read returns a problem if a field of a policy does not get its header.
 func (t *headerTrail) read(rule int, policy record.Object, field, header string) []lostHeader {
 	reader := fmt.Sprintf("%s of %s %s", field, policy.Kind, policy.Name)
-	why, known := t.changed[strings.ToLower(header)]
+	c, known := t.changed[strings.ToLower(header)]
 	if !known && !t.opaque {
-		if why = t.edge.WhyDropped(header, false); why == "" {
+		if c.why = t.edge.WhyDropped(header, false); c.why == "" {
 			t.trusted[header] = reader
 		}
 	}
-	if why == "" {
+	if c.why == "" {
 		return nil
 	}
-	message := fmt.Sprintf("header %q never reaches %s, because %s", header, reader, why)
+	if c.sometimes {
+		message := fmt.Sprintf("header %q does not always reach %s, because %s", header, reader, c.why)
+		return []lostHeader{{Problem: headerDropped(rule, message)}}
+	}
+	message := fmt.Sprintf("header %q never reaches %s, because %s", header, reader, c.why)
 	return []lostHeader{{headerDropped(rule, message), policy}}
 }
 
@@ -80,17 +91,20 @@ func (t *headerTrail) read(rule int, policy record.Object, field, header string)
 // header whose value a check of an earlier owner has taken from the client. That does not count against the earlier
 // check, because a tenant must not be able to change the status of the Gateway's policy.
 func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []lostHeader) {
-	t.change("a check of another rule or listener sets it, so clients must not: name another header", o.forged...)
+	t.change("it is removed where a check of another rule or listener sets it: name another header", o.forged...)
 	for _, c := range slices.Backward(o.checks) {
 		for _, h := range c.Identities() {
+			late := c.Name + " sets it only afterwards: "
+			here, together := "name another header", "give both the same target"
+			if c.Optional { // Filters always follow policies.
+				here = "ask its server with authentication.forward of the same policy instead"
+				together = here
+			}
 			if slices.Contains(o.forged, h) {
-				t.change(c.Name+" sets it only afterwards, so clients must not: name another header", h)
+				t.change(late+here, h)
 			}
 			if reader := t.trusted[h]; reader != "" {
-				p := headerDropped(rule, fmt.Sprintf("header %q reaches %s as the client has sent it, because %s sets "+
-					"it only afterwards: give both the same target", h, reader, c.Name))
-				p.Reason = "HeaderFromClient"
-				out = append(out, lostHeader{Problem: p})
+				out = append(out, headerFromClient(rule, h, reader, late+together))
 			}
 		}
 	}
@@ -98,6 +112,13 @@ func (t *headerTrail) passOwner(rule int, o ownerChecks) (out []lostHeader) {
 		out = append(out, t.pass(rule, c)...)
 	}
 	return out
+}
+
+func headerFromClient(rule int, header, reader, why string) lostHeader {
+	p := headerDropped(rule, fmt.Sprintf("header %q reaches %s as the client has sent it, because %s", header, reader,
+		why))
+	p.Reason = "HeaderFromClient"
+	return lostHeader{Problem: p}
 }
 
 // pass follows the request through a check, and returns its problems. Those of an ExternalAuth filter whose header the
@@ -110,9 +131,21 @@ func (t *headerTrail) pass(rule int, c headerplan.Check) (out []lostHeader) {
 		if out = append(out, t.read(rule, c.Policy, r.Field, r.Header)...); !c.Trusts(r) {
 			delete(t.trusted, r.Header)
 		}
+		_, changed := t.changed[r.Header]
+		if reader, by := t.trusted[r.Header], t.withheld[r.Header]; reader != "" && by != "" && !changed && !c.Reports {
+			out = append(out, headerFromClient(rule, r.Header, reader,
+				by+" only reports, and sets no header: enforce both, or let both report"))
+		}
 	}
-	t.change(c.Name+" removes it after the login: name a header that the login sets, or set its forwardCredentials or "+
-		"forwardToken", c.Removes...)
+	for _, name := range c.WouldSet {
+		t.withheld[name] = c.Name
+	}
+	for _, name := range c.Removes {
+		if t.changed[name].why == "" || !c.Skippable {
+			t.changed[name] = headerChange{c.Name + " removes it after the login: name a header that the login sets, " +
+				"or set its forwardCredentials or forwardToken", c.Skippable}
+		}
+	}
 	t.change("", c.Sets...)
 	if c.Opaque {
 		t.opaque = true
@@ -123,7 +156,8 @@ func (t *headerTrail) pass(rule int, c headerplan.Check) (out []lostHeader) {
 
 // trail returns the trail of a request that has passed the filters, which may be nil, and the problems of the policies.
 func (g *listenerFilters) trail(edge envoy.Edge) (t *headerTrail, problems []lostHeader) {
-	t = &headerTrail{edge: edge, changed: map[string]string{}, trusted: map[string]string{}}
+	t = &headerTrail{edge: edge, changed: map[string]headerChange{}, trusted: map[string]string{},
+		withheld: map[string]string{}}
 	if edge.SetForwarded { // Routes' policies get them.
 		defer t.change("", "x-real-ip", "x-forwarded-host", "x-forwarded-port", "x-forwarded-scheme", "x-scheme")
 	}

@@ -428,7 +428,9 @@ func parentStatus(k record.Key, r *record.Route, o outcome, a *attachment, l liv
 		return out
 	}
 	out.Closed = cmp.Or(closedBy(bindings), a.gateway.closedForRanges(bindings))
-	if why := a.gateway.closedForBudgets(k, bindings); why != "" && out.Closed == "" {
+	if why := a.gateway.globals.closing(bindings); why != "" {
+		out.Closed, out.ClosedReason = why, string(gatewayv1.GatewayReasonInvalidParameters)
+	} else if why := a.gateway.closedForBudgets(k, bindings); why != "" && out.Closed == "" {
 		out.Closed, out.ClosedReason = why, "OverBudget"
 	}
 	everywhere := false

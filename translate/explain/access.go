@@ -146,7 +146,7 @@ func isForeign(r *routev3.Route) bool {
 // passHost follows a request through the policies and the filters of its listener, and returns why they refuse it.
 func (t *trace) passHost(host assemble.HostPolicies, q Request) (refusal string) {
 	if refusal = t.pass(host.Applied, q); refusal == "" && host.Filters {
-		t.vouched = append(t.vouched, host.Vouched...)
+		t.vouched, t.answer.Vouched = append(t.vouched, host.Vouched...), host.Vouched
 		t.require(Authorization)
 		t.note("headers that the listener's filters set may lead to another route")
 	}

@@ -37,6 +37,7 @@ type Answer struct {
 	Selectors   []Selector // in the order of Policies
 	// Enforced has the records of the enforced AccessPolicies among Policies, in their order.
 	Enforced []assemble.Applied
+	Vouched  []string // the headers that the listener's own filters may set
 	Notes    []string
 	Index    uint64 // highest log index of the resources that the answer is based on
 }

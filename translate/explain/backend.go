@@ -181,7 +181,31 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 			}
 		}
 	}
-	return cmp.Or(strings.Join(messages, "; "), "the rule has no backend with a weight above 0")
+	if len(messages) > 0 {
+		return strings.Join(messages, "; ")
+	}
+	return cmp.Or(t.whyClosed(k), "the rule has no backend with a weight above 0")
+}
+
+// whyClosed returns why the Gateway closes a route whose own record has no problem, "" = it does not.
+func (t *trace) whyClosed(k record.Key) string {
+	return once(t, [2]record.Key{t.gateway, k}, func() string {
+		status, _ := t.state.RouteStatus(k)
+		for _, p := range status.Parents {
+			if p.Fleet != t.fleet {
+				continue
+			}
+			for _, c := range p.Conditions {
+				if c.Reason == record.ReasonNotEnforced {
+					return c.Message
+				}
+			}
+			if p.Closed != "" {
+				return p.Closed
+			}
+		}
+		return ""
+	})
 }
 
 // backendProblem returns why a backend gets no traffic. symptom is what is known without its records.

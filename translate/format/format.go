@@ -126,6 +126,8 @@ const (
 	RelayedChecks = 10
 	// UnloggedQueries keeps the queries that may hold credentials out of logs and spans, whoever answers.
 	UnloggedQueries = 10
+	// ReportedHeaders names the headers that a reporting login would set.
+	ReportedHeaders = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

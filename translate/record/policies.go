@@ -93,6 +93,8 @@ type GuardHeaders struct {
 	Reads   []HeaderRead `json:",omitempty"` // as the policy receives them
 	Sets    []string     `json:",omitempty"`
 	Removes []string     `json:",omitempty"` // credentials that its login does not pass on
+	// WouldSet has what the login of a reporting policy would set if it were enforced.
+	WouldSet []string `json:",omitempty" level:"10"`
 }
 
 // HeaderRead is a header that a field of a policy reads.

@@ -80,6 +80,8 @@ func TestExpressionsOfAHostAreBounded(t *testing.T) {
 		policy("AccessPolicy", "guarded", "HTTPRoute/guarded", denying("/x")) +
 		protected("crawlers", crawlerRules(1)) + protected("many", crawlerRules(8)) +
 		ofTenant(hostMatching("other", "wide", 1, regexPath("/.*/other%d")))
+	manifests += routeWithRules("large", "{matches: ["+listOf(64, regexPath("/%d"))+"], "+toWeb+"}",
+		"{matches: ["+regexPath("/.*a.{600}x%d")(0)+"], "+toWeb+"}") // Nothing is left of its host's tree.
 	for i := range 5 { // Each has 64 expressions. Only those of wide share a prefix.
 		manifests += hostMatching(fmt.Sprint("wide", i), "wide", 64, regexPath(fmt.Sprint("/.*/", i, "-%d"))) +
 			hostMatching(fmt.Sprint("api", i), "api", 64, regexPath(fmt.Sprint("(?i)/api/", i, "-%d/[^/]+/orders")))
@@ -96,6 +98,7 @@ func TestExpressionsOfAHostAreBounded(t *testing.T) {
 	r.commit(r.compiler.SetLevel(format.RequestBudgets))
 	r.becomes("404", "GET wide.example/a/4-0")
 	r.becomes("500", "GET many.example/")
+	r.answers("404", "GET large.example/1")
 	r.answers("404", "GET slow.example/a"+strings.Repeat("b", 600)+"x0")
 	r.answers("403", "GET crawlers.example/", "user-agent: \xff a crawler30-0-15bot/1")
 	for line, status := range map[string]int{"wide.example/a/3-63": 200, "api.example/API/4-63/7/orders": 200,
@@ -106,6 +109,7 @@ func TestExpressionsOfAHostAreBounded(t *testing.T) {
 	if !strings.Contains(why, "256 scans") || r.whyClosed("tenant", "other") != "" {
 		t.Errorf("the newest route says %q, and that of another namespace %q", why, r.whyClosed("tenant", "other"))
 	}
+	r.mentions(r.explained("127.0.0.1", "GET guarded.example/admin/x").Outcomes[0].Reason, "256 scans")
 	r.mentions(r.whyClosed("shop", "slow"), `"/.*a.{600}x0" takes`)
 	r.apply(ofTenant(hostMatching("same", "wide", 1, regexPath("/.*/4-%d"))))
 	r.becomes("503", "GET wide.example/a/4-0") // The tenant's Service has no backend.

@@ -84,6 +84,18 @@ func TestAHeaderThatIsSetTooLateIsRemoved(t *testing.T) {
 	}
 }
 
+// TestARuleBesideAReportingLoginReadsTheClientsHeader, and the route says so.
+func TestARuleBesideAReportingLoginReadsTheClientsHeader(t *testing.T) {
+	t.Parallel()
+	r := start(t, textMap("keys", keySet(newTokenKey(t, "e", jose.ES256)))+protected("a", onlyAdmins))
+	r.saysOfHeaders("a", "")
+	for _, target := range []string{"HTTPRoute/a", "Gateway/edge"} {
+		r.apply(policy("AccessPolicy", "login", target, "mode: Report, "+roleFromToken))
+		r.answers("200", "GET a.example/", "X-Role: admin")
+		r.saysOfHeaders("a", "as the client has sent it, because AccessPolicy login only reports")
+	}
+}
+
 // TestTenantsChangeNothingThatTheGatewayChecks, and keep what its login sets.
 func TestTenantsChangeNothingThatTheGatewayChecks(t *testing.T) {
 	t.Parallel()

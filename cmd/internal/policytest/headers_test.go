@@ -120,6 +120,34 @@ func TestStatusSaysWhichHeaderAnAccessPolicyNeverGets(t *testing.T) {
 	r.mentions(r.ancestorConditions("AccessPolicy", "edge"), neverGets+"|tenant_id")
 }
 
+// TestAPolicyBehindASkippedLoginIsProgrammed, because it gets the header of those who skip it.
+func TestAPolicyBehindASkippedLoginIsProgrammed(t *testing.T) {
+	t.Parallel()
+	r := start(t, opaqueSecret("users", "auth", staffFile)+protected("a", oneADayBy("Authorization"))+
+		policy("AccessPolicy", "edge", "Gateway/edge", byPassword+", skipAuthentication: [{paths: [{prefix: /api}]}]"))
+	r.answers("200", "GET a.example/api", "Authorization: Bearer one")
+	r.answers("200", "GET a.example/api", "Authorization: Bearer two")
+	r.answers("429", "GET a.example/api", "Authorization: Bearer one")
+	r.saysOfHeaders("a", "does not always reach")
+	r.mentions(r.ancestorConditions("AccessPolicy", "a"), "Accepted=True|!Programmed=False")
+}
+
+// TestAGlobalPolicySaysWhichHeaderItNeverGets: it says so exactly if its rule denies nobody.
+func TestAGlobalPolicySaysWhichHeaderItNeverGets(t *testing.T) {
+	t.Parallel()
+	r := start(t, route("a"))
+	for i, c := range []struct{ header, status string }{{"X-Real-IP", "200"}, {"tenant_id", "200"}, {"X-Id", "403"}} {
+		r.apply(everywhere("block", fmt.Sprintf("rules: [{action: Deny, match: {headers: [{name: %s}]}}, "+
+			"{action: Deny, match: {paths: [{prefix: /%d}]}}, {action: Allow}]", c.header, i)))
+		r.becomes("403", fmt.Sprint("GET a.example/", i))
+		r.answers(c.status, "GET a.example/", c.header+": 192.0.2.1")
+		rollout, _, targets := r.state.GlobalRollout("block")
+		if why := targets[0].WrongInput(rollout.Newest.Attached.Guard, false); (why == "") != (c.status == "403") {
+			t.Errorf("of %s, the status says %q", c.header, why)
+		}
+	}
+}
+
 func TestALimitReadsTheHeadersThatTheGatewaySets(t *testing.T) {
 	t.Parallel()
 	r := start(t, fleetWith(setForwarded)+edgeWith(httpListener, "")+protected("a", oneADayBy("X-Real-IP")))

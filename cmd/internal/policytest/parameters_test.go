@@ -106,6 +106,7 @@ func TestWithoutValidParametersNoAddressIsTrusted(t *testing.T) {
 	for range 2 {
 		for _, name := range []string{"a", "own", "rule", "limit"} {
 			r.explainsAsEnvoy(500, "GET "+name+".example/", fromOutside)
+			r.mentions(r.explained("127.0.0.1", "GET "+name+".example/").Outcomes[0].Reason, "parameters are invalid")
 			r.mentions(r.ancestorConditions("AccessPolicy", name), notEffective)
 		}
 		r.explainsAsEnvoy(200, "GET paths.example/")
@@ -119,6 +120,7 @@ func TestWithoutValidParametersNoAddressIsTrusted(t *testing.T) {
 	r.apply(everywhere("block", "addresses: {deny: [203.0.113.7]}"))
 	r.explainsAsEnvoy(403, "GET paths.example/")
 	r.mentions(r.explained("127.0.0.1", "GET paths.example/").Outcomes[0].Reason, "parameters are invalid")
+	r.mentions(r.whyClosed("shop", "paths"), "the global AccessPolicy block")
 	r.until("the global policy closes the stream", func() bool { return !greets("127.0.0.2", open) })
 
 	r.apply(fleetWith(balanced + ", " + invalidLog)) // What is valid of it applies.

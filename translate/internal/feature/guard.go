@@ -87,6 +87,7 @@ type Guard struct {
 
 	failures map[string]condition // of a reporting policy: see expect
 	limited  bool                 // it has asked the limiter
+	wouldSet []string             // see record.GuardHeaders
 }
 
 // Compile fills a Guard from its first fields.
@@ -104,6 +105,10 @@ func (g *Guard) Compile() {
 	}
 	if g.Objects.Allows(format.HeadersOfPolicies) {
 		g.Headers = HeadersOf(g.Spec)
+	}
+	if len(g.wouldSet) > 0 && g.Objects.Allows(format.ReportedHeaders) {
+		g.Headers = new(valueOf(g.Headers))
+		g.Headers.WouldSet = g.wouldSet
 	}
 	if len(g.pending) > 0 {
 		g.await()

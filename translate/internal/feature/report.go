@@ -40,6 +40,7 @@ func checkMode(g *Guard) error {
 	if readsOwnHeader(g.Spec) {
 		return errors.New("a reporting login sets no header, so no rule or limit can read one: use a claim instead")
 	}
+	g.wouldSet = IdentityHeaders(&v1alpha1.AccessPolicySpec{Authentication: g.Spec.Authentication})
 	g.Spec = g.Spec.DeepCopy()
 	a := valueOf(g.Spec.Authentication)
 	if a.JWT != nil {

@@ -27,6 +27,8 @@ type Check struct {
 	Optional bool
 	// Reports means that the check changes no answer.
 	Reports bool
+	// Skippable means that some requests enter without the login that removes a header.
+	Skippable bool
 	// Opaque means that the check may set any header.
 	Opaque bool
 }

@@ -203,6 +203,7 @@ func TestGatewaysThatMayMissAddressesAreNamed(t *testing.T) {
 	const block, limit = "addresses: {deny: [203.0.113.0/24]}",
 		"rateLimits: [{requests: 1, per: Second, by: {type: Address}}]"
 	balanced := &record.Infrastructure{Edge: &record.Edge{TrustedHops: 1}}
+	const byHeader = "rules: [{action: Deny, match: {headers: [{name: %s}]}}, {action: Allow}]"
 	for _, c := range []struct {
 		fields, protocol string
 		asked            *record.Infrastructure
@@ -214,6 +215,8 @@ func TestGatewaysThatMayMissAddressesAreNamed(t *testing.T) {
 		{"rateLimits: [{requests: 1, per: Second}]", "HTTP", nil, "", programmed, "2 of 2 clusters"},
 		{block, "HTTP", &record.Infrastructure{Parameters: local}, "", programmed, "2 of 2 clusters"},
 		{block, "HTTP", balanced, "", programmed, "2 of 2 clusters"},
+		{fmt.Sprintf(byHeader, "X-User"), "HTTP", nil, "", programmed, "It sees headers as clients send them"},
+		{fmt.Sprintf(byHeader, "user_id"), "HTTP", nil, "", record.ReasonNotEnforced, "never reaches its rules"},
 		{block, "TCP", balanced, "", record.ReasonNotEnforced, "no X-Forwarded-For"},
 		{block, "HTTP", balanced, record.ReasonAddressesAssumed, record.ReasonNotEnforced, "last valid"},
 		{block, "HTTP", nil, record.ReasonAddressesUnknown, record.ReasonNotEnforced, "nobody may enter"},

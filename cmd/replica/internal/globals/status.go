@@ -123,7 +123,7 @@ func count(r *record.GlobalRollout, all []gateway) census {
 // protection returns how many Envoys of a Gateway run the newest version, and why that is not enough, nil = it is. A
 // Gateway that only waits for its turn has no message.
 func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
-	wrongAddresses := g.WrongAddresses(r.Newest.Attached.Guard, g.behindService)
+	wrongInput := g.WrongInput(r.Newest.Attached.Guard, g.behindService)
 	switch rejection := g.rejection(); {
 	case r.Failed[g.Fleet] != "":
 		return 0, &verdict{stopped, r.Failed[g.Fleet] + ", so it has gone back"}
@@ -137,8 +137,8 @@ func protection(r *record.GlobalRollout, g gateway) (envoys int, why *verdict) {
 		return 0, &verdict{pending, "none of its Envoys is connected"}
 	case g.current() < g.acks.Counted:
 		return g.current(), &verdict{pending, g.lag()}
-	case wrongAddresses != "":
-		return 0, &verdict{record.ReasonNotEnforced, wrongAddresses}
+	case wrongInput != "":
+		return 0, &verdict{record.ReasonNotEnforced, wrongInput}
 	case r.Newest.Attached.Guard.Quota && g.HTTP && !g.CountsGlobally:
 		return 0, &verdict{record.ReasonNotEnforced, "each Envoy counts on its own, for lack of a rate limit service"}
 	case g.Datagrams && r.Newest.Attached.Guard.Addresses != nil:
@@ -198,6 +198,9 @@ func (c census) summary(p *record.GlobalPolicy) string {
 	hasPaths := func(r record.AccessRule) bool { return len(r.Paths) > 0 }
 	if c.rewriting > 0 && slices.ContainsFunc(p.Attached.Guard.Rules, hasPaths) {
 		text += fmt.Sprintf(". Routes that rewrite paths after its rules: %d", c.rewriting)
+	}
+	if h := p.Attached.Guard.Headers; h != nil && len(h.Reads) > 0 {
+		text += ". It sees headers as clients send them, before any login sets one"
 	}
 	if len(c.eastWest) > 0 {
 		text += ". It does not apply to the east-west listeners of " + some(c.eastWest, ", ", 10)

@@ -29,7 +29,7 @@ func lostAccess(before, after passage) (out []string) {
 		if p.Guard.Problem != nil && same == nil {
 			out = append(out, p.String()+", which admits nobody today")
 		}
-		lost := append(c.lostRules(), c.lostInputs()...)
+		lost := append(c.lostRules(), c.lostInputs(same)...)
 		if same == nil || !p.equals(*same) {
 			lost = slices.Concat(c.lostLogin(), c.lostAddresses(), lost, c.lostOthers(same))
 		}
@@ -140,9 +140,13 @@ func (c policyChange) lostAddresses() (out []string) {
 
 // lostRules describes the rules of the policy, unless the clients that they refuse are still refused.
 func (c policyChange) lostRules() []string {
+	if slices.ContainsFunc(c.after.guards, func(q guard) bool { return len(c.forgeable(q)) > 0 }) {
+		c.before.sampled, c.after.sampled = false, false // The header of a sample would stand for two values.
+	}
 	was := c.before.rules(c.String(), fieldRules)
 	keeps := func(q guard) bool {
-		return q.valueOf(fieldRules) != "" && admitsNoMore(c.after.rules(q.String(), fieldRules), was)
+		return q.valueOf(fieldRules) != "" && admitsNoMore(c.after.rules(q.String(), fieldRules), was) &&
+			(c.isNamed(q) || len(c.forgeable(q)) == 0) // lostInputs describes those of the successor.
 	}
 	if c.valueOf(fieldRules) == "" || admitsNoMore(admitAll, was) || slices.ContainsFunc(c.after.guards, keeps) {
 		return nil
@@ -275,46 +279,4 @@ func (g guard) sets() []string {
 		return nil
 	}
 	return g.Guard.Headers.Sets
-}
-
-// decidesBy returns the headers that the rules and the exceptions of a policy read, except for those of its own login.
-func (g guard) decidesBy() (out []string) {
-	for i := 0; g.Guard.Headers != nil && i < len(g.Guard.Headers.Reads); i++ {
-		if r := g.Guard.Headers.Reads[i]; r.Field == fieldRules || r.Field == fieldExceptions {
-			out = append(out, r.Header)
-		}
-	}
-	return distinct(out)
-}
-
-// vouches reports whether a policy of the passage gets a header from a login, and so never from the client. That is a
-// login of the same owner, or of an earlier one.
-func (p passage) vouches(reader guard, header string) bool {
-	reached := false
-	for _, g := range slices.Backward(p.guards) {
-		reached = reached || g.Owner == reader.Owner && g.Global == reader.Global
-		if reached && slices.Contains(g.sets(), header) {
-			return true
-		}
-	}
-	return false
-}
-
-// trustsClient reports whether a policy of the passage decides by a header that no login has set.
-func (p passage) trustsClient(g guard, header string) bool {
-	return slices.Contains(g.decidesBy(), header) && !p.vouches(g, header)
-}
-
-// lostInputs describes the headers that the policy gets from a login today, and from the client after the change.
-func (c policyChange) lostInputs() (out []string) {
-	for _, name := range distinct(append(c.decidesBy(), c.sets()...)) {
-		comesToTrust := func(q guard) bool {
-			didSo := func(was guard) bool { return q.isNamed(was) && c.before.trustsClient(was, name) }
-			return c.after.trustsClient(q, name) && !slices.ContainsFunc(c.before.guards, didSo)
-		}
-		if c.before.vouches(c.guard, name) && slices.ContainsFunc(c.after.guards, comesToTrust) {
-			out = append(out, "the header "+name+" of a login, in place of which a policy would read the client's own")
-		}
-	}
-	return out
 }

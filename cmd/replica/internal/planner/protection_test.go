@@ -305,7 +305,7 @@ func TestLossesOfOtherKinds(t *testing.T) {
 // TestARuleThatComesToReadTheClientsHeader is a loss, wherever the rule or the login moves.
 func TestARuleThatComesToReadTheClientsHeader(t *testing.T) {
 	const (
-		rule  = "rules: [{action: Allow, match: {headers: [{name: X-User, anyOf: [ann]}]}}]"
+		rule  = "rules: [{action: Allow, match: {headers: [{name: X-User, anyOf: [ann]}]}}, {action: Deny}]"
 		login = "authentication: {basic: {secretRef: {name: teams, key: staff}, userHeader: X-User}}"
 		route = "targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: a}], "
 		edge  = "targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: own}], "
@@ -313,18 +313,34 @@ func TestARuleThatComesToReadTheClientsHeader(t *testing.T) {
 	with := func(first, second string) string {
 		return inShop("AccessPolicy", "first", first) + inShop("AccessPolicy", "second", second)
 	}
-	base := fleet(t) + certificates(t) + authServer + fmt.Sprintf(ownGateway, "", "", "")
+	const other = "addresses: {deny: ['::1']}"
+	plain, base := fmt.Sprintf(ownGateway, "", "", ""), fleet(t)+certificates(t)+authServer
+	asking := fmt.Sprintf(ownGateway, "", "filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, "+
+		"backendRef: {name: auth, port: 80}, http: {allowedResponseHeaders: [X-User]}}}]},", "")
 	for _, e := range []edit{
-		{with(route+rule, route+login), with(edge+rule, route+login), true},
-		{with(edge+rule, edge+login), with(edge+rule, route+login), true},
-		{with(edge+"addresses: {deny: ['::1']}", route+login+", "+rule),
-			with(edge+"addresses: {deny: ['::1']}, "+rule, route+login), true},
-		{with(route+rule, route+login), with(route+rule, edge+login), false},
-		{with(edge+rule, route+login), with(route+rule, route+login), false},
+		{plain + with(route+rule, route+login), with(edge+rule, route+login), true},
+		{plain + with(edge+rule, edge+login), with(edge+rule, route+login), true},
+		{plain + with(edge+other, route+login+", "+rule), with(edge+other+", "+rule, route+login), true},
+		{plain + with(edge+rule, route+login+", "+rule), with(edge+rule, route+login), true},
+		{asking + with(route+rule, route+other), with("global: {}, "+rule, route+other), true},
+		{plain + with(edge+other, route+login), with(edge+other+", "+rule, route+login), false},
+		{plain + with(route+rule, route+login), with(route+rule, edge+login), false},
+		{plain + with(route+rule, route+login), with(route+other, route+login+", "+rule), false},
 	} {
 		text := newSite(t, map[string]string{"east": base + e.was}).plan(t, e.now, "", "").Text()
-		if strings.Contains(text, "x-user of a login") != e.loses {
+		if strings.Contains(text, "lose protection") != e.loses {
 			t.Errorf("%s\nbecomes %s\nwant a loss = %t, got:\n%s", e.was, e.now, e.loses, text)
 		}
+	}
+}
+
+func TestAPlanShowsThatARuleShutsAUserOut(t *testing.T) {
+	only := func(users string) string {
+		return "rules: [{action: Allow, match: {headers: [{name: X-User, anyOf: [" + users + "]}]}}]; " +
+			"authentication: {basic: {secretRef: {name: users}, userHeader: X-User}}"
+	}
+	text := planOfEdit(t, only("ann, bob"), only("ann"))
+	if !strings.Contains(text, "(x-user: bob)") || strings.Contains(text, "lose protection") {
+		t.Error(text)
 	}
 }

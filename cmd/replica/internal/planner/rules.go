@@ -94,7 +94,7 @@ func containOne(values, texts []string) bool {
 // selectorDifferences names the fields with selectors that treat the request of two answers differently.
 func selectorDifferences(a, b explain.Answer) (out []string) {
 	for _, field := range []string{fieldLimits, fieldRules, fieldExceptions} {
-		if strings.Join(effectsOf(a, field), "; ") != strings.Join(effectsOf(b, field), "; ") {
+		if !slices.Equal(effectsOf(a, field), effectsOf(b, field)) {
 			out = append(out, field)
 		}
 	}
