@@ -17,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/api/meta"
 
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -35,6 +36,9 @@ var (
 
 const sitesPerDistrict = 8
 
+// districtsAtOnce keeps the cores busy while Envoy takes a second to close a connection with an invalid HTTP/2 request.
+const districtsAtOnce = 8
+
 // TestMeasureRandomRequests sends random requests to random configurations. Whatever reaches a backend must be allowed
 // to, in any way in which the backend may read it. Ordinary requests that are allowed must reach it, and explanations
 // must agree with Envoy.
@@ -43,11 +47,12 @@ func TestMeasureRandomRequests(t *testing.T) {
 		t.Skip("short: it starts a dozen Envoys")
 	}
 	p, each := startPeers(t), make([]map[string]int, cmp.Or(*requestsDistricts, size(130, 12)))
-	t.Run("seed", func(t *testing.T) {
-		for i := range each {
-			seed := *requestsFirst + uint64(i)
-			t.Run(fmt.Sprint(seed), func(t *testing.T) {
-				t.Parallel()
+	var visits errgroup.Group
+	visits.SetLimit(districtsAtOnce)
+	for i := range each {
+		seed := *requestsFirst + uint64(i)
+		visits.Go(func() error {
+			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 				d := dice{rand.New(rand.NewPCG(seed, 0))}
 				v := startVisit(t, p, drawDistrict(d, sitesPerDistrict))
 				v.seed, each[i] = seed, v.counts
@@ -56,8 +61,10 @@ func TestMeasureRandomRequests(t *testing.T) {
 				}
 				v.readLog(d)
 			})
-		}
-	})
+			return nil
+		})
+	}
+	_ = visits.Wait()
 	counts := map[string]int{}
 	for _, own := range each {
 		for name, n := range own {
