@@ -173,35 +173,30 @@ func (h *host) settleBudgets(g *gateway, claims map[uint64]*item) (changed []rec
 		if costly[it.route] != it.costly {
 			it.costly, changed = !it.costly, append(changed, it.route.key)
 		}
-		if left := g.exceeds(it) && !restrict.Restricts(it.compiled()); left != it.left {
-			it.left, claims[it.claim.sum] = left, nil
+		if over := (it.costly || g.copies.excess[it.route.key]) && g.applies(format.RequestBudgets); over != it.over {
+			it.over, it.left, claims[it.claim.sum] = over, over && !restrict.Restricts(it.compiled()), nil
 		}
 	}
 	return slices.Compact(changed)
 }
 
-// exceeds reports whether a match is not served for the cost of its route.
-func (g *gateway) exceeds(it *item) bool {
-	return (it.costly || g.copies.excess[it.route.key]) && g.applies(format.RequestBudgets)
-}
-
 func (it *item) compiled() *record.Match { return &it.route.route.Rules[it.rule].Matches[it.match] }
 
 // withinBudgets returns some matches of a host, with claims in place of those that exceed a budget.
-func (g *gateway) withinBudgets(items []*item) []*item {
-	if !slices.ContainsFunc(items, g.exceeds) {
+func withinBudgets(items []*item) []*item {
+	if !slices.ContainsFunc(items, func(it *item) bool { return it.over }) {
 		return items
 	}
 	out := make([]*item, 0, len(items))
 	for _, it := range items {
-		if !g.exceeds(it) {
+		if !it.over {
 			out = append(out, it)
-		} else if b, ok := claimOnly(it.compiled()); ok {
-			if exact, ok := answer500(it.bytes); ok && !it.costly { // Its match is affordable, and need not be widened.
-				b = exact
-			}
+		} else if !it.left {
 			closed := *it
-			closed.bytes = b
+			closed.bytes = restrict.Close(it.compiled()).Bytes
+			if exact, ok := answer500(it.bytes); ok && !it.costly { // Its match is affordable, and need not be widened.
+				closed.bytes = exact
+			}
 			out = append(out, &closed)
 		}
 	}

@@ -316,7 +316,7 @@ func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, sec
 	if !served {
 		return &lapse{ReasonNotServed, "no listener that the policy applies to is served; see their conditions", true}
 	}
-	if owner == nil && section == "" { // ListenerSets run it too.
+	if g.passesToSets(owner, section) {
 		return lapseOfHeaders(policy, g.inherited.headersOfPolicies(g.edge()))
 	}
 	return nil

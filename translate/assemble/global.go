@@ -105,7 +105,7 @@ func (g *gateway) flushGlobals(s *State) {
 	}
 	if next := s.globalsOf(g); g.globals.version == "" || next.unknown ||
 		!slices.EqualFunc(next.policies, g.globals.policies, sameGlobal) {
-		if next.closes() || g.globals.closes() { // Their statuses change.
+		if !slices.EqualFunc(next.closed(), g.globals.closed(), sameGlobal) { // The statuses of all routes change.
 			g.overruling = slices.AppendSeq(g.overruling, s.attached[g.key].All())
 		}
 		g.setGlobals(next)
@@ -126,13 +126,13 @@ func sameGlobal(a, b *record.GlobalPolicy) bool {
 
 func isClosed(p *record.GlobalPolicy) bool { return p.Attached.Guard.Problem != nil }
 
-// closes reports whether one of the policies admits nobody, for lack of addresses.
-func (g globals) closes() bool { return slices.ContainsFunc(g.policies, isClosed) }
+// closed returns the policies that admit nobody, for lack of addresses.
+func (g globals) closed() []*record.GlobalPolicy { return filter(g.policies, isClosed) }
 
 // closing returns why one of the policies admits nobody to a route, "" = none does.
 func (g globals) closing(bindings []binding) string {
-	for _, p := range g.policies {
-		if isClosed(p) && slices.ContainsFunc(bindings, func(b binding) bool {
+	for _, p := range g.closed() {
+		if slices.ContainsFunc(bindings, func(b binding) bool {
 			return b.listener.http() || p.Attached.Guard.Addresses != nil && b.listener.Protocol != protocolUDP
 		}) {
 			return "the global " + p.Attached.Guard.Problem.Message

@@ -34,11 +34,18 @@ type GlobalTarget struct {
 // WrongInput returns why a policy does not get a header that it reads, or may not get the addresses of the Gateway's
 // clients; "" = it gets all. behindService says whether the fleet runs behind a Service that Fleetgate has created.
 func (t GlobalTarget) WrongInput(g *record.Guard, behindService bool) string {
+	if why := t.wrongAddresses(g, behindService); why != "" || !t.HTTP {
+		return why
+	}
 	for _, r := range headerplan.OfPolicy("", g.Headers).Reads {
-		if why := t.edge.WhyDropped(r.Header, false); why != "" && t.HTTP {
+		if why := t.edge.WhyDropped(r.Header, false); why != "" {
 			return fmt.Sprintf("header %q never reaches its %s, because %s", r.Header, r.Field, why)
 		}
 	}
+	return ""
+}
+
+func (t GlobalTarget) wrongAddresses(g *record.Guard, behindService bool) string {
 	switch {
 	case !g.ReadsAddress():
 		return ""

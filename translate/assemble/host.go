@@ -46,7 +46,7 @@ func (h *host) flush(g *gateway) (gone bool, passed []record.Key) {
 	if len(h.items) == 0 && h.status == 0 {
 		return true, passed
 	}
-	h.bytes = append(h.marshal(g), h.unlogged()...)
+	h.bytes = append(h.marshal(), h.unlogged()...)
 	h.hash = sha256.Sum256(h.bytes)
 	return false, passed
 }
@@ -73,7 +73,7 @@ func (h *host) updateIndex() {
 
 // marshal returns the bytes of the virtual host: a fixed status, a tree or a list. If listener filters apply, every
 // request must match some route, because Envoy runs the filters only then.
-func (h *host) marshal(g *gateway) []byte {
+func (h *host) marshal() []byte {
 	domains := []string{h.domain}
 	switch {
 	case h.detour != nil:
@@ -88,11 +88,11 @@ func (h *host) marshal(g *gateway) []byte {
 		last = [][]byte{statusRoutes[404]}
 	}
 	if h.byKey != nil {
-		if leaves, otherwise, ok := treeOf(g.withinBudgets(h.byKey), last...); ok {
+		if leaves, otherwise, ok := treeOf(withinBudgets(h.byKey), last...); ok {
 			return append(envoy.VirtualHostTreeBytes(h.domain, domains, leaves, otherwise), h.filters...)
 		}
 	}
-	routes := append(bytesOf(g.withinBudgets(h.items)), last...)
+	routes := append(bytesOf(withinBudgets(h.items)), last...)
 	return append(envoy.VirtualHostBytes(h.domain, domains, routes), h.filters...)
 }
 

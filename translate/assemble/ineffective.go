@@ -42,11 +42,16 @@ func lapseOfStream(r *record.Route, entries []record.Attached) *lapse {
 	return &lapse{ReasonNotServed, "the policy has only settings for HTTP requests: target another route", true}
 }
 
+// passesToSets reports whether a policy with a target also applies to the ListenerSets that the Gateway may get.
+func (g *gateway) passesToSets(owner *listenerSet, section string) bool {
+	sets := g.record.AllowedListeners
+	return owner == nil && section == "" && sets != nil && sets.From != string(gatewayv1.NamespacesFromNone)
+}
+
 // lapseOfProtocols returns why a policy has no effect on the listeners that it targets, nil = it has on one of them.
 // Addresses that an east-west listener ignores always count, since their author may rely on them.
 func (g *gateway) lapseOfProtocols(owner *listenerSet, a record.Attached) (idle *lapse) {
-	sets := g.record.AllowedListeners
-	acts := owner == nil && a.Section == "" && sets != nil && sets.From != string(gatewayv1.NamespacesFromNone)
+	acts := g.passesToSets(owner, a.Section)
 	for _, l := range g.of(owner) {
 		switch {
 		case a.Section != "" && a.Section != l.Name:

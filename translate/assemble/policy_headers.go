@@ -22,7 +22,7 @@ import (
 // lostHeader is the problem of a header that does not reach its reader as it should.
 type lostHeader struct {
 	record.Problem
-	by record.Object // the policy that never gets it; zero = some requests bring it to its reader
+	by record.Object // the policy that never gets it; zero = its reader has an effect all the same
 }
 
 func problemsOf(all []lostHeader) (out []record.Problem) {
@@ -128,9 +128,14 @@ func (t *headerTrail) pass(rule int, c headerplan.Check) (out []lostHeader) {
 		if r.Field == headerplan.FieldServer {
 			continue
 		}
-		if out = append(out, t.read(rule, c.Policy, r.Field, r.Header)...); !c.Trusts(r) {
+		lost := t.read(rule, c.Policy, r.Field, r.Header)
+		if !c.Trusts(r) {
 			delete(t.trusted, r.Header)
+			for i := range lost { // The login still admits only those with credentials, which may be in another place.
+				lost[i].by = record.Object{}
+			}
 		}
+		out = append(out, lost...)
 		_, changed := t.changed[r.Header]
 		if reader, by := t.trusted[r.Header], t.withheld[r.Header]; reader != "" && by != "" && !changed && !c.Reports {
 			out = append(out, headerFromClient(rule, r.Header, reader,
@@ -179,10 +184,19 @@ func (g *listenerFilters) headersOfPolicies(edge envoy.Edge) []lostHeader {
 // lapseOfRouteHeaders returns why a policy of a route never gets one of its headers on a Gateway, nil = it gets all.
 func (s *State) lapseOfRouteHeaders(g *gateway, policy record.Object, route record.Key, l live) *lapse {
 	a := s.routes[route].attachments.to(g.key)
-	if a == nil {
+	if a == nil || policy.Kind == record.AccessPolicy && !slices.ContainsFunc(listed(l.decoded, policy), readsHeaders) {
 		return nil
 	}
-	return lapseOfHeaders(policy, s.meetingOf(l.route(), l.Refs, a).headersOfPolicies())
+	m := s.meetingOf(l.route(), l.Refs, a)
+	hashes := func(b routeBackend) bool { return b.hash.GetHeader() != nil && *b.hashed == policy }
+	if policy.Kind != record.AccessPolicy && !slices.ContainsFunc(m.backends, hashes) {
+		return nil
+	}
+	return lapseOfHeaders(policy, m.headersOfPolicies())
+}
+
+func readsHeaders(a record.Attached) bool {
+	return a.Guard != nil && a.Guard.Headers != nil && len(a.Guard.Headers.Reads) > 0
 }
 
 var firstRouteSlot = []byte(envoy.RouteSlot(0))
@@ -195,8 +209,7 @@ func (m meeting) headersOfPolicies() (out []lostHeader) {
 	}
 	hashes := slices.ContainsFunc(m.backends, func(b routeBackend) bool { return b.hash.GetHeader() != nil })
 	reads := func(c headerplan.Check) bool { return len(c.Reads) > 0 }
-	own := slices.ContainsFunc(m.route.Policies,
-		func(a record.Attached) bool { return a.Guard != nil && reads(checkOf(&a)) })
+	own := slices.ContainsFunc(m.route.Policies, readsHeaders)
 	for i, b := range m.bindings {
 		guard := b.listener.guard
 		same := func(c binding) bool { return c.listener.guard == guard }

@@ -20,7 +20,8 @@ type item struct {
 	winner      *item   // the match that takes all of its requests, perhaps of the same route; nil = none
 	overruledBy *served // the route that takes all of its requests, nil = none; as of the host's last flush
 	costly      bool    // its route exceeds the host's budget for expressions
-	left        bool    // it is left out of the host, because its route exceeds a budget and it restricts nothing
+	over        bool    // its route exceeds some budget that applies
+	left        bool    // and it is left out of the host, because it restricts nothing
 }
 
 // compare defines the precedence within a virtual host. It is a total order, and the lowest item is tried first. The

@@ -179,6 +179,10 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 			if slices.Contains(a.Rules, rule) && len(a.Settings) == 1 && a.Settings[0].Field == "directResponse" {
 				messages = append(messages, "RouteFilter "+a.Policy.Name+" has a fixed response")
 			}
+			if slices.Contains(a.Rules, rule) && a.Enforces() && a.Guard.ReadsAddress() && t.lacksAddresses() {
+				messages = append(messages, "AccessPolicy "+a.Policy.Name+" depends on the client's address, but the "+
+					"Gateway's parameters are invalid")
+			}
 		}
 	}
 	if len(messages) > 0 {
@@ -187,20 +191,20 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 	return cmp.Or(t.whyClosed(k), "the rule has no backend with a weight above 0")
 }
 
-// whyClosed returns why the Gateway closes a route whose own record has no problem, "" = it does not.
+// lacksAddresses reports whether the Gateway does not know the addresses of its clients.
+func (t *trace) lacksAddresses() bool {
+	served, _ := t.state.InEffect(t.fleet, t.gateway)
+	g, ok := served.Value.(*record.Gateway)
+	return ok && slices.ContainsFunc(g.Problems,
+		func(p record.Problem) bool { return p.Reason == record.ReasonAddressesUnknown })
+}
+
+// whyClosed returns why the Gateway does not serve a route, "" = it does.
 func (t *trace) whyClosed(k record.Key) string {
 	return once(t, [2]record.Key{t.gateway, k}, func() string {
 		status, _ := t.state.RouteStatus(k)
 		for _, p := range status.Parents {
-			if p.Fleet != t.fleet {
-				continue
-			}
-			for _, c := range p.Conditions {
-				if c.Reason == record.ReasonNotEnforced {
-					return c.Message
-				}
-			}
-			if p.Closed != "" {
+			if p.Fleet == t.fleet && p.Closed != "" {
 				return p.Closed
 			}
 		}

@@ -124,8 +124,13 @@ var reach = map[string]int{"Group": -4, "Gateway": -3, "Secret": -2, "AccessPoli
 // themselves, such as a cluster that is not being read.
 func (f Finding) Rank() int {
 	unused := f.Reason == "TargetNotFound" && !strings.Contains(f.Message, "; it closes ")
-	if unused || f.Reason == "InvalidParameters" { // with the latter, the Envoys of a Gateway stay as they are
+	if unused || f.Reason == "InvalidParameters" && !f.closedByGlobal() { // the Envoys of a Gateway stay as they are
 		return 1
 	}
 	return reach[f.Subject.Kind]
+}
+
+// closedByGlobal reports whether a finding is about a route that a global policy closes, for lack of addresses.
+func (f Finding) closedByGlobal() bool {
+	return f.Reason == "InvalidParameters" && strings.HasSuffix(f.Subject.Kind, "Route")
 }

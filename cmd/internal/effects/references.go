@@ -55,6 +55,9 @@ func (l *list) foldReferences() {
 // referenceProblem returns a text that identifies the only problem of a finding if that is about a referent, and
 // otherwise "".
 func referenceProblem(f Finding) string {
+	if f.closedByGlobal() {
+		return f.Message
+	}
 	parts := slices.Compact(slices.DeleteFunc(partPrefix.Split(f.Message, -1), func(s string) bool { return s == "" }))
 	if len(parts) != 1 || f.Reason == "NoEndpoints" { // that finding is about the referent itself
 		return ""

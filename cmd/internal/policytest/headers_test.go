@@ -88,7 +88,8 @@ func TestStatusSaysWhichHeaderAnAccessPolicyNeverGets(t *testing.T) {
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("want %q, got %q", want, got)
 		}
-		if got = r.ancestorConditions("AccessPolicy", "a"); strings.Contains(got, neverGets) != (want != "") {
+		lapses := want != "" && want != "apiKey.from" // A login that gets no key admits nobody.
+		if got = r.ancestorConditions("AccessPolicy", "a"); strings.Contains(got, neverGets) != lapses {
 			t.Errorf("want %q, but the policy says %q", want, got)
 		}
 	}

@@ -1,6 +1,10 @@
 package planner
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
 
 // A rule that reads a header protects as much as the header can be trusted. It is the same rule, but no protection, in
 // a place where the header comes from the client.
@@ -21,28 +25,35 @@ func (p passage) vouches(reader guard, header string) bool {
 	return false
 }
 
-// forgeable returns the headers that the policy gets from a check today, and that the rules or exceptions of a policy
-// after the change take from the client.
-func (c policyChange) forgeable(q guard) (out []string) {
-	if q.Guard.Headers == nil {
+// deciding are the fields that admit requests by a header.
+var deciding = []string{fieldRules, fieldExceptions, "authentication.forward.requestHeaders"}
+
+func (g guard) reads() []record.HeaderRead {
+	if g.Guard.Headers == nil {
 		return nil
 	}
-	for _, r := range q.Guard.Headers.Reads {
-		decides := r.Field == fieldRules || r.Field == fieldExceptions
-		if decides && c.before.vouches(c.guard, r.Header) && !c.after.vouches(q, r.Header) {
-			out = append(out, r.Header)
-		}
-	}
-	return distinct(out)
+	return g.Guard.Headers.Reads
 }
 
-// lostInputs describes the forgeable headers of the policy's successor, which may be nil.
+// forgeable returns the headers that the policy gets from a check today, and by whose value from the client a policy
+// decides after the change.
+func (c policyChange) forgeable(q guard) []record.HeaderRead {
+	return slices.DeleteFunc(slices.Clone(q.reads()), func(r record.HeaderRead) bool {
+		return !slices.Contains(deciding, r.Field) || !c.before.vouches(c.guard, r.Header) ||
+			c.after.vouches(q, r.Header)
+	})
+}
+
+// lostInputs describes the forgeable headers of the policy's successor. If that is nil, it describes those of the new
+// policies that take over its login; lostRules judges their rules.
 func (c policyChange) lostInputs(same *guard) (out []string) {
-	if same == nil {
-		return nil
-	}
-	for _, name := range c.forgeable(*same) {
-		out = append(out, "the header "+name+" of a login, in place of which it would read the client's own")
+	for _, q := range c.after.guards {
+		for _, r := range c.forgeable(q) {
+			takesOver := same == nil && c.mayReplace(q) && r.Field != fieldRules && slices.Contains(c.reads(), r)
+			if c.isNamed(q) || takesOver {
+				out = append(out, r.Field+", which would read the client's own "+r.Header+" in place of a login's")
+			}
+		}
 	}
 	return out
 }

@@ -313,7 +313,10 @@ func TestARuleThatComesToReadTheClientsHeader(t *testing.T) {
 	with := func(first, second string) string {
 		return inShop("AccessPolicy", "first", first) + inShop("AccessPolicy", "second", second)
 	}
-	const other = "addresses: {deny: ['::1']}"
+	const (
+		other = "addresses: {deny: ['::1']}"
+		asks  = "authentication: {forward: {backendRef: {name: auth, port: 80}, requestHeaders: [X-User]}}"
+	)
 	plain, base := fmt.Sprintf(ownGateway, "", "", ""), fleet(t)+certificates(t)+authServer
 	asking := fmt.Sprintf(ownGateway, "", "filters: {requests: [{type: ExternalAuth, externalAuth: {protocol: HTTP, "+
 		"backendRef: {name: auth, port: 80}, http: {allowedResponseHeaders: [X-User]}}}]},", "")
@@ -323,6 +326,7 @@ func TestARuleThatComesToReadTheClientsHeader(t *testing.T) {
 		{plain + with(edge+other, route+login+", "+rule), with(edge+other+", "+rule, route+login), true},
 		{plain + with(edge+rule, route+login+", "+rule), with(edge+rule, route+login), true},
 		{asking + with(route+rule, route+other), with("global: {}, "+rule, route+other), true},
+		{plain + with(route+asks, route+login), with(edge+asks, route+login), true},
 		{plain + with(edge+other, route+login), with(edge+other+", "+rule, route+login), false},
 		{plain + with(route+rule, route+login), with(route+rule, edge+login), false},
 		{plain + with(route+rule, route+login), with(route+other, route+login+", "+rule), false},
