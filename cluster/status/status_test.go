@@ -221,6 +221,33 @@ func TestAcksWhileTheStatusIsWrittenCount(t *testing.T) {
 	})
 }
 
+// invalidGateway is a world whose Gateway is not accepted, but has a listener that is served.
+type invalidGateway struct{ *world }
+
+func (w invalidGateway) Gateway(record.Key) (assemble.GatewayStatus, bool) {
+	return assemble.GatewayStatus{Object: record.Object{Kind: "Gateway", Namespace: "ns", Name: "gw", Generation: 1},
+		Index: w.route.Index, Listeners: []gatewayv1.ListenerStatus{{Name: "http"}}}, true
+}
+
+func TestListenersOfAnInvalidGatewayFollowTheirProxies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		wr := NewWriter(invalidGateway{w}, []string{ours}, slog.New(slog.DiscardHandler))
+		go wr.Run(t.Context())
+		wr.Touch([]record.Key{{Cluster: "c", Namespace: "ns", Kind: record.KindGateway, Name: "gw"}})
+		for _, acked := range []int{0, 2} {
+			w.set(func() { w.acked = acked })
+			wr.Acked()
+			time.Sleep(time.Minute)
+			w.set(func() {
+				if want := fmt.Sprint(acked, " of 2 proxies"); !strings.Contains(w.stored, want) {
+					t.Errorf("want %s, got %s", want, w.stored)
+				}
+			})
+		}
+	})
+}
+
 // TestAPanicCostsOneStatus: a panic leaves one object without a new status until the object changes. Otherwise it would
 // terminate the leader, and then the next one.
 func TestAPanicCostsOneStatus(t *testing.T) {

@@ -424,8 +424,11 @@ func (w *Writer) gateway(k record.Key) (composed, bool) {
 		err := json.Unmarshal(present, &p)
 		return Gateway(s, w.State.Addresses(k), c, now, p), err
 	}}
-	if s.Valid && !c.Live() {
-		out.waits, out.lags = []wait{{fleet, s.Index}}, c.lags()
+	awaitsProxies := func(l gatewayv1.ListenerStatus) bool { // Invalid parameters leave the listeners served.
+		return len(onlyType(l.Conditions, string(gatewayv1.ListenerConditionProgrammed))) == 0
+	}
+	if !c.Live() && (s.Valid || slices.ContainsFunc(s.Listeners, awaitsProxies)) {
+		out.waits, out.lags = []wait{{fleet, s.Index}}, s.Valid && c.lags()
 	}
 	return out, ok
 }
