@@ -41,7 +41,7 @@ func Preview(home Home, live *assemble.State, newer map[record.Key]*record.Conte
 }
 
 // Foretell says what would become of a global policy in a state that includes its Preview. reason is set if it would
-// have no effect. Both results are empty for an invalid policy, whose conditions tell.
+// not be enforced. Both results are empty for an invalid policy, whose conditions tell.
 func Foretell(home Home, order []string, state *assemble.State, k record.Key, now time.Time) (reason, message string) {
 	name, ok := home.PolicyName(k)
 	if !ok {
@@ -62,9 +62,13 @@ func Foretell(home Home, order []string, state *assemble.State, k record.Key, no
 	_, _, all := state.GlobalRollout(name)
 	var clusters []string
 	for _, target := range all {
-		if (gateway{GlobalTarget: target}).isGuardedBy(wanted) {
-			clusters = append(clusters, target.Cluster)
+		if !(gateway{GlobalTarget: target}).isGuardedBy(wanted) {
+			continue
 		}
+		if why := target.WrongInput(wanted.Attached.Guard, false); why != "" {
+			return record.ReasonNotEnforced, "Gateway " + target.Fleet + ": " + why
+		}
+		clusters = append(clusters, target.Cluster)
 	}
 	if message = fmt.Sprintf("applies to %d of %d Gateways", len(clusters), len(all)); len(clusters) == 0 {
 		return "", message

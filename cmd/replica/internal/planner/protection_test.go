@@ -348,3 +348,14 @@ func TestAPlanShowsThatARuleShutsAUserOut(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestAPlanRefusesAGlobalRuleThatCannotMatch(t *testing.T) {
+	s := newSite(t, map[string]string{"east": fleet(t)})
+	for header, refused := range map[string]int{"X-Real-IP": 1, "tenant_id": 1, "User-Agent": 0} {
+		report := s.plan(t, inShop("AccessPolicy", "all", "global: {}, rules: [{action: Deny, match: {headers: "+
+			"[{name: "+header+", anyOf: [a]}]}}, {action: Allow}]"), "", "")
+		if report.Clusters[0].Refused.Total != refused {
+			t.Errorf("%s: want %d refusals, got:\n%s", header, refused, report.Text())
+		}
+	}
+}
