@@ -107,13 +107,6 @@ func (c committed) gaveUp(metric string, at size) bool {
 	})
 }
 
-// measuresAlone reports whether the study of a run has also measured each subject alone. Earlier forms of request-cost
-// did not, and could not compare releases.
-func (c committed) measuresAlone() bool {
-	cpu, _ := result.RequestMetrics(result.Policies[0].Alone().Name)
-	return len(values(c.Run, isFleetgate, cpu, nil)) > 0
-}
-
 func (c committed) code() string { return "`" + c.name + "`" }
 
 func (c committed) commit() string {

@@ -143,12 +143,7 @@ func targetLines(t *testing.T) (lines []tableLine) {
 	for _, name := range usedRuns {
 		runs = append(runs, committedRun(t, name))
 	}
-	complete := committedRun(t, costRun).measuresAlone()
 	for _, target := range targets {
-		if !complete && (strings.HasSuffix(target.Metric, "-alone") || target.Against == lastRelease) {
-			t.Logf("%s is too old for the target %q", costRun, target.Name)
-			continue
-		}
 		lines = append(lines, targetLine(t, target, runs))
 	}
 	return lines
@@ -233,11 +228,8 @@ func peerTable(t *testing.T) string {
 // requestCostTable compares Fleetgate with the peer in both ways of measuring, and then with the last release.
 func requestCostTable(t *testing.T) string {
 	run, forms := committedRun(t, costRun), append(slices.Clone(result.Policies), result.BehindProxies)
-	joint := costTable(run, peer, title(peer), result.Policies, false)
-	if !run.measuresAlone() {
-		return joint
-	}
-	return joint + "\nEach subject alone:\n\n" + costTable(run, peer, title(peer), result.Policies, true) +
+	return costTable(run, peer, title(peer), result.Policies, false) +
+		"\nEach subject alone:\n\n" + costTable(run, peer, title(peer), result.Policies, true) +
 		"\nBeside v0.4.0, at the same time:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, false) +
 		"\nEach release alone:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, true)
 }
