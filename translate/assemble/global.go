@@ -119,17 +119,17 @@ func (g *gateway) flushGlobals(s *State) {
 	}
 }
 
-// sameGlobal also takes two results of closeGlobal for the same if they close the same version.
+// sameGlobal reports whether a and b are the same policy. It compares closed ones by value, since they are copies.
 func sameGlobal(a, b *record.GlobalPolicy) bool {
 	return a == b || isClosed(a) && isClosed(b) && reflect.DeepEqual(a, b)
 }
 
 func isClosed(p *record.GlobalPolicy) bool { return p.Attached.Guard.Problem != nil }
 
-// closed returns the policies that admit nobody, for lack of addresses.
+// closed returns the policies that refuse every request because the Gateway cannot determine client addresses.
 func (g globals) closed() []*record.GlobalPolicy { return filter(g.policies, isClosed) }
 
-// closing returns why one of the policies admits nobody to a route, "" = none does.
+// closing returns a message if a closed policy applies to one of a route's bindings, and "" otherwise.
 func (g globals) closing(bindings []binding) string {
 	for _, p := range g.closed() {
 		if slices.ContainsFunc(bindings, func(b binding) bool {

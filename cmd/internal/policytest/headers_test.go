@@ -133,7 +133,7 @@ func TestAPolicyBehindASkippedLoginIsProgrammed(t *testing.T) {
 	r.mentions(r.ancestorConditions("AccessPolicy", "a"), "Accepted=True|!Programmed=False")
 }
 
-// TestAGlobalPolicySaysWhichHeaderItNeverGets: it says so exactly if its rule denies nobody.
+// TestAGlobalPolicySaysWhichHeaderItNeverGets checks that the status names a header if and only if Envoy drops it.
 func TestAGlobalPolicySaysWhichHeaderItNeverGets(t *testing.T) {
 	t.Parallel()
 	r := start(t, route("a"))
