@@ -129,28 +129,32 @@ func (p *planner) distribute(shards []store.Shard) {
 // placed returns the session of the replica that an operator chose for a shard, or "" if there is none or if it cannot
 // take the shard.
 func (p *planner) placed(r store.Shard) string {
-	if s := p.sessionOf(r.Placed); s != "" && !p.unsuitable(s, r.Cluster) && !p.view.Outdated[s] {
+	if s := p.sessionOf(r.Placed); s != "" && !p.unsuitable(s, r.Cluster) && !p.undoes(s, r) {
 		return s
 	}
 	return ""
 }
 
-// applyOverrides begins to move shards to the replicas that operators chose for them, away from drained replicas, and
-// to their crews.
+// applyOverrides begins to move shards to the replicas that operators chose for them, back to their homes, away from
+// drained replicas, and to their crews.
 func (p *planner) applyOverrides() {
 	for _, r := range p.sorted() {
-		to := p.placed(r)
-		if to == "" && p.view.Vacated[r.Owner] {
+		to, home := p.placed(r), p.view.homes[r.ID]
+		switch {
+		case to != "":
+		case home.recovered && !p.undoes(home.session, r):
+			to = home.session
+		case p.view.Vacated[r.Owner]:
 			to = p.lightest(r)
-		} else if to == "" && p.strays(r) {
-			if to = p.lightest(r); !p.belongs(r, to) || p.view.Outdated[to] {
+		case p.strays(r):
+			if to = p.lightest(r); !p.belongs(r, to) || p.undoes(to, r) {
 				continue
 			}
 		}
 		if to == "" || to == r.Owner || p.unsuitable(to, r.Cluster) || !p.movable(r) || p.wouldWait(r, to) {
 			continue
 		}
-		if r.Placed != "" || p.weight(r) <= p.budget || !p.movePart(r, to, p.budget) {
+		if r.Placed != "" || home.session != "" || p.weight(r) <= p.budget || !p.movePart(r, to, p.budget) {
 			p.move(r, to)
 		}
 	}
@@ -240,7 +244,8 @@ func (p *planner) relieve(from, to string) bool {
 	var best store.Shard
 	least, part := gap, false
 	for _, r := range p.shards {
-		if r.Owner != from || r.Placed != "" || !p.movable(r) || p.view.Unread[to][r.Cluster] || !p.belongs(r, to) {
+		if _, away := p.view.homes[r.ID]; away || r.Owner != from || r.Placed != "" || !p.movable(r) ||
+			p.view.Unread[to][r.Cluster] || !p.belongs(r, to) {
 			continue
 		}
 		w := p.weight(r)

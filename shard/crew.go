@@ -11,13 +11,15 @@ import (
 )
 
 // In a group of more than three replicas, not all of them read each API server. A cluster has a crew: the replicas that
-// own its shards, and those that stand by for them. The leader reads all clusters, because it writes their statuses.
-// Shards follow their crews, but only to a replica that has read the cluster, so a move waits for no list.
+// own its shards, and those that stand by for them. Shards follow their crews, but only to a replica that has read
+// the cluster, so a move waits for no list. A reader that loses its cluster stays in the crew, and a scout stands in
+// for it: otherwise the loads would change, and with them the crews of other clusters.
 
 const (
-	// readers is the number of replicas that read a cluster, unless it needs more owners. With as many as in the
-	// smallest group, two of them may fail before a new owner has to list the cluster.
-	readers = 3
+	// readers is the number of replicas in a crew, unless the cluster needs more owners.
+	readers = 2
+	// smallGroup is the size up to which all replicas read all clusters.
+	smallGroup = 3
 	// undivided is the load of 2,000 objects. One replica compiles a cluster up to that, however idle the others are.
 	undivided = 2000 * perObject
 )
@@ -31,11 +33,11 @@ func (c crew) has(replica string) bool {
 
 // crewView is what a View has in addition if clusters have crews.
 type crewView struct {
-	crews  map[string]crew            // by cluster; all replicas read one that has no entry
-	leader string                     // the leader's replica
-	warm   map[string]map[string]bool // by replica: the clusters that it has read, and hears
-	unfit  map[string]map[string]bool // by replica: the clusters that it has failed to read
-	// frozen has the clusters that are paused, or whose deletions are held. A new reader would not know their state.
+	crews map[string]crew            // by cluster; all replicas read one that has no entry
+	warm  map[string]map[string]bool // by replica: the clusters that it has read, and hears
+	// leader is the leader's replica if that writes, and so reads, all clusters. It is then no standby.
+	leader string
+	// frozen has the clusters that nobody reads, or whose deletions are held. A new reader would not know their state.
 	frozen map[string]bool
 	// steady means that all members are live, and that the leader knows the weights of all clusters.
 	steady bool
@@ -72,11 +74,9 @@ func formCrews(v View) map[string]crew {
 	return f.next
 }
 
-// fit returns those of some replicas that can serve a cluster.
-func (f *former) fit(cluster string, replicas []string) []string {
-	return slices.DeleteFunc(slices.Clone(replicas), func(r string) bool {
-		return !slices.Contains(f.candidates, r) || f.view.unfit[r][cluster]
-	})
+// fit returns those of some replicas that can serve in a crew.
+func (f *former) fit(replicas []string) []string {
+	return slices.DeleteFunc(slices.Clone(replicas), func(r string) bool { return !slices.Contains(f.candidates, r) })
 }
 
 func (f *former) chooseOwners() {
@@ -88,7 +88,7 @@ func (f *former) chooseOwners() {
 				return cmp.Or(held[cluster][b]-held[cluster][a], cmp.Compare(a, b))
 			})
 		}
-		f.next[cluster] = crew{owners: f.fit(cluster, owners)}
+		f.next[cluster] = crew{owners: f.fit(owners)}
 	}
 	for _, cluster := range f.clusters {
 		c, want := f.next[cluster], f.ownersFor(cluster, held[cluster] == nil)
@@ -157,18 +157,18 @@ func (f *former) read() map[string]uint64 {
 }
 
 func (f *former) chooseStandbys() {
-	busy := func(cluster string) []string {
+	busy := func(cluster string) []string { // It always has one entry for the leader, which may be empty.
 		return slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(f.next[cluster].owners), f.view.leader))))
 	}
 	for _, cluster := range f.clusters {
 		c := f.next[cluster]
-		c.standbys = slices.DeleteFunc(f.fit(cluster, f.view.crews[cluster].standbys),
+		c.standbys = slices.DeleteFunc(f.fit(f.view.crews[cluster].standbys),
 			func(r string) bool { return slices.Contains(busy(cluster), r) })
 		f.next[cluster] = c
 	}
 	for _, cluster := range f.clusters {
 		c, taken := f.next[cluster], busy(cluster)
-		c.standbys = f.fill(cluster, c.standbys, max(readers-len(taken), 0), f.read(), taken)
+		c.standbys = f.fill(cluster, c.standbys, max(readers+1-len(taken), 0), f.read(), taken)
 		f.next[cluster] = c
 	}
 	if f.view.steady {
@@ -179,9 +179,9 @@ func (f *former) chooseStandbys() {
 }
 
 // fill cuts or extends a list of replicas to a length, as far as there are candidates beside the taken ones. It prefers
-// those that have read the cluster. The leader has read all, so that does not speak for it.
+// those that have read the cluster. That does not speak for a leader that reads all.
 func (f *former) fill(cluster string, have []string, want int, load map[string]uint64, taken []string) []string {
-	free := slices.DeleteFunc(f.fit(cluster, f.candidates),
+	free := slices.DeleteFunc(slices.Clone(f.candidates),
 		func(r string) bool { return slices.Contains(have, r) || slices.Contains(taken, r) })
 	cold := func(r string) int {
 		if f.view.warm[r][cluster] && r != f.view.leader {
@@ -228,11 +228,14 @@ func (f *former) level(replicas []string, load map[string]uint64, role func(crew
 // bestToMove returns the cluster that best closes the gap between the loads of two replicas, "" = none helps. It must
 // be clearly smaller than the gap, so that it does not move back when the weights change a little.
 func (f *former) bestToMove(from, to string, gap uint64, role func(crew) []string, cost func(string) uint64) string {
-	best, least := "", gap
+	best, least, session := "", gap, f.sessionOf(to)
+	if f.view.Outdated[session] && !f.view.Outdated[f.sessionOf(from)] {
+		return ""
+	}
 	for _, cluster := range f.clusters {
 		c, w := f.next[cluster], cost(cluster)
-		if !slices.Contains(role(c), from) || c.has(to) || f.view.frozen[cluster] || f.view.unfit[to][cluster] ||
-			f.trouble(f.sessionOf(to), cluster) > 0 || w > gap-gap/5 {
+		if !slices.Contains(role(c), from) || c.has(to) || f.view.frozen[cluster] || w > gap-gap/5 ||
+			f.trouble(session, cluster) > rankWell {
 			continue
 		}
 		if left := max(gap, 2*w) - min(gap, 2*w); left < least {

@@ -17,12 +17,14 @@ type crewWorld struct {
 	all     []string          // replicas
 	listing map[[2]string]int // by replica and cluster: the rounds for which it has read the cluster
 	boots   int
+	leader  string
+	// readsAll means that the leader reads all clusters, as it does below format.Writers.
+	readsAll bool
 }
 
 func newCrewWorld(t *testing.T, replicas int, objects []int) *crewWorld {
 	w := &crewWorld{T: t, listing: map[[2]string]int{}, v: View{Weights: map[string]map[string]uint64{}, Rested: true,
-		Vacated: map[string]bool{}, crewView: crewView{crews: map[string]crew{}, frozen: map[string]bool{},
-			unfit: map[string]map[string]bool{}}}}
+		Vacated: map[string]bool{}, crewView: crewView{crews: map[string]crew{}, frozen: map[string]bool{}}}}
 	for i := range replicas {
 		w.all = append(w.all, fmt.Sprintf("r%d-disk", i))
 		w.start(w.all[i])
@@ -31,7 +33,7 @@ func newCrewWorld(t *testing.T, replicas int, objects []int) *crewWorld {
 		w.resize(fmt.Sprint("c", i), n)
 		w.v.crews[fmt.Sprint("c", i)] = crew{}
 	}
-	w.v.leader = w.all[0]
+	w.leader = w.all[0]
 	return w
 }
 
@@ -50,14 +52,17 @@ func (w *crewWorld) start(replica string) {
 func (w *crewWorld) kill(replica string) {
 	w.v.Sessions = slices.DeleteFunc(w.v.Sessions, func(s string) bool { return ReplicaOf(s) == replica })
 	maps.DeleteFunc(w.listing, func(at [2]string, _ int) bool { return at[0] == replica })
-	if replica == w.v.leader {
+	if replica == w.leader {
 		w.elect(ReplicaOf(w.v.Sessions[0]))
 	}
 }
 
 // elect makes replica the leader. It clears the crews, which a new leader must compute again.
 func (w *crewWorld) elect(replica string) {
-	w.v.leader = replica
+	w.leader = replica
+	if w.readsAll {
+		w.v.leader = replica
+	}
 	for cluster := range w.v.crews {
 		w.v.crews[cluster] = crew{}
 	}
@@ -80,7 +85,7 @@ func (w *crewWorld) round() (busy bool) {
 			at, warm := [2]string{replica, cluster}, w.listing[[2]string{replica, cluster}] > 2
 			w.v.warm[replica][cluster] = warm
 			w.v.steady = w.v.steady && (warm || replica != w.v.leader)
-			if w.reads(replica, cluster) && !w.v.unfit[replica][cluster] {
+			if w.reads(replica, cluster) {
 				w.listing[at]++
 				busy = busy || !warm
 			} else if w.v.crews[cluster].owners != nil { // Orders hold until a new leader has formed crews.
@@ -141,12 +146,14 @@ func (w *crewWorld) settle() {
 	w.Fatalf("the crews never come to rest: %v", w.v.crews)
 }
 
-// checkReaders fails unless each cluster is read by three replicas or by its owners and the leader, and no other.
+// checkReaders fails unless each cluster is read by two replicas or by its owners, beside a leader that reads all.
 func (w *crewWorld) checkReaders() {
 	w.Helper()
 	for cluster, c := range w.v.crews {
-		all := slices.DeleteFunc(slices.Clone(w.all), func(r string) bool { return !w.reads(r, cluster) })
-		if len(all) < readers || len(all) > max(readers, len(c.owners)+1) {
+		all := slices.DeleteFunc(slices.Clone(w.all), func(r string) bool {
+			return !w.reads(r, cluster) || r == w.v.leader
+		})
+		if len(all) < readers || len(all) > max(readers, len(c.owners)) {
 			w.Fatalf("%s is read by %v; its crew is %+v", cluster, all, c)
 		}
 	}
@@ -156,7 +163,7 @@ func TestThirtyClustersOnNineReplicas(t *testing.T) {
 	w := newCrewWorld(t, 9, slices.Repeat([]int{1000}, 30))
 	w.settle()
 	w.checkReaders()
-	for _, replica := range w.all[1:] {
+	for _, replica := range w.all {
 		owned, read := 0, 0
 		for _, c := range w.v.crews {
 			if c.has(replica) {
@@ -166,7 +173,7 @@ func TestThirtyClustersOnNineReplicas(t *testing.T) {
 				owned++
 			}
 		}
-		if owned < 3 || owned > 4 || read > 9 {
+		if owned < 3 || owned > 4 || read > 8 {
 			t.Errorf("%s owns %d clusters, and reads %d", replica, owned, read)
 		}
 	}
@@ -209,6 +216,8 @@ func TestRandomCrews(t *testing.T) {
 		}
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := newCrewWorld(t, 5+r.IntN(5), objects)
+			w.readsAll = seed%3 == 0
+			w.elect(w.leader)
 			for range 25 {
 				w.disturb(r, size())
 				for range r.IntN(6) {
@@ -217,7 +226,6 @@ func TestRandomCrews(t *testing.T) {
 			}
 			clear(w.v.Vacated)
 			clear(w.v.frozen)
-			clear(w.v.unfit)
 			w.startAll()
 			w.settle()
 			w.checkReaders()
@@ -236,7 +244,7 @@ func (w *crewWorld) startAll() {
 
 func (w *crewWorld) disturb(r *rand.Rand, objects int) {
 	session, cluster := w.v.Sessions[r.IntN(len(w.v.Sessions))], fmt.Sprint("c", r.IntN(len(w.v.crews)))
-	switch r.IntN(8) {
+	switch r.IntN(7) {
 	case 0:
 		if len(w.v.Sessions) > 3 {
 			delete(w.v.Vacated, session)
@@ -252,7 +260,5 @@ func (w *crewWorld) disturb(r *rand.Rand, objects int) {
 		w.v.Vacated = map[string]bool{session: true}
 	case 6:
 		w.v.frozen = map[string]bool{cluster: true}
-	case 7:
-		w.v.unfit = map[string]map[string]bool{ReplicaOf(session): {cluster: true}}
 	}
 }

@@ -19,5 +19,5 @@
 // for maintenance (store.Replica.Drained).
 //
 // In a group of more than three replicas, the shards of a cluster stay with its crew (crew.go), and the other replicas
-// do not read that cluster.
+// do not read that cluster. The leader also names the replica that writes to each cluster (writers.go).
 package shard

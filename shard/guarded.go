@@ -1,6 +1,10 @@
 package shard
 
-import "maps"
+import (
+	"maps"
+
+	"github.com/fleetgate/fleetgate/translate/format"
+)
 
 // kindAccess is the kind of the policy that restricts access. A compiler of an earlier release does not know it, and
 // would serve its targets to everybody.
@@ -25,14 +29,16 @@ func (c *cache) guarded() bool {
 	return c.guards > 0
 }
 
-// vacateOutdated moves all shards away from older compilers if there are AccessPolicies. It waits for a session's own
-// heartbeat: otherwise every election would empty the replicas that are heard last, and may depose the new leader.
+// vacateOutdated moves all shards away from the compilers that know no AccessPolicy, if there is one. Later compilers
+// keep their shards, because the format level decides what they write. It waits for a session's own heartbeat:
+// otherwise every election would empty the replicas that are heard last.
 func (l *Leader) vacateOutdated(v *View, live map[string]Heartbeat) {
-	if len(v.Outdated) == 0 || l.Guarded == nil || !l.Guarded() {
+	unaware := maps.Clone(v.Outdated)
+	maps.DeleteFunc(unaware, func(s string, _ bool) bool { return live[s].assumed || live[s].Level >= format.Policies })
+	if len(unaware) == 0 || l.Guarded == nil || !l.Guarded() {
 		return
 	}
-	all := maps.Clone(v.Outdated)
-	maps.DeleteFunc(all, func(session string, _ bool) bool { return live[session].assumed })
+	all := maps.Clone(unaware)
 	maps.Copy(all, v.Vacated)
-	v.Vacated = all
+	v.Vacated, v.unaware = all, unaware
 }

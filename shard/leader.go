@@ -37,6 +37,9 @@ type Heartbeat struct {
 
 	Level    int // highest format level that it supports; see format.Reported
 	Compiler int // revision of its compiler; 0 = the first
+	// Revision replaces Compiler if it is higher. Leaders up to v0.4.0 do not read it: they would move all shards to the
+	// first replica with a newer compiler.
+	Revision int `json:",omitempty"`
 
 	Heard time.Time     `json:"-"` // when the leader received it
 	Grace time.Duration `json:"-"` // how much longer than Silence the leader waits for the next one
@@ -61,7 +64,7 @@ func (b Heartbeat) sameShards(other Heartbeat) bool {
 	return b.Table == other.Table && maps.Equal(b.Running, other.Running) && slices.Equal(b.Reads, other.Reads)
 }
 
-// Leader maintains the shard table while this replica leads.
+// Leader maintains the shard table, and names the writers of member clusters, while this replica leads.
 type Leader struct {
 	Store    *store.Store
 	Proposer Proposer
@@ -78,8 +81,7 @@ type Leader struct {
 	Expect func() int // number of replicas in the group; the first cut waits briefly for them
 	Logger *slog.Logger
 	Now    func() time.Time
-	// HandOver transfers leadership to a replica that reads more member clusters than this one, whose session is
-	// Session. nil = never.
+	// HandOver transfers leadership to another replica if this one, whose session is Session, is drained. nil = never.
 	HandOver func(ctx context.Context, replica string) error
 	Session  string
 	// Former returns the ID of the replica that led before, "" = unknown. nil = never known.
@@ -98,9 +100,8 @@ type Leader struct {
 
 	settled      View                         // the last view that needed no change, without Shards; used by Run only
 	unread       unreadClusters               // used by Run only
-	failed       failedReaders                // used by Run only
+	homes        map[uint64]string            // see View.homes; used by Run only
 	sick         sickSessions                 // used by Run only
-	stalled      stalledSessions              // used by Run only
 	version      uint64                       // of the table when it was last read; used by Run only
 	changed      time.Time                    // when the table was last seen to change; used by Run only
 	rates        map[string]map[string]uint64 // from ChangeRates; used by Run only
@@ -111,7 +112,7 @@ type Leader struct {
 	loads    map[uint64]float64 // see Loads
 	crews    map[string]crew    // only Run and Begin write it
 	scouts   map[string]scout   // by cluster; the same
-	heirs    []string           // see setCrews
+	writers  writers
 	seen     map[string]Heartbeat
 	departed map[string]bool // sessions that announced their shutdown; none returns
 	wake     chan struct{}
@@ -262,9 +263,10 @@ func (l *Leader) Begin() {
 	if l.FormerHeard != nil {
 		spent = min(max(l.Now().Sub(l.FormerHeard()), 0), l.grace())
 	}
+	defer l.nameWriters(nil)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.seen, l.crews, l.scouts, l.heirs = map[string]Heartbeat{}, nil, nil, nil
+	l.seen, l.crews, l.scouts, l.homes, l.writers.named = map[string]Heartbeat{}, nil, nil, nil, nil
 	l.wake = make(chan struct{}, 1)
 	l.changed = l.Now() // the predecessor may have begun a move
 	for _, r := range shards {
@@ -314,7 +316,9 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	}
 	v.MayMove, v.Rested = len(absent) == 0, l.Now().Sub(l.changed) >= restTime
 	l.addCrews(&v, live)
+	l.addHomes(&v, live)
 	defer l.handOver(ctx, live, v) // after the plan: the next leader would wait again before it moves any shard
+	defer l.nameWriters(v.Unread[l.Session])
 	for _, clusters := range v.Unread {
 		for c := range clusters { // the leader may not know the weights of clusters that others can compile
 			if v.Weights[c] == nil {
@@ -349,18 +353,11 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	l.Logger.Info("shard table changed", "version", res.Table, "shards", len(cmd.Shards), "deleted", len(cmd.Delete))
 }
 
-// avoidUnresponsive keeps further shards away from sessions that are stalled or sick, or whose heartbeat is overdue. It
-// also takes back the shards that stalled sessions do not compile yet.
+// avoidUnresponsive keeps further shards away from sessions that are sick, or whose heartbeat is overdue.
 func (l *Leader) avoidUnresponsive(v *View, live map[string]Heartbeat) {
-	stalled := l.stalled.update(live, v.Version)
 	for s, b := range live {
-		if stalled[s] || v.Sick[s] || l.Now().Sub(b.Heard) > overdue+b.Grace {
+		if v.Sick[s] || l.Now().Sub(b.Heard) > overdue+b.Grace {
 			v.Troubled[s] = true
-		}
-	}
-	for _, r := range v.Shards {
-		if stalled[r.Owner] && live[r.Owner].Running[r.ID] != r.Epoch {
-			v.Stopped[r.ID] = true
 		}
 	}
 }
@@ -404,26 +401,35 @@ func (l *Leader) vacated(live map[string]Heartbeat) map[string]bool {
 	return out
 }
 
-// handOver hands leadership to a replica that reads clusters that this one cannot read, or to any other if this one is
-// drained for maintenance.
+// handOverPause is the least time between two attempts to hand over leadership.
+const handOverPause = 2 * time.Second
+
+// handOver hands leadership to another replica if this one is drained for maintenance. No fault of a member cluster
+// moves the leadership, because that would disturb all other clusters.
 func (l *Leader) handOver(ctx context.Context, live map[string]Heartbeat, v View) {
-	well := maps.Clone(live)
-	maps.DeleteFunc(well, func(s string, b Heartbeat) bool { return (v.Sick[s] || b.NoVote) && s != l.Session })
-	unread := v.Unread[l.Session]
-	if v.crews != nil { // A new leader has many clusters to list, which is no fault.
-		unread = v.unfit[v.leader]
+	if l.HandOver == nil || !v.Vacated[l.Session] || l.Now().Sub(l.lastHandOver) < handOverPause {
+		return
 	}
-	to := successor(l.Session, well, unread, v.Vacated)
-	if l.HandOver == nil || to == "" || l.Now().Sub(l.lastHandOver) < lostFor {
+	to := successor(live, v)
+	if to == "" {
 		return
 	}
 	l.lastHandOver = l.Now()
-	l.Logger.Warn("another replica should lead: this one is drained, or cannot read member clusters",
-		"drained", v.Vacated[l.Session], "clusters", slices.Sorted(maps.Keys(unread)),
-		"replica", ReplicaOf(to))
+	l.Logger.Warn("another replica should lead: this one is drained", "replica", ReplicaOf(to))
 	if err := l.HandOver(ctx, ReplicaOf(to)); err != nil {
 		l.Logger.Warn("handing over leadership failed, retrying", "err", err)
 	}
+}
+
+// successor returns the healthy voter that reads the most member clusters, or "" if there is none.
+func successor(live map[string]Heartbeat, v View) (best string) {
+	for _, s := range slices.Sorted(maps.Keys(live)) {
+		b := live[s]
+		if !v.Vacated[s] && !v.Sick[s] && !b.NoVote && (best == "" || len(b.Reads) > len(live[best].Reads)) {
+			best = s
+		}
+	}
+	return best
 }
 
 // stoppedShards returns the shards that their live owners do not compile. It skips owners that do not follow this

@@ -221,10 +221,13 @@ func TestDrainedLeaderHandsOver(t *testing.T) {
 	live := map[string]Heartbeat{"a@1": {Reads: []string{"c"}}, "b@1": {}, "c@1": {Reads: []string{"c"}},
 		"d@1": {Reads: []string{"c"}}}
 	vacated := map[string]bool{"a@1": true, "c@1": true}
-	if got := successor("a@1", live, nil, vacated); got != "d@1" {
+	if got := successor(live, View{Vacated: vacated}); got != "d@1" {
 		t.Errorf("a drained leader hands over to %q, want the one that reads as much and is not drained", got)
 	}
-	if got := successor("b@1", live, nil, vacated); got != "" {
-		t.Errorf("a leader that is not drained hands over to %q", got)
-	}
+	l := &Leader{Session: "b@1", Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+		HandOver: func(_ context.Context, to string) error {
+			t.Errorf("a leader that is not drained hands over to %q", to)
+			return nil
+		}}
+	l.handOver(t.Context(), live, View{Vacated: vacated, Unread: map[string]map[string]bool{"b@1": {"c": true}}})
 }

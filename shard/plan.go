@@ -28,12 +28,16 @@ type View struct {
 	Drained  map[uint64]uint64            // shard ID -> epoch at which its owner reported that it has drained the shard
 	Stopped  map[uint64]bool              // shards that their owners do not compile
 	Troubled map[string]bool              // sessions that get no further shards while others can take them
-	Outdated map[string]bool              // the same, because another session has a newer compiler
+	Outdated map[string]bool              // sessions whose compiler is older than that of another
 	Unread   map[string]map[string]bool   // session -> clusters that it cannot read although other sessions can
 	Sick     map[string]bool              // sessions that are unfit, or do not apply the log
 	Vacated  map[string]bool              // sessions of replicas that are drained for maintenance
 	MayMove  bool                         // shards of live sessions may begin to move
 	Rested   bool                         // the table has rested for restTime; small loads need not wait for that
+
+	compilers map[string]int  // by session: the revision of its compiler, if some are Outdated
+	unaware   map[string]bool // the Vacated sessions that would serve the targets of AccessPolicies to everybody
+	homes     map[uint64]home // by shard ID
 
 	crewView
 }
@@ -190,10 +194,12 @@ func (p *planner) drop(id uint64) {
 	}
 }
 
-// loadOwner returns the live session that a shard counts towards: the one that it moves to, or else its owner. It
-// returns "" if both are dead.
+// loadOwner returns the live session that a shard counts towards: its home, the one that it moves to, or else its
+// owner. It returns "" if all are dead.
 func (p *planner) loadOwner(r store.Shard) string {
-	switch {
+	switch home := p.view.homes[r.ID].session; {
+	case p.live[home]:
+		return home
 	case p.live[r.Next]:
 		return r.Next
 	case p.live[r.Owner]:
@@ -264,10 +270,10 @@ func (p *planner) replaceDead() {
 			continue
 		}
 		to := p.sameReplica(r.Owner)
-		if p.view.Vacated[to] || p.view.Outdated[to] {
+		if p.view.Vacated[to] || p.undoes(to, r) {
 			to = ""
 		}
-		if to == "" && p.live[r.Next] && !p.view.Outdated[r.Next] {
+		if to == "" && p.live[r.Next] && !p.undoes(r.Next, r) {
 			to = r.Next
 		}
 		if to == "" {
@@ -285,15 +291,24 @@ func (p *planner) replaceDead() {
 // replaceStopped moves shards that their owners do not compile, or cannot read, to sessions without such a problem.
 // It does not wait for them to drain.
 func (p *planner) replaceStopped() {
+	lent := map[string]uint64{} // Shards count towards their homes, and must be spread nevertheless.
 	for _, r := range p.sorted() {
 		unable := p.unable(r.Owner, r.Cluster)
 		if !p.view.Stopped[r.ID] && !unable || !p.mayChange(r) || !p.live[r.Owner] {
 			continue
 		}
 		to := p.lightest(r)
-		if !p.unsuitable(to, r.Cluster) || unable && !p.unable(to, r.Cluster) && !p.view.Vacated[to] {
-			p.assign(r, to)
+		if rank := p.trouble(to, r.Cluster); rank > rankUnsuitable || rank == rankUnsuitable && !unable {
+			continue
 		}
+		p.assign(r, to)
+		if _, away := p.view.homes[r.ID]; away {
+			lent[to] += p.weight(r)
+			p.load[to] += p.weight(r)
+		}
+	}
+	for session, weight := range lent {
+		p.load[session] -= weight
 	}
 }
 
@@ -321,24 +336,37 @@ func (p *planner) sessionOf(replica string) string {
 
 // lightest returns the session with the lowest load, of those with the least trouble that are nearest to a shard.
 func (p *planner) lightest(r store.Shard) string {
+	older := func(session string) int {
+		if p.undoes(session, r) {
+			return 1
+		}
+		return 0
+	}
 	return slices.MinFunc(p.view.Sessions, func(a, b string) int {
 		return cmp.Or(p.trouble(a, r.Cluster)-p.trouble(b, r.Cluster), p.remoteness(a, r)-p.remoteness(b, r),
-			cmp.Compare(p.load[a], p.load[b]), cmp.Compare(a, b))
+			older(a)-older(b), cmp.Compare(p.load[a], p.load[b]), cmp.Compare(a, b))
 	})
 }
 
-// trouble ranks a session for the shards of a cluster: an outdated one is chosen only if no other is suitable, an
-// unsuitable one only if all are, and one that is unable last of all.
+// The results of trouble, the best first.
+const (
+	rankWell       = iota
+	rankUnsuitable // It takes the shards of a session that is dead or unable.
+	rankUnaware    // It takes only those of a dead one, because it would open protected routes.
+	rankUnable
+)
+
+// trouble ranks a session for the shards of a cluster.
 func (p *planner) trouble(session, cluster string) int {
 	switch {
 	case p.unable(session, cluster):
-		return 3
+		return rankUnable
+	case p.view.unaware[session]:
+		return rankUnaware
 	case p.unsuitable(session, cluster):
-		return 2
-	case p.view.Outdated[session]:
-		return 1
+		return rankUnsuitable
 	}
-	return 0
+	return rankWell
 }
 
 // finishDrained hands over drained shards, and cancels moves to sessions that have died.

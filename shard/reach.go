@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
@@ -49,26 +48,4 @@ func (r *unreadClusters) update(live map[string]Heartbeat, now time.Time) (unrea
 	}
 	r.since = since
 	return unread
-}
-
-// successor returns the session that should lead instead of own, or "" if there is none. It must read all member
-// clusters that own reads, and one that own has been unable to read for unreadFor, unless own is vacated. This matters
-// because the leader writes statuses and fleets, and reports which content is live.
-func successor(own string, live map[string]Heartbeat, unread, vacated map[string]bool) string {
-	reads := func(session, cluster string) bool { return slices.Contains(live[session].Reads, cluster) }
-	for _, s := range slices.Sorted(maps.Keys(live)) {
-		if s == own || vacated[s] {
-			continue
-		}
-		all := !slices.ContainsFunc(live[own].Reads, func(c string) bool { return !reads(s, c) })
-		if all && vacated[own] {
-			return s
-		}
-		for c := range unread {
-			if all && reads(s, c) {
-				return s
-			}
-		}
-	}
-	return ""
 }

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -81,40 +80,5 @@ func TestBalancingSkipsSessionsThatCannotReadTheCluster(t *testing.T) {
 	}
 	if owned["a"] != 0 || owned["b"] == 0 || owned["c"] == 0 {
 		t.Errorf("shards: %v", owned)
-	}
-}
-
-// TestLeadershipMovesToAReplicaThatReadsAllClusters: the leader writes the status of every cluster. A leader that could
-// not reach a cluster left its routes without a status, and reported live ones as not live.
-func TestLeadershipMovesToAReplicaThatReadsAllClusters(t *testing.T) {
-	for name, c := range map[string]struct {
-		reads map[string][]string // by session; a@1 leads
-		late  time.Duration
-		want  string
-	}{
-		"another reads more": {map[string][]string{"a@1": {"c"}, "b@1": {"d"}, "x/1@1": {"c", "d"}},
-			unreadFor, "x/1"},
-		"another reads more for a moment": {map[string][]string{"a@1": {"c"}, "b@1": {"c", "d"}}, unreadFor - 1, ""},
-		"another reads others":            {map[string][]string{"a@1": {"c"}, "b@1": {"d"}}, time.Hour, ""},
-		"all read the same":               {map[string][]string{"a@1": {"c"}, "b@1": {"c"}}, time.Hour, ""},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s, now, to := newSingle(t), time.Now(), ""
-			l := &Leader{Store: s.db, Proposer: s, Logger: slog.New(slog.DiscardHandler),
-				Now:      func() time.Time { return now },
-				Weights:  func() map[string]map[string]uint64 { return map[string]map[string]uint64{} },
-				HandOver: func(_ context.Context, replica string) error { to += replica; return nil }, Session: "a@1"}
-			live := map[string]Heartbeat{}
-			for session, reads := range c.reads {
-				live[session] = Heartbeat{Session: session, Heard: now, Reads: reads}
-			}
-			for _, at := range []time.Duration{0, c.late, 0} {
-				now = now.Add(at)
-				l.step(t.Context(), live)
-			}
-			if to != c.want {
-				t.Errorf("leadership went to %q, want %q", to, c.want)
-			}
-		})
 	}
 }

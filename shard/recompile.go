@@ -10,21 +10,29 @@ import (
 // state none have the first.
 func revision(stated int) int { return max(stated, 1) }
 
-// avoidOlderCompilers keeps further shards away from sessions whose compiler is older than that of another live
-// session: they would undo its records. They keep the shards that they have, and take more if no newer session can.
+// avoidOlderCompilers notes the sessions whose compiler is older than that of another live session; see planner.undoes.
 func avoidOlderCompilers(v *View, live map[string]Heartbeat) {
-	newest := 0
-	for _, b := range live {
-		newest = max(newest, revision(b.Compiler))
-	}
+	newest, compilers := 0, map[string]int{}
 	for s, b := range live {
-		if revision(b.Compiler) < newest {
+		compilers[s] = revision(max(b.Compiler, b.Revision))
+		newest = max(newest, compilers[s])
+	}
+	for s := range live {
+		if compilers[s] < newest {
 			if v.Outdated == nil {
-				v.Outdated = map[string]bool{}
+				v.Outdated, v.compilers = map[string]bool{}, compilers
 			}
 			v.Outdated[s] = true
 		}
 	}
+}
+
+// undoes reports whether a session may have an older compiler than the one that wrote the records of a shard. It then
+// gets the shard only if no newer session can. Other shards go to any session, or else the first upgraded replica would
+// collect the shards of all that restart after it.
+func (p *planner) undoes(session string, r store.Shard) bool {
+	newerOwner := p.live[r.Owner] && !p.view.Outdated[r.Owner]
+	return p.view.Outdated[session] && (r.Compiler == 0 || r.Compiler > p.view.compilers[session] || newerOwner)
 }
 
 // recompiling reports whether another revision of the compiler wrote the shard's records, and the log can say so.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -117,6 +118,10 @@ func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
 		if got := owners(mixed, whole("old@2", "")); (got["old@2"] == 0) != guarded {
 			t.Errorf("with AccessPolicies %t, the owners are %v", guarded, got)
 		}
+	}
+	released := map[string]Heartbeat{"new@1": {Compiler: 4, Revision: 5}, "old@2": {Compiler: 4, Level: format.Policies}}
+	if got := owners(released, whole("old@2", "")); got["old@2"] == 0 {
+		t.Errorf("a compiler that knows AccessPolicies loses its shards: the owners are %v", got)
 	}
 	elected := map[string]Heartbeat{"new@1": {Compiler: 2}, "unheard@2": {assumed: true}}
 	if got := owners(elected, whole("unheard@2", "")); got["unheard@2"] == 0 {

@@ -8,56 +8,84 @@ import (
 	"time"
 )
 
-// scoutTurn is how long one replica tries a cluster that all of its readers have lost, before the next one does.
-const scoutTurn = 10 * time.Second
+const (
+	// scoutTurn is how long one replica tries a cluster, before the next one does.
+	scoutTurn = 10 * time.Second
+	// listPatience is how much longer a turn lasts while a replica that is connected to the cluster lists it.
+	listPatience = 2 * time.Minute
+)
 
-// A scout is a replica outside a crew that tries a cluster: the fault may lie on the way of the crew, and not with the
-// API server. They take turns, so that few of them list an API server that comes back. If one succeeds, the readers
-// count as unfit, and it takes over.
+// A scout is a replica outside a crew that tries a cluster which the crew, or a part of it, cannot read: the fault may
+// lie on the way of the crew, and not with the API server. Scouts take turns, so that few of them list an API server
+// that comes back. One that succeeds stays until the crew has recovered.
 type scout struct {
 	replica string    // "" = the loss is too recent
 	until   time.Time // the end of its turn
 }
 
-// nextScouts returns the scouts of the clusters that no live session reads.
-func nextScouts(scouts map[string]scout, clusters []string, live map[string]Heartbeat, now time.Time) map[string]scout {
-	next := map[string]scout{}
-	for _, cluster := range clusters {
-		read, listing, idle := false, false, []string(nil)
-		for _, session := range slices.Sorted(maps.Keys(live)) {
-			b := live[session]
-			read = read || slices.Contains(b.Reads, cluster)
-			if c, reported := b.cluster(cluster); c.Idle {
-				idle = append(idle, ReplicaOf(session))
-			} else if reported && !c.Disconnected {
-				listing = true
+// attempts says how far the live replicas have got with one member cluster. The lists are sorted.
+type attempts struct {
+	reading []string // They have read it, and are not known to be worse than another.
+	synced  []string // They have a copy, of whatever age.
+	idle    []string
+	behind  bool // Some replica is known to be worse than another.
+	listing bool // Some replica is connected, and has no copy yet.
+}
+
+// attemptsOf returns the attempts by cluster. unread is View.Unread.
+func attemptsOf(live map[string]Heartbeat, unread map[string]map[string]bool) map[string]attempts {
+	out := map[string]attempts{}
+	for _, session := range slices.Sorted(maps.Keys(live)) {
+		b, replica := live[session], ReplicaOf(session)
+		for _, cluster := range b.Reads {
+			if a := out[cluster]; !unread[session][cluster] {
+				a.reading = append(a.reading, replica)
+				out[cluster] = a
 			}
 		}
+		for i := 0; b.Report != nil && i < len(b.Report.Clusters); i++ {
+			c := b.Report.Clusters[i]
+			a := out[c.Name]
+			switch {
+			case c.Idle:
+				a.idle = append(a.idle, replica)
+			case c.Synced:
+				a.synced = append(a.synced, replica)
+			case !c.Disconnected:
+				a.listing = true
+			}
+			a.behind = a.behind || unread[session][c.Name]
+			out[c.Name] = a
+		}
+	}
+	return out
+}
+
+// nextScouts returns the scouts of the clusters that lack readers.
+func nextScouts(scouts map[string]scout, crews map[string]crew, all map[string]attempts,
+	now time.Time) map[string]scout {
+	next := map[string]scout{}
+	for cluster, c := range crews {
+		a := all[cluster]
+		fails := func(replica string) bool { return !slices.Contains(a.reading, replica) }
 		s, known := scouts[cluster]
 		due := s.until
-		if listing {
+		if a.listing {
 			due = due.Add(listPatience)
 		}
 		switch {
-		case read:
+		case !fails(s.replica) && slices.ContainsFunc(slices.Concat(c.owners, c.standbys), fails):
+		case len(a.reading) >= readers, len(a.reading) > 0 && !a.behind:
 			continue
+		case !known && len(a.reading) == 0: // Changes wait meanwhile.
+			s.until = now.Add(scoutTurn / 5)
 		case !known:
-			s.until = now.Add(lostFor)
-		case len(idle) > 0 && !now.Before(due):
-			after := slices.IndexFunc(idle, func(replica string) bool { return replica > s.replica })
-			s = scout{idle[max(after, 0)], now.Add(scoutTurn)}
+			s.until = now.Add(scoutTurn)
+		case len(a.idle) > 0 && !now.Before(due):
+			after := slices.IndexFunc(a.idle, func(replica string) bool { return replica > s.replica })
+			s = scout{a.idle[max(after, 0)], now.Add(scoutTurn)}
 		}
 		next[cluster] = s
 	}
 	return next
-}
-
-// cluster returns what a heartbeat reports of a member cluster.
-func (b Heartbeat) cluster(name string) (_ ClusterReport, reported bool) {
-	for i := 0; b.Report != nil && i < len(b.Report.Clusters); i++ {
-		if b.Report.Clusters[i].Name == name {
-			return b.Report.Clusters[i], true
-		}
-	}
-	return ClusterReport{}, false
 }

@@ -15,6 +15,12 @@ type sickSessions struct {
 	behind map[string]progress // by session: since when it has been behind at one index
 }
 
+// progress is the index at which a session stands.
+type progress struct {
+	applied uint64
+	at      time.Time // by the session's clock
+}
+
 // update takes the current heartbeats and the index that the leader has applied. It returns the sick sessions.
 func (s *sickSessions) update(live map[string]Heartbeat, applied uint64) map[string]bool {
 	behind, sick := map[string]progress{}, map[string]bool{}

@@ -116,6 +116,8 @@ const (
 	// ClientAddresses lets a policy say that it counts addresses, and its status that a Service hides them. A Gateway
 	// without valid parameters gets their valid fields, and a change of trusted ranges drains all connections.
 	ClientAddresses = 10
+	// Writers lets the leader name other replicas to write the statuses and run the fleets of member clusters.
+	Writers = 10
 	// RequestBudgets bounds the work that a namespace's settings cost each request, and their copies for hostnames.
 	RequestBudgets = 10
 	// RequiredClaims lets a rule refuse a session that lacks a claim.

@@ -19,6 +19,9 @@ const heartbeatCall call.Call[shard.Heartbeat, *shard.Orders] = "beat"
 // the leader reassigns the shards of a session that has been silent for that long.
 const heartbeatTimeout = 100 * time.Millisecond
 
+// lastVacatingRevision is the compiler of v0.4.0, whose leader must not learn of a newer one: see Heartbeat.Revision.
+const lastVacatingRevision = 4
+
 // SendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
 // state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
 func (s *Session) SendHeartbeats(ctx context.Context) {
@@ -47,6 +50,7 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 func (s *Session) heartbeat() shard.Heartbeat {
 	b := s.Manager.Heartbeat()
 	b.Proxies, b.Report, b.Level = s.Pipeline.Server().Stats().Streams, s.report(), format.Newest
+	b.Revision, b.Compiler = b.Compiler, min(b.Compiler, lastVacatingRevision)
 	b.NoVote = s.Group.ServesWithoutVote()
 	for _, c := range b.Report.Clusters {
 		if c.Idle {

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package shard
+
+import "slices"
+
+// home is the session that a shard has left, or is about to, because that session cannot read its cluster. The shard
+// still counts towards the load of its home, and returns there. Otherwise the fault of one cluster would upset the
+// balance, and move the shards of other clusters.
+type home struct {
+	session   string
+	recovered bool // It reads the cluster again.
+}
+
+// addHomes adds the homes of shards to a view.
+func (l *Leader) addHomes(v *View, live map[string]Heartbeat) {
+	next := map[uint64]string{}
+	for _, r := range v.Shards {
+		session, away := l.homes[r.ID]
+		if !away {
+			session = r.Owner
+		}
+		b, lives := live[session]
+		unread := v.Unread[session][r.Cluster]
+		if !lives || v.Vacated[session] || r.Placed != "" || session == r.Owner && !unread {
+			continue
+		}
+		if v.homes == nil {
+			v.homes = map[uint64]home{}
+		}
+		next[r.ID], v.homes[r.ID] = session, home{session, !unread && slices.Contains(b.Reads, r.Cluster)}
+	}
+	l.homes = next
+}
