@@ -180,7 +180,7 @@ func (c *Client) Delete(ctx context.Context, o fleet.Object) error {
 
 // RemoveAll deletes everything that Fleetgate has created in the cluster.
 func (c *Client) RemoveAll(ctx context.Context) error {
-	if err := c.checkIdentity(ctx, ""); err != nil {
+	if err := c.checkIdentity(ctx); err != nil {
 		return err
 	}
 	var errs []error
@@ -235,11 +235,9 @@ func (c *Client) namespaceGone(ctx context.Context, namespace string, refused er
 }
 
 // checkIdentity returns an error if the cluster does not answer, or if it is not the cluster that answered first:
-// Fleetgate would otherwise provision the wrong cluster, based on its view of the first one. since is the revision of
-// the caller's view, or "" for a new view. If the cluster's revision is older than that, it was restored from a backup,
-// and checkIdentity reports that the view has expired.
-func (c *Client) checkIdentity(ctx context.Context, since string) error {
-	id, revision, err := kubeclient.Identity(ctx, c.metadata)
+// Fleetgate would otherwise provision the wrong cluster, based on its view of the first one.
+func (c *Client) checkIdentity(ctx context.Context) error {
+	id, _, err := kubeclient.Identity(ctx, c.metadata)
 	if err != nil {
 		return err
 	}
@@ -251,7 +249,22 @@ func (c *Client) checkIdentity(ctx context.Context, since string) error {
 	if c.known != id {
 		return kubeclient.WrongCluster(id, c.known)
 	}
-	if kubeclient.IsOlder(revision, since) {
+	return nil
+}
+
+// checkRevision reports that a view of a resource has expired if the cluster has an older revision than since, because
+// it was restored from a backup. Revisions are ordered only within one resource, which may have an etcd of its own.
+func (c *Client) checkRevision(ctx context.Context, r schema.GroupVersionResource, namespace, since string) error {
+	if since == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
+	defer cancel()
+	list, err := c.metadata.Resource(r).Namespace(namespace).List(ctx, metav1.ListOptions{Limit: 1})
+	if err != nil {
+		return kubeclient.SanitizeError(err)
+	}
+	if kubeclient.IsOlder(list.ResourceVersion, since) {
 		return apierrors.NewResourceExpired(kubeclient.ErrRestored.Error())
 	}
 	return nil

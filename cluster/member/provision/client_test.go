@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
@@ -72,5 +74,35 @@ func TestErrorsKeepTheirMeaning(t *testing.T) {
 		"metadata": map[string]any{"namespace": "n", "name": "g"}}, false)
 	if !apierrors.IsAlreadyExists(err) || err.Error() != "it is there" {
 		t.Errorf("%v", err)
+	}
+}
+
+// The pods of this cluster have an etcd of their own, whose revisions are far ahead of those of namespaces.
+func TestAWatchIsComparedWithItsOwnResource(t *testing.T) {
+	to := apiserver.Fake(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if r.URL.Query().Has("watch") {
+			return
+		}
+		revision := "5000"
+		if strings.HasSuffix(r.URL.Path, "/namespaces") {
+			revision = "7"
+		}
+		_, _ = fmt.Fprintf(w, `{"kind":"PartialObjectMetadataList","apiVersion":"meta.k8s.io/v1",
+			"metadata":{"resourceVersion":%q},"items":[{"metadata":{"name":"kube-system","uid":"u"}}]}`, revision)
+	})
+	c, err := New(kubeclient.Cluster{Name: "tenant", Connect: to})
+	if err != nil {
+		t.Fatal(err)
+	}
+	source := cache.ToListerWatcherWithContext(c.listWatch(pods, "", ""))
+	w, err := source.WatchWithContext(t.Context(), metav1.ListOptions{ResourceVersion: "5000"})
+	if err != nil {
+		t.Fatalf("a watch from the newest revision of pods: %v", err)
+	}
+	w.Stop()
+	_, err = source.WatchWithContext(t.Context(), metav1.ListOptions{ResourceVersion: "5001"})
+	if !apierrors.IsResourceExpired(err) {
+		t.Errorf("a watch from a revision that the cluster has lost: %v", err)
 	}
 }

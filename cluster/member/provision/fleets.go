@@ -96,13 +96,16 @@ func (c *Client) listWatch(r schema.GroupVersionResource, namespace, selector st
 		func(o *metav1.ListOptions) { o.LabelSelector = selector },
 		func(err error) { c.note(what, err) },
 		func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
-			if err := c.checkIdentity(ctx, ""); err != nil {
+			if err := c.checkIdentity(ctx); err != nil {
 				return nil, err
 			}
 			return c.list(ctx, r, namespace, o)
 		},
 		func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) {
-			if err := c.checkIdentity(ctx, o.ResourceVersion); err != nil {
+			if err := c.checkIdentity(ctx); err != nil {
+				return nil, err
+			}
+			if err := c.checkRevision(ctx, r, namespace, o.ResourceVersion); err != nil {
 				return nil, err
 			}
 			return client.Watch(ctx, o)

@@ -97,7 +97,7 @@ func (c *Client) GatewayOf(ctx context.Context, pod enroll.Pod) (string, error) 
 
 // Pods returns the UIDs of all pods that run fleets.
 func (c *Client) Pods(ctx context.Context) (map[string]bool, error) {
-	if err := c.checkIdentity(ctx, ""); err != nil {
+	if err := c.checkIdentity(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)

@@ -25,7 +25,7 @@ func TestNoRequestFollowsARedirect(t *testing.T) {
 			"apply":    func(ctx context.Context) error { return c.Apply(ctx, service, false) },
 			"create":   func(ctx context.Context) error { return c.Apply(ctx, service, true) },
 			"delete":   func(ctx context.Context) error { return c.Delete(ctx, service) },
-			"identity": func(ctx context.Context) error { return c.checkIdentity(ctx, "") },
+			"identity": func(ctx context.Context) error { return c.checkIdentity(ctx) },
 			"review":   func(ctx context.Context) error { _, err := c.Review(ctx, "token"); return err },
 			"create a Service": func(ctx context.Context) error {
 				return (&selections{views: fleets{{}}, client: c.client.Resource(services)}).Create(ctx,
