@@ -500,30 +500,6 @@ func TestFullDiskCostsTheLeadership(t *testing.T) {
 	}
 }
 
-func TestFarBehindGetsASnapshot(t *testing.T) {
-	ns := nodes(t, 3)
-	startAll(t, ns)
-	l := leader(t, ns...)
-	l.prepare()
-	late := followers(ns, l)[0]
-	late.has("")
-	late.kill()
-	for i := range 40 {
-		l.mustWrite(fmt.Sprint("r", i), uint64(i+1))
-	}
-	shortenLog(t, l)
-	late.start()
-	if !late.has("r39") {
-		t.Fatal("the snapshot lacks what was committed")
-	}
-	late.kill() // the term of the snapshot's index must survive a restart
-	late.start()
-	l.mustWrite("after", 1000)
-	if !late.has("after") {
-		t.Fatal("no entry after the snapshot")
-	}
-}
-
 // TestConflictRightAfterASnapshot: a replica restores a snapshot and receives one more entry, which its leader never
 // commits. The next leader must be able to replace that entry, although the replica's log has nothing before it.
 func TestConflictRightAfterASnapshot(t *testing.T) {

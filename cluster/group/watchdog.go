@@ -316,8 +316,15 @@ func (l *watchedLogs) DeleteRange(from, to uint64) error {
 	if err := l.LogStore.DeleteRange(from, to); err != nil {
 		return l.fail(fmt.Errorf("truncating the log: %w", err))
 	}
+	if applied := l.applied(); from <= applied && last >= applied {
+		return l.fail(errOvertaken)
+	}
 	return nil
 }
+
+// errOvertaken restarts a replica whose log reached as far as the snapshot that has replaced it. Raft still takes the
+// former end for that of its log. It would reject all entries up to there, and be sent one snapshot after another.
+var errOvertaken = errors.New("a snapshot has replaced uncommitted entries of a former leader")
 
 // fail makes the replica restart, and accepts no more entries until then.
 func (l *watchedLogs) fail(err error) error {
