@@ -1,14 +1,15 @@
 package edge
 
 import (
+	"errors"
 	"os"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 )
 
-// Current returns when a replica of the group last confirmed that the copy is up to date, even before a restart. It
-// returns zero if that is unknown.
+// Current returns the last time at which the copy is known to have had all that the group had, even before a restart.
+// It returns zero if that is unknown.
 func (f *Follower) Current() time.Time {
 	if at := f.current.Load(); at != nil {
 		return *at
@@ -27,15 +28,26 @@ func (f *Follower) Trouble() error {
 	return nil
 }
 
-// markCurrent records that the copy is up to date. It writes the file Stamp at most once per heartbeat.
-func (f *Follower) markCurrent() {
+// age returns how old the configuration is that this replica serves.
+func (f *Follower) age() time.Duration {
+	if f.Age != nil {
+		return f.Age()
+	}
+	return time.Since(f.Current())
+}
+
+// markCurrent records that the copy has all that a feeding replica of some age has. It writes the file Stamp at most
+// twice per heartbeatInterval.
+func (f *Follower) markCurrent(age time.Duration) {
 	now := time.Now()
-	f.current.Store(&now)
+	at := now.Add(-max(age, 0))
+	f.current.Store(&at)
 	if f.Stamp == "" || now.Sub(f.stamped) < heartbeatInterval/2 {
 		return
 	}
 	f.stamped = now
-	if err := atomicfile.WriteUnsynced(f.Stamp, []byte(now.UTC().Format(time.RFC3339)+"\n"), 0o600); err != nil {
+	err := atomicfile.WriteUnsynced(f.Stamp, []byte(at.UTC().Format(time.RFC3339)+"\n"), 0o600)
+	if err := errors.Join(err, os.Chtimes(f.Stamp, at, at)); err != nil {
 		f.Log.Debug("cannot record the age of the copy", "err", err)
 	}
 }

@@ -101,6 +101,8 @@ type feedMessage struct {
 	// Drains are all that concern the cluster. They are in the last message of each update, and in each answer.
 	Drains []record.Drain `cbor:",omitempty" level:"9"`
 	Level  int            `cbor:",omitempty" level:"9"` // see session.sharedLevel
+	// Age is that of the feeding replica; see Feed.Age. It is in heartbeats, and in the last message of each update.
+	Age time.Duration `cbor:",omitempty" level:"10"`
 }
 
 // digest identifies a version of a record with its pins. It does not depend on the key that seals a secret.

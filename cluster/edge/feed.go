@@ -35,6 +35,8 @@ type Feed struct {
 	// that is not of this group. Refuse is the same for those that are being fed, and does not block. Both may be nil.
 	Admit  func(ctx context.Context, copied uint64) error
 	Refuse func() error
+	// Age returns how long ago this replica was last known to be current, and does not block; nil = it always is.
+	Age func() time.Duration
 	// Offer makes the proxies of a cluster use its edge replicas.
 	Offer func(ctx context.Context, cluster string, o Offer) error
 	// Report receives the reports of an edge replica's proxies. It does not block.
@@ -269,14 +271,21 @@ func (s *session) feed(ctx context.Context, have []byte) error {
 	}
 }
 
-// heartbeat tells the edge replica that its copy is current, unless this replica cannot know that.
+// heartbeat tells the edge replica that its copy is as current as this replica, unless another one is better.
 func (s *session) heartbeat() error {
 	if s.Refuse != nil {
 		if err := s.Refuse(); err != nil {
 			return err
 		}
 	}
-	return s.send(feedMessage{})
+	return s.send(feedMessage{Age: s.age()})
+}
+
+func (f *Feed) age() time.Duration {
+	if f.Age == nil {
+		return 0
+	}
+	return f.Age()
 }
 
 // begin sends the differences between the part and what the edge replica has, once the store has the whole
@@ -351,7 +360,7 @@ func (s *session) sendChanges(index uint64, changes []store.Change, gone []byte)
 		next, size = feedMessage{Group: next.Group, Index: index}, 0
 	}
 	s.drains = s.part.drains()
-	next.Drains, next.Level = s.drains, s.sharedLevel()
+	next.Drains, next.Level, next.Age = s.drains, s.sharedLevel(), s.age()
 	return s.send(next)
 }
 

@@ -47,6 +47,8 @@ type Follower struct {
 	Offer    func() (Offer, error)
 	Log      *slog.Logger
 	Stamp    string // file whose time tells the age of the copy after a restart; "" = none
+	// Age returns how old the configuration is that this replica serves; nil = as old as the copy.
+	Age func() time.Duration
 	// AskAgents returns the answers of a fleet's agents, as xds.Server.AskAgents does. It may be nil.
 	AskAgents func(ctx context.Context, fleet string, question []byte) [][]byte
 
@@ -140,7 +142,7 @@ func (f *Follower) follow(ctx context.Context) error {
 		}
 		if a.Index == 0 {
 			if f.fed.Load() { // a heartbeat: nothing has changed
-				f.markCurrent()
+				f.markCurrent(a.Age)
 			}
 			continue
 		}
@@ -155,7 +157,7 @@ func (f *Follower) follow(ctx context.Context) error {
 			return err
 		}
 		next = incoming{gone: map[store.Key]bool{}}
-		f.markCurrent()
+		f.markCurrent(a.Age)
 		if !f.fed.Swap(true) {
 			close(begun)
 			f.Log.Info("this edge replica is up to date", "index", a.Index)

@@ -22,16 +22,20 @@ const CopyPath = "/v1/edge/copy"
 type Copy struct {
 	Group string `json:"group"`
 	Index uint64 `json:"index"`
-	Fed   bool   `json:"fed"` // the edge replica receives changes
+	Fed   bool   `json:"fed"` // the edge replica is current
 }
 
-// Stale returns why this replica gets no changes, or nil if it does. It covers a disk that hangs, too.
+// currentAge is the age below which an edge replica is worth moving to. It is well below the age at which one sends
+// its proxies away, so that replicas which fall behind together keep them.
+const currentAge = 3 * time.Second
+
+// Stale returns why this replica is no better than another one that is behind, or nil if it is current.
 func (f *Follower) Stale() error {
-	switch age := time.Since(f.Current()); {
+	switch {
 	case !f.Connected():
 		return fmt.Errorf("this edge replica gets no changes: %w", ErrAway)
-	case age > feedTimeout:
-		return errors.New("this edge replica gets no changes: the group is silent, or its own disk hangs")
+	case f.age() >= currentAge:
+		return errors.New("this edge replica is not known to serve the newest changes")
 	}
 	return nil
 }

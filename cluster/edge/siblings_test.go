@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // TestSickReplicaEndsTheFeed: the edge replica comes back with the index of its copy, so that it is not taken back.
@@ -27,8 +28,11 @@ func TestSickReplicaEndsTheFeed(t *testing.T) {
 	f, stop := h.follow(t.TempDir(), "east")
 	defer stop()
 	<-h.offers
-	if first := <-asked; first != 0 || f.Stale() != nil {
-		t.Fatalf("a new edge replica has index %d, and once it is fed: %v", first, f.Stale())
+	if first := <-asked; first != 0 {
+		t.Fatalf("a new edge replica has index %d", first)
+	}
+	for f.Stale() != nil { // On a busy machine, only a later heartbeat is recent enough.
+		time.Sleep(10 * time.Millisecond)
 	}
 	server := httptest.NewTLSServer(http.HandlerFunc(f.ServeCopy))
 	defer server.Close()
@@ -46,5 +50,17 @@ func TestSickReplicaEndsTheFeed(t *testing.T) {
 	server.Close()
 	if copies, silent := siblings.Poll(t.Context()); silent || len(copies) > 0 {
 		t.Errorf("a stopped sibling has %+v, silent: %v", copies, silent)
+	}
+}
+
+func TestAnEdgeReplicaAddsTheAgeOfItsFeeder(t *testing.T) {
+	h := newHome(t, "group")
+	h.add("east")
+	h.feed.Age = func() time.Duration { return time.Hour }
+	f, stop := h.follow(t.TempDir(), "east")
+	defer stop()
+	<-h.offers
+	if age := time.Since(f.Current()); age < time.Hour || age > 2*time.Hour || f.Stale() == nil {
+		t.Errorf("its copy is %v old, and stale for %v", age, f.Stale())
 	}
 }

@@ -178,7 +178,7 @@ func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raf
 		if isHeartbeat(args) {
 			send = g.sendTimed
 		}
-		err = send(to, func() error { return g.NetworkTransport.AppendEntries(id, to, args, resp) })
+		err = send(to, func() error { return g.NetworkTransport.AppendEntries(id, to, g.vouchedFor(args), resp) })
 	}
 	if err == nil && resp.Term <= args.Term {
 		g.answers.record(id)

@@ -71,7 +71,7 @@ type hello struct {
 	Keys       []string  `json:"keys,omitempty"`    // see Config.Keys
 	NoVote     bool      `json:"noVote,omitempty"`  // see Config.NoVote
 
-	Quiet time.Duration `json:"quiet,omitempty"` // see Group.Quiet; only set with Leader
+	Quiet time.Duration `json:"quiet,omitempty"` // Group.Quiet, or its age if that is more; only set with Leader
 }
 
 // position is a place in the log.
@@ -638,7 +638,7 @@ func (g *Group) hello() hello {
 		h.Leader = string(leader)
 	}
 	if h.Leader != "" {
-		h.Quiet = g.Quiet()
+		h.Quiet = max(g.Quiet(), time.Duration(g.age.Load()))
 	}
 	return h
 }

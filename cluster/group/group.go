@@ -56,6 +56,9 @@ type Group struct {
 
 	disk diskState
 
+	skipped atomic.Pointer[skipped] // see lastForStore
+	age     atomic.Int64            // see ReportAge
+
 	leading      atomic.Bool
 	ready        atomic.Bool  // see Ready
 	leaving      atomic.Bool  // see Leave
@@ -247,11 +250,11 @@ func (g *Group) checkLog(last uint64) error {
 			"%s: %w: this replica was a member, but its log is missing: empty the whole data directory to rejoin",
 			g.cfg.Dir, ErrDamaged)
 	}
-	if last == 0 || last >= applied {
+	if last == 0 || last >= applied && !g.contradictsSnapshot(applied) {
 		return nil
 	}
-	// The replica was stopped after it restored a leader's snapshot and before it emptied the log, which allows no
-	// gaps.
+	// The store was replaced by a snapshot, and the log has not been emptied yet. It allows no gaps, and its entries
+	// may be those of a former leader.
 	first, err := g.wal.FirstIndex()
 	if err != nil {
 		return fmt.Errorf("opening the log: %w", err)
@@ -260,6 +263,13 @@ func (g *Group) checkLog(last uint64) error {
 		return fmt.Errorf("truncating a log that a snapshot replaced: %w", err)
 	}
 	return nil
+}
+
+// contradictsSnapshot reports whether the log has another entry at an index than a snapshot that ended there.
+func (g *Group) contradictsSnapshot(index uint64) bool {
+	var entry raft.Log
+	term, received := g.dir.receivedTerm(index)
+	return received && g.wal.GetLog(index, &entry) == nil && intactFrame(index, &entry) && entry.Term != term
 }
 
 // start starts Raft and everything that watches it.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,6 +22,8 @@ type guard struct {
 	member atomic.Bool // vote requests are answered only if this is set
 
 	answers   answers
+	confirmed confirmations
+	quiet     func() time.Duration // see Group.Quiet
 	stream    *stream
 	backoff   *backoff
 	notifier  *notifier
@@ -34,6 +37,7 @@ func newGuard(of *Group) *guard {
 	g := &guard{NetworkTransport: s.transport(of.log), stream: s, backoff: of.backoff, notifier: of.notifier,
 		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
 		fit: func() bool { return of.Unfit() == nil }}
+	g.quiet = func() time.Duration { return of.quiet(g.raft.Load()) }
 	g.work.Go(g.pass)
 	return g
 }
@@ -45,6 +49,17 @@ func (g *guard) emptyIfDeposed(m *raft.AppendEntriesRequest) {
 	if r := g.raft.Load(); r != nil && r.CurrentTerm() != m.Term {
 		m.Entries, m.LeaderCommitIndex = nil, 0
 	}
+}
+
+// vouchedFor returns a message without its commit index if no majority has answered of late. Another leader may have
+// committed more by now, and the follower would take itself for current; see confirmations.
+func (g *guard) vouchedFor(m *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	if m.LeaderCommitIndex == 0 || g.raft.Load() == nil || g.quiet() <= confirmedFor {
+		return m
+	}
+	without := *m
+	without.LeaderCommitIndex = 0
+	return &without
 }
 
 // RequestVote implements raft.Transport.
@@ -111,6 +126,9 @@ func (g *guard) pass() {
 				continue
 			}
 			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+				if r := g.raft.Load(); r != nil && a.Term >= r.CurrentTerm() && !isHeartbeat(a) {
+					g.confirmed.note(a.LeaderCommitIndex, g.notifier.repeat)
+				}
 				a.LeaderCommitIndex = min(a.LeaderCommitIndex, lastCovered(a))
 			}
 			g.forward(rpc)

@@ -40,24 +40,27 @@ func (l *Lookout) Close() {
 
 // Outlook summarizes what one replica has learned about the other replicas.
 type Outlook struct {
-	Led      bool   // another replica has a leader, which is not this replica
+	Led      bool   // another replica has a leader, and is current
 	Hidden   bool   // the silent replicas are a majority, which may have a leader
 	Absent   bool   // the silent replicas and those that seem to be stopped are a majority
 	Electing bool   // this replica and those that have answered are a majority
 	Applied  uint64 // the highest index that one of them has applied
 }
 
-// LongQuiet is the Group.Quiet from which a replica counts as one without a leader, although Raft may still wait.
+// LongQuiet is the Group.Quiet, or the age, from which another replica no longer counts as current, although Raft may
+// still wait for its leader.
 const LongQuiet = 3 * time.Second
 
 // Progress returns the index that the replica at host:port has applied, and its Group.Quiet.
+//
+// Deprecated: Group.Confirmed needs no call.
 func (l *Lookout) Progress(ctx context.Context, hostport string) (applied uint64, quiet time.Duration, err error) {
 	h, err := requestHello(ctx, l.client, hostport, "")
 	return h.Applied, h.Quiet, err
 }
 
-// Poll asks the configured peers and the voters, which are host:port addresses, until ctx ends or one of them has a
-// leader. Without voters, it takes the peers for them. Replicas of another group than the given one count as stopped.
+// Poll asks the configured peers and the voters, which are host:port addresses, until ctx ends or one of them is
+// current. Without voters, it takes the peers for them. Replicas of another group than the given one count as stopped.
 func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out Outlook) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -89,7 +92,7 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 				silent++
 			}
 		case r.fresh() || group != "" && r.ClusterID != group:
-		case r.Leader != "" && r.Quiet < LongQuiet && peer.HostPort(r.Leader) != l.cfg.Advertise:
+		case r.Leader != "" && r.Quiet < LongQuiet:
 			return Outlook{Led: true, Applied: r.Applied}
 		default:
 			if out.Applied = max(out.Applied, r.Applied); r.votes && r.Votes {

@@ -16,10 +16,13 @@ import (
 
 // Quiet returns for how long a follower has not heard from a leader, or a leader from a majority of the voters. If
 // Config.Heartbeat is above a second, heartbeats are rarer, and the longer gap between them does not count.
-func (g *Group) Quiet() time.Duration {
-	quiet := time.Since(g.raft.LastContact())
-	if g.raft.State() == raft.Leader {
-		quiet = g.guard.answers.quiet(raft.ServerID(g.id), g.servers())
+func (g *Group) Quiet() time.Duration { return g.quiet(g.raft) }
+
+// quiet is Quiet for callers that may run while Raft starts.
+func (g *Group) quiet(r *raft.Raft) time.Duration {
+	quiet := time.Since(r.LastContact())
+	if r.State() == raft.Leader {
+		quiet = g.guard.answers.quiet(raft.ServerID(g.id), r.GetConfiguration().Configuration().Servers)
 	}
 	gap := max(g.cfg.Heartbeat-time.Second, 0) * 3 / 10 // See setTimeouts.
 	return max(quiet-gap, 0)

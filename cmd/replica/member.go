@@ -31,11 +31,13 @@ import (
 func (r *replica) memberRole() role {
 	m := session.NewMembership()
 	return role{
-		membership:  m,
-		openKeys:    keys.Open,
-		openStore:   r.openState,
-		newIssuer:   serving.NewIssuer,
-		watch:       func() (*standing.Monitor, func(), error) { return m.Watch(r.db, r.groupConfig()) },
+		membership: m,
+		openKeys:   keys.Open,
+		openStore:  r.openState,
+		newIssuer:  serving.NewIssuer,
+		watch: func() (*standing.Monitor, func(), error) {
+			return m.Watch(r.db, r.groupConfig(), r.cfg.voter().Cluster != "")
+		},
 		askOwner:    m.AskOwner,
 		commitIndex: m.CommitIndex,
 		attach: func() {

@@ -104,7 +104,9 @@ func (e *Edge) Attach(pipe *serving.Pipeline, clusters *registry.Registry) {
 func (e *Edge) Monitor() *standing.Monitor {
 	siblings := edge.Siblings{Address: e.Certificates,
 		TLS: func() (*tls.Config, error) { return enroll.Trust(e.ProxyCA, pki.ServerName) }}
-	return &standing.Monitor{Log: e.Log, Source: standing.Edge{Follower: e.follower, Siblings: siblings}}
+	m := &standing.Monitor{Log: e.Log, Source: standing.Edge{Follower: e.follower, Siblings: siblings}}
+	e.follower.Age = m.Age
+	return m
 }
 
 // CatchUp waits until the store has all that the group has committed, and returns its index.

@@ -49,7 +49,7 @@ func (f *Feeder) Route(pages *http.ServeMux, pods *enroll.Server) *edge.Feed {
 // replica, so the leader treats them like all others: they count for statuses, and records that they reject are pinned.
 func (f *Feeder) feed(pods *enroll.Server) *edge.Feed {
 	return &edge.Feed{Store: f.Store, Log: f.Log, Report: f.Report, Offer: f.offerEdge, Keys: f.Keys.Notice,
-		Admit: f.admitEdge, Refuse: f.referEdges,
+		Admit: f.admitEdge, Refuse: f.referEdges, Age: f.Standing.Age,
 		Open: func(c store.Change) (store.Change, error) { return recode(c, f.Keys.Key.Open) },
 		Authenticate: func(w http.ResponseWriter, req *http.Request, cluster string) (string, bool) {
 			pod, ok := pods.Pod(w, req, cluster, checkEdge)

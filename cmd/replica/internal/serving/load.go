@@ -103,7 +103,7 @@ func (p *Pipeline) Load() {
 	index, complete := p.loading.index, p.loading.complete
 	for part := p.loading.next(); part != nil; part = p.loading.next() {
 		p.mu.Lock()
-		p.publish(span{first: index}, p.state.Apply(part.Changes))
+		p.progress.whileLoading(func() { p.publish(span{first: index}, p.state.Apply(part.Changes)) })
 		part.Changes = nil
 		for _, cluster := range part.Clusters {
 			if slices.Contains(complete, cluster) {

@@ -36,6 +36,7 @@ type Pipeline struct {
 	stepped func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
 
 	standing   *standing.Monitor // may be nil
+	progress   progress
 	complete   completeness
 	loading    loading
 	confirming confirming
@@ -160,9 +161,11 @@ func (p *Pipeline) Run(ctx context.Context) error {
 			if !ok {
 				return nil
 			}
-			if err := p.step(p.waiting(e)...); err != nil {
+			events := p.waiting(e)
+			if err := p.step(events...); err != nil {
 				return err
 			}
+			p.progress.index.Store(events[len(events)-1].Index)
 		}
 	}
 }

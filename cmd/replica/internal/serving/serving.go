@@ -53,6 +53,8 @@ func New(c Config, records []*store.Record) (*Pipeline, error) {
 	}
 	if c.Standing != nil {
 		c.XDS.Refer = p.referWith(c.Standing)
+		p.progress.index.Store(p.db.Applied())
+		c.Standing.Served = func() uint64 { return p.progress.served(p.db) }
 	}
 	p.server = xds.New(c.XDS)
 	return p, p.prepare(records)

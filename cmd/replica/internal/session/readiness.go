@@ -17,13 +17,14 @@ import (
 )
 
 // Watch returns a monitor of this replica's standing for the store that is open now, and a function that stops it.
-func (m *Membership) Watch(db *store.Store, c group.Config) (_ *standing.Monitor, stop func(), err error) {
+// For sole, see standing.Monitor.Sole.
+func (m *Membership) Watch(db *store.Store, c group.Config, sole bool) (_ *standing.Monitor, stop func(), err error) {
 	lookout, err := group.NewLookout(c)
 	if err != nil {
 		return nil, nil, err
 	}
 	source := &standing.Member{Store: db, Lookout: lookout, Obstacle: m.lastObstacle, Group: m.Group}
-	return &standing.Monitor{Log: c.Logger, Source: source}, lookout.Close, nil
+	return &standing.Monitor{Log: c.Logger, Source: source, Sole: sole}, lookout.Close, nil
 }
 
 // Open opens the group. While the volume is full, it retries, and the monitor reports that as the replica's trouble.

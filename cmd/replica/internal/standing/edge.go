@@ -2,6 +2,7 @@ package standing
 
 import (
 	"context"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/edge"
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -13,14 +14,25 @@ type Edge struct {
 	Siblings edge.Siblings
 }
 
-// Trouble implements Source.
-func (e Edge) Trouble(context.Context) error { return e.Follower.Stale() }
+// Confirmed implements Source.
+func (e Edge) Confirmed() (index uint64, at time.Time) {
+	at = e.Follower.Current() // This comes first, since the store only gains.
+	return e.Applied(), at
+}
+
+// Report implements Source. The others ask for the age themselves; see edge.Follower.Age.
+func (e Edge) Report(context.Context, time.Duration) error {
+	if e.Follower.Connected() {
+		return nil
+	}
+	return e.Follower.Stale()
+}
 
 // CatchUp implements Source.
 func (e Edge) CatchUp(ctx context.Context) error { return e.Follower.CatchUp(ctx) }
 
-// Others implements Source. A sibling that is fed is better only if this replica is not: both may be fed by a group
-// without a leader.
+// Others implements Source. A sibling that is current is better only if this replica is not: the group of both may
+// just have lost its leader.
 func (e Edge) Others(ctx context.Context) (out group.Outlook) {
 	copies, silent := e.Siblings.Poll(ctx)
 	for _, c := range copies {

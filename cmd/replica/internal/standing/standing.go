@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -22,11 +23,13 @@ import (
 
 // Source is where a replica gets its changes: the group, or the feed of an edge replica.
 type Source interface {
-	// Trouble returns why the replica has not been getting changes for some seconds, or nil. It is called about once a
-	// second, from one goroutine.
-	Trouble(ctx context.Context) error
+	// Confirmed returns an index at which the store has everything that was committed until a time, which is zero if
+	// none is known. It sends no call.
+	Confirmed() (index uint64, at time.Time)
+	// Report tells the other replicas how this one is. It returns a fault that keeps all changes away, or nil.
+	Report(ctx context.Context, age time.Duration) (fault error)
 	// CatchUp waits until the replica has everything that was committed before the call. It returns an error at once if
-	// it cannot ask.
+	// it cannot ask, and errOutside if that is because the replica takes no part in the group.
 	CatchUp(ctx context.Context) error
 	// Others asks the other replicas that could serve the same proxies.
 	Others(ctx context.Context) group.Outlook
@@ -84,10 +87,18 @@ func decide(trouble error, others group.Outlook, applied uint64) Standing {
 type Monitor struct {
 	Source Source
 	Log    *slog.Logger
+	// Served returns the index up to which proxies are sent everything, and does not block; nil = Source.Applied.
+	Served func() uint64
+	// Sole means that the proxies of this replica know no other, so that a starting one gains nothing by leaving.
+	Sole bool
 
+	age  atomic.Int64 // see Age
 	mu   sync.Mutex
 	last Standing
 }
+
+// Age returns the age of the replica at the last check.
+func (m *Monitor) Age() time.Duration { return time.Duration(m.age.Load()) }
 
 // Standing returns the result of the last check.
 func (m *Monitor) Standing() Standing {
@@ -98,15 +109,13 @@ func (m *Monitor) Standing() Standing {
 
 // Run checks the standing every second, and passes each referral to handOver, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
-	well := time.Now()
+	known := progress{current: time.Now()}
 	loop.Every(ctx, time.Second, func() {
 		var s Standing
-		if trouble := m.Source.Trouble(ctx); trouble == nil {
-			well = time.Now()
-		} else {
+		if trouble := m.measure(ctx, &known); trouble != nil {
 			others := m.others(ctx)
 			s = decide(trouble, others, m.Source.Applied())
-			if s.Referral.Reason == "" && others.Absent && time.Since(well) > absentFor {
+			if s.Referral.Reason == "" && others.Absent && m.Age() > absentFor {
 				s.Referral.Reason = fmt.Sprintf("%v; a firewall may hide the replicas that seem to be stopped", trouble)
 			}
 		}
@@ -115,6 +124,28 @@ func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
 			handOver(s.Referral)
 		}
 	})
+}
+
+// measure updates the age, and returns why the replica is not current, or nil.
+func (m *Monitor) measure(ctx context.Context, known *progress) error {
+	index, at := m.Source.Confirmed()
+	applied := m.Source.Applied()
+	served := applied
+	if m.Served != nil {
+		served = m.Served()
+	}
+	age := time.Since(known.advance(confirmation{index, at}, served))
+	m.age.Store(int64(age))
+	if fault := m.Source.Report(ctx, age); fault != nil || age < maxAge {
+		return fault
+	}
+	switch {
+	case time.Since(at) >= maxAge:
+		return errors.New("this replica has no contact with a leader that a majority follows")
+	case served < applied:
+		return errors.New("this replica assembles its changes too slowly: check its CPU and its log")
+	}
+	return errors.New("this replica applies the log too slowly, or does not receive it")
 }
 
 func (m *Monitor) store(s Standing) {
@@ -137,15 +168,19 @@ func (m *Monitor) others(ctx context.Context) group.Outlook {
 
 var errUnconfirmed = errors.New("this replica cannot confirm that it has the newest changes")
 
-// Check returns the standing as of now, for a client that would take whatever it is sent. The grace of Source.Trouble
-// is too long for that: in those seconds, another proxy may have begun to enforce a policy.
+// Check returns the standing as of now, for a client that would take whatever it is sent. An age of maxAge is too
+// much for that: in those seconds, another proxy may have begun to enforce a policy.
 func (m *Monitor) Check(ctx context.Context) Standing {
 	for deadline := time.Now().Add(startTimeout); ; {
-		if m.catchUp(ctx) == nil {
+		err := m.catchUp(ctx)
+		if err == nil {
 			return Standing{}
 		}
 		others, applied := m.others(ctx), m.Source.Applied()
-		soon := others.Led || applied == 0 || others.Electing
+		soon := applied == 0 || others.Electing
+		if others.Led {
+			soon = m.Sole || !errors.Is(err, errOutside)
+		}
 		if soon && time.Now().Before(deadline) && loop.Pause(ctx, 50*time.Millisecond) {
 			continue
 		}

@@ -19,9 +19,16 @@ type source struct {
 	current time.Time
 }
 
-func (s source) Trouble(ctx context.Context) error    { return s.CatchUp(ctx) }
-func (s source) Others(context.Context) group.Outlook { return s.others }
-func (s source) Applied() uint64                      { return s.applied }
+func (s source) Report(context.Context, time.Duration) error { return nil }
+func (s source) Others(context.Context) group.Outlook        { return s.others }
+func (s source) Applied() uint64                             { return s.applied }
+
+func (s source) Confirmed() (uint64, time.Time) {
+	if time.Now().Before(s.current) {
+		return 0, time.Time{}
+	}
+	return s.applied, time.Now()
+}
 
 func (s source) CatchUp(context.Context) error {
 	if time.Now().Before(s.current) {
@@ -76,4 +83,58 @@ func TestProxiesLookForReplicasThatSeemStoppedOnlyAfterAWhile(t *testing.T) {
 			t.Errorf("%+v after %v", m.Standing(), took)
 		}
 	})
+}
+
+// outside is a replica that joins the group at a certain time.
+type outside struct{ source }
+
+func (o outside) CatchUp(ctx context.Context) error {
+	if o.source.CatchUp(ctx) != nil {
+		return errOutside
+	}
+	return nil
+}
+
+func TestAStartingProxyWaitsForAJoinOnlyIfItKnowsNoOtherReplica(t *testing.T) {
+	for sole, wait := range map[bool]time.Duration{false: 0, true: time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			m := &Monitor{Sole: sole, Source: outside{source{group.Outlook{Led: true}, 5, began.Add(time.Second)}}}
+			if got := m.Check(t.Context()).Referral; (got.Reason == "") != sole || time.Since(began) != wait {
+				t.Errorf("sole %t: %+v after %v", sole, got, time.Since(began))
+			}
+		})
+	}
+}
+
+// busy is a replica whose store gets one entry a second, in time.
+type busy struct{ source }
+
+func (b busy) Applied() uint64                { return 100 + uint64(time.Since(b.current)/time.Second) }
+func (b busy) Confirmed() (uint64, time.Time) { return b.Applied(), time.Now() }
+
+func TestTheAgeCountsWhatIsServed(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		lag    uint64 // seconds
+		others group.Outlook
+		behind bool
+	}{
+		{"it keeps up at a distance", 4, group.Outlook{Led: true}, false},
+		{"its assembly is late", 8, group.Outlook{Led: true}, true},
+		{"that of all replicas is late", 8, group.Outlook{Electing: true}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			from := busy{source{others: c.others, current: time.Now()}}
+			m := &Monitor{Source: from, Served: func() uint64 { return from.Applied() - c.lag },
+				Log: slog.New(slog.DiscardHandler)}
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+			defer cancel()
+			referred := false
+			m.Run(ctx, func(r xds.Referral) { referred = referred || r.Reason != "" })
+			if referred != c.behind || m.Standing().Behind != c.behind || m.Age() != time.Duration(c.lag)*time.Second {
+				t.Errorf("%s: %+v at an age of %v", c.name, m.Standing(), m.Age())
+			}
+		})
+	}
 }
