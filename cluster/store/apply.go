@@ -168,14 +168,14 @@ func (st *step) command(c Command) (Result, error) {
 func (st *step) write(bucket, key []byte, v any) error {
 	st.digest = append(append(st.digest, bucket...), key...)
 	if v == nil {
-		return st.m.sums.put(st.tx, bucket, key, nil)
+		return st.m.put(st.tx, bucket, key, nil)
 	}
 	data, err := frame(v)
 	if err != nil {
 		return err
 	}
 	st.digest = append(st.digest, data[:4]...)
-	return st.m.sums.put(st.tx, bucket, key, data)
+	return st.m.put(st.tx, bucket, key, data)
 }
 
 // fence returns why a put must be rejected, or "" if it may be applied.
@@ -251,6 +251,9 @@ func (st *step) get(k Key) (*Record, error) {
 	if r, ok := st.seen[k]; ok {
 		return r, nil
 	}
+	if err := st.needIndex(k.Cluster); err != nil {
+		return nil, err
+	}
 	r, err := readRecord(st.tx, k)
 	if err == nil && r == nil && st.m.exists.Has(k) {
 		return nil, corrupt(k.String() + " is lost")
@@ -299,7 +302,7 @@ func (st *step) remove(k Key) (refused bool, err error) {
 	if err != nil || r == nil || r.Absent {
 		return false, err
 	}
-	by := slices.SortedFunc(st.m.referrers[k].All(), Key.Compare)
+	by := slices.SortedFunc(st.m.referrers[k.Cluster][k].All(), Key.Compare)
 	by = slices.DeleteFunc(by, func(referrer Key) bool { return referrer == k }) // it does not prevent its own deletion
 	var stale []*Record
 	for _, referrer := range by {
@@ -364,8 +367,9 @@ func (st *step) table(c *TableCommand) (Result, error) {
 				Table: st.m.version}, nil
 		}
 		highest = max(highest, r.Epoch)
-		r.Swept, r.Complete = inherited(st.m.shards, r)
-		r.Compiler = inheritedCompiler(st.m.shards, r)
+		before := st.m.shardsOf(r.Cluster)
+		r.Swept, r.Complete = inherited(before, r)
+		r.Compiler = inheritedCompiler(before, r)
 		next[r.ID] = r
 	}
 	if why := overlap(next); why != "" {
@@ -375,6 +379,7 @@ func (st *step) table(c *TableCommand) (Result, error) {
 		return Result{}, err
 	}
 	st.m.shards, st.m.epoch = next, highest
+	st.m.orderShards()
 	st.m.version++
 	st.event.TableMoved = true
 	return Result{Table: st.m.version}, nil

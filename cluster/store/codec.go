@@ -194,6 +194,15 @@ func firstPart(b []byte) string {
 	return string(b[n : n+int(length)])
 }
 
+// afterPart returns what follows the first part of an encoded key, or nil if that is malformed.
+func afterPart(b []byte) []byte {
+	length, n := binary.Uvarint(b)
+	if n <= 0 || length > uint64(len(b)-n) {
+		return nil
+	}
+	return b[n+int(length):]
+}
+
 // encode returns the key of a pin: that of its record, and the fleet.
 func (p Pin) encode() []byte { return append(encodeKey(p.Key), p.Fleet...) }
 

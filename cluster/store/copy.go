@@ -56,7 +56,7 @@ func (s *Store) undoCopy(reason error) error {
 	var m *memory
 	err := s.viewVerified(func(*bolt.Tx) error { return nil })
 	if err == nil {
-		m, err = s.handle.load(nil)
+		m, err = s.handle.load(Options{})
 	}
 	if err != nil {
 		s.failed = errors.Join(reason, err)
@@ -136,7 +136,15 @@ func (s *Store) Current(k Key) (Change, error) {
 // IsComplete reports whether the configuration of a member cluster is complete (Shard.Complete). It reads the file, so
 // that a later Snapshot contains that configuration: the shards in memory may be ahead of it.
 func (s *Store) IsComplete(cluster string) (complete bool, err error) {
+	known := s.Shards(cluster)
 	err = s.view(func(tx *bolt.Tx) error {
+		complete = len(known) > 0 && !slices.ContainsFunc(known, func(r Shard) bool {
+			var stored Shard
+			return unframe("", tx.Bucket(bucketShards).Get(seqKey(r.ID)), &stored) != nil || !stored.Complete
+		})
+		if complete {
+			return nil
+		}
 		shards, swept := 0, 0
 		err := each(tx, bucketShards, nil, func(_ []byte, r *Shard) {
 			if r.Cluster == cluster {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -71,10 +72,13 @@ func FuzzCommand(f *testing.F) {
 		if _, _, err := applied.apply(tx, []Entry{{Index: applied.applied + 1, Data: data}}); err != nil {
 			t.Fatal(err)
 		}
-		applied.recent, applied.awaited = nil, nil
 		next := memoryOf(t, tx)
-		next.recent, next.awaited = nil, nil
-		if d := cmp.Diff(next, applied, cmp.AllowUnexported(memory{}, identityKey{}, journal{})); d != "" {
+		for _, m := range []*memory{applied, next} {
+			m.recent, m.awaited = nil, nil
+			maps.DeleteFunc(m.parts, func(_ string, p partSum) bool { return p.now == 0 })
+		}
+		sameSum := cmp.Comparer(func(a, b partSum) bool { return a.now == b.now })
+		if d := cmp.Diff(next, applied, sameSum, cmp.AllowUnexported(memory{}, identityKey{}, journal{})); d != "" {
 			t.Errorf("what the next start reads (-) and what is known now (+):\n%s", d)
 		}
 	})
@@ -83,7 +87,7 @@ func FuzzCommand(f *testing.F) {
 func memoryOf(t *testing.T, tx *bolt.Tx) *memory {
 	t.Helper()
 	m := newMemory()
-	if err := m.read(tx, nil); err != nil {
+	if err := m.read(tx, Options{}); err != nil {
 		t.Fatalf("the next start fails: %v", err)
 	}
 	return m

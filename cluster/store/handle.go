@@ -157,12 +157,12 @@ func (h *handle) verify(tx *bolt.Tx) error {
 }
 
 // load rebuilds the memory by one scan. A file of an earlier release gets its inventory.
-func (h *handle) load(visit func(*Record)) (*memory, error) {
+func (h *handle) load(opts Options) (*memory, error) {
 	m, stamped := newMemory(), false
 	err := h.view(func(tx *bolt.Tx) error {
 		h.committed.Store(idOf(tx))
 		stamped = hasInventory(tx)
-		return m.read(tx, visit)
+		return m.read(tx, opts)
 	})
 	if err == nil && !stamped {
 		// A full disk must not prevent the start, and the next transaction writes the inventory as well.

@@ -100,8 +100,9 @@ func TestDamageOfARunningStoreIsFoundAndNotCopied(t *testing.T) {
 				watch := s.Watch(t.Context())
 				_ = s.Close()
 				_, start := Open(filepath.Dir(s.path), Options{})
+				_, lazy := Open(filepath.Dir(s.path), Options{Lazy: true})
 				for what, err := range map[string]error{"snapshot": snapshot, "feed": feed, "watch": watch,
-					"start": start} {
+					"start": start, "lazy start": lazy} {
 					if !errors.Is(err, ErrCorrupt) || errors.Is(err, ErrNewer) || sent.Len() > 0 {
 						t.Errorf("%s: %v, and %d bytes have left", what, err, sent.Len())
 					}

@@ -18,6 +18,9 @@ func (st *step) removeCluster(c *RemoveClusterCommand) (Result, error) {
 	if err := st.removeShards(c.Cluster); err != nil {
 		return Result{}, err
 	}
+	if err := st.needIndex(c.Cluster); err != nil {
+		return Result{}, err
+	}
 	keys := st.keysOf(c.Cluster)
 	removed := 0
 	for _, k := range keys { // unreferenced records first: proxies must lose routes before the clusters that these use
@@ -65,6 +68,7 @@ func (st *step) removeShards(cluster string) error {
 		return err
 	}
 	st.m.shards = next
+	st.m.orderShards()
 	st.m.version++
 	st.event.TableMoved = true
 	return nil

@@ -17,6 +17,7 @@ func (s *Store) Earlier(r *Record) (rollback, previous *Content) {
 	if r.Rollback != nil {
 		rollback, wanted = &r.Rollback.Content, &r.Rollback.Content
 	}
+	s.needIndex(r.Key.Cluster)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if !s.mem.live(r.Key, wanted) {

@@ -63,7 +63,7 @@ func openSnapshot(path string) (*handle, *memory, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	m, err := h.load(nil)
+	m, err := h.load(Options{})
 	if err != nil {
 		return nil, nil, errors.Join(err, h.db.Close())
 	}

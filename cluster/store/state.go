@@ -15,9 +15,16 @@ import (
 // memory is the part of the state that is also held in memory. Opening the store rebuilds it by one scan. Only the
 // goroutine that applies entries changes it, under Store.mu.
 type memory struct {
-	exists    smallset.Set[Key]
-	referrers smallset.Index[Key, Key] // by record: those that refer to it, in their current or previous content
-	version   uint64                   // of the table
+	exists smallset.Set[Key]
+	// referrers has, by cluster and record, those that refer to it, in their current or previous content.
+	referrers map[string]smallset.Index[Key, Key]
+	unindexed map[string]bool    // clusters whose records are not in exists, referrers and rollbacks yet
+	parts     map[string]partSum // by cluster
+
+	shardIDs      []uint64            // sorted; see orderShards
+	clusterShards map[string][]uint64 // shardIDs by cluster
+
+	version   uint64 // of the table
 	shards    map[uint64]Shard
 	epoch     uint64              // highest epoch ever assigned
 	lastSeq   map[uint64]seqValue // shard -> its last epoch with a write, and the last sequence of that
@@ -55,8 +62,8 @@ func (k identityKey) asKey() Key {
 func (k identityKey) stored() []byte { return encodeKey(k.asKey()) }
 
 func newMemory() *memory {
-	return &memory{referrers: smallset.Index[Key, Key]{}, shards: map[uint64]Shard{},
-		lastSeq:  map[uint64]seqValue{},
+	return &memory{referrers: map[string]smallset.Index[Key, Key]{}, shards: map[uint64]Shard{},
+		lastSeq: map[uint64]seqValue{}, unindexed: map[string]bool{}, parts: map[string]partSum{},
 		replicas: map[string]Replica{}, fleets: map[string]Fleet{}, pins: map[Key]map[string]Pin{},
 		clusters: map[string]Cluster{}, awaited: map[string]Key{}}
 }
@@ -64,7 +71,10 @@ func newMemory() *memory {
 // index adds a record's references to the index.
 func (m *memory) index(r *Record) {
 	for ref := range r.Refs() {
-		m.referrers.Add(ref, r.Key)
+		if m.referrers[ref.Cluster] == nil {
+			m.referrers[ref.Cluster] = smallset.Index[Key, Key]{}
+		}
+		m.referrers[ref.Cluster].Add(ref, r.Key)
 	}
 	if len(r.earlier()) > 0 {
 		m.rollbacks.Add(r.Key)
@@ -74,7 +84,10 @@ func (m *memory) index(r *Record) {
 // unindex removes a record's references from the index.
 func (m *memory) unindex(r *Record) {
 	for ref := range r.Refs() {
-		m.referrers.Remove(ref, r.Key)
+		m.referrers[ref.Cluster].Remove(ref, r.Key)
+		if len(m.referrers[ref.Cluster]) == 0 {
+			delete(m.referrers, ref.Cluster)
+		}
 	}
 	if len(r.earlier()) > 0 {
 		m.rollbacks.Remove(r.Key)
@@ -189,8 +202,23 @@ func (r Shard) Covers(k Key) bool {
 	return r.Cluster == k.Cluster && h >= r.From && (r.To == 0 || h < r.To)
 }
 
-func (m *memory) sortedShards() []Shard {
-	out := slices.Collect(maps.Values(m.shards))
-	slices.SortFunc(out, func(a, b Shard) int { return cmp.Compare(a.ID, b.ID) })
+// orderShards must be called after shards were added, removed or given to another cluster.
+func (m *memory) orderShards() {
+	m.shardIDs, m.clusterShards = slices.Sorted(maps.Keys(m.shards)), map[string][]uint64{}
+	for _, id := range m.shardIDs {
+		cluster := m.shards[id].Cluster
+		m.clusterShards[cluster] = append(m.clusterShards[cluster], id)
+	}
+}
+
+func (m *memory) sortedShards() []Shard { return m.shardsWith(m.shardIDs) }
+
+func (m *memory) shardsOf(cluster string) []Shard { return m.shardsWith(m.clusterShards[cluster]) }
+
+func (m *memory) shardsWith(ids []uint64) (out []Shard) {
+	out = slices.Grow(out, len(ids))
+	for _, id := range ids {
+		out = append(out, m.shards[id])
+	}
 	return out
 }

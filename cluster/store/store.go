@@ -68,6 +68,9 @@ type Options struct {
 	// Visit, if set, is called by Open with each record that it reads. It saves callers that need all records a second
 	// scan.
 	Visit func(*Record)
+	// Lazy makes Open decode no record, unless Visit is set. The records of a member cluster are then decoded when they
+	// are first needed. Open still checks the whole file against its inventory.
+	Lazy bool
 }
 
 // errClosed is returned to readers after Close.
@@ -91,6 +94,8 @@ type Store struct {
 	handle  *handle
 	closed  bool
 	closing sync.WaitGroup // replaced files that still have readers
+
+	indexing sync.Mutex // held by the reader that indexes a cluster; acquired before mu
 
 	mu      sync.RWMutex // guards the fields below
 	mem     *memory
@@ -117,7 +122,7 @@ func Open(dir string, opts Options) (*Store, error) {
 		// a crash during Restore leaves it behind
 		return nil, errors.Join(fmt.Errorf("removing an unfinished snapshot: %w", err), h.db.Close())
 	}
-	if s.mem, err = h.load(opts.Visit); err != nil {
+	if s.mem, err = h.load(opts); err != nil {
 		return nil, errors.Join(err, h.db.Close())
 	}
 	s.handle, s.applied = h, s.mem.applied
@@ -127,7 +132,7 @@ func Open(dir string, opts Options) (*Store, error) {
 func (s *Store) restorePath() string { return s.path + ".restore" }
 
 // read fills an empty memory from a transaction.
-func (m *memory) read(tx *bolt.Tx, visit func(*Record)) error {
+func (m *memory) read(tx *bolt.Tx, opts Options) error {
 	meta, err := readMeta(tx)
 	if err != nil {
 		return err
@@ -141,18 +146,10 @@ func (m *memory) read(tx *bolt.Tx, visit func(*Record)) error {
 		return err
 	}
 	m.recordHash()
-	for _, b := range [][]byte{bucketRecords, bucketEndpoints} {
-		err := each(tx, b, recordKey, func(_ []byte, r *Record) {
-			m.exists.Add(r.Key)
-			m.index(r)
-			if visit != nil {
-				visit(r)
-			}
-		})
-		if err != nil {
-			return err
-		}
+	if err := m.readRecords(tx, opts); err != nil {
+		return err
 	}
+	defer m.orderShards()
 	return errors.Join(
 		m.journal.read(tx),
 		each(tx, bucketShards, func(r *Shard) []byte { return seqKey(r.ID) },
@@ -168,6 +165,26 @@ func (m *memory) read(tx *bolt.Tx, visit func(*Record)) error {
 	)
 }
 
+// readRecords indexes the records, or notes which clusters have yet to be indexed. Without an inventory, only decoding
+// shows that each value is under its own key.
+func (m *memory) readRecords(tx *bolt.Tx, opts Options) error {
+	m.countParts(tx)
+	if opts.Lazy && opts.Visit == nil && hasInventory(tx) {
+		for cluster := range m.parts {
+			m.unindexed[cluster] = true
+		}
+		return nil
+	}
+	return scan(tx, func(r *Record) error {
+		m.exists.Add(r.Key)
+		m.index(r)
+		if opts.Visit != nil {
+			opts.Visit(r)
+		}
+		return nil
+	})
+}
+
 func recordKey(r *Record) []byte { return encodeKey(r.Key) }
 
 // each decodes every value of a bucket, in key order. at returns the key that a value belongs under, since the checksum
@@ -176,6 +193,11 @@ func recordKey(r *Record) []byte { return encodeKey(r.Key) }
 // Values are decoded in batches on all cores, and passed to f in order. This goroutine copies them first, because only
 // it recovers from a fault while reading the file (handle.guard).
 func each[T any](tx *bolt.Tx, bucket []byte, at func(*T) []byte, f func(key []byte, v *T)) error {
+	return eachFrom(tx, bucket, nil, at, f)
+}
+
+// eachFrom is like each, but only for the keys that begin with a prefix.
+func eachFrom[T any](tx *bolt.Tx, bucket, prefix []byte, at func(*T) []byte, f func(key []byte, v *T)) error {
 	const atOnce = 1 << 20 // bytes
 	type entry struct {
 		key      []byte
@@ -199,16 +221,17 @@ func each[T any](tx *bolt.Tx, bucket []byte, at func(*T) []byte, f func(key []by
 		entries, copied = entries[:0], copied[:0]
 		return nil
 	}
-	if err := tx.Bucket(bucket).ForEach(func(k, b []byte) error {
+	cursor := tx.Bucket(bucket).Cursor()
+	for k, b := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); k, b = cursor.Next() {
 		from := len(copied)
 		copied = append(copied, b...)
 		entries = append(entries, entry{key: bytes.Clone(k), from: from, to: len(copied)})
 		if len(copied) < atOnce {
-			return nil
+			continue
 		}
-		return flush()
-	}); err != nil {
-		return err
+		if err := flush(); err != nil {
+			return err
+		}
 	}
 	return flush()
 }
@@ -379,21 +402,7 @@ func scanNamespaces(tx *bolt.Tx, cluster string, want func(namespace string) boo
 
 // Snapshot calls f for every record with its pins, as of one index, and returns that index. It returns ErrCorrupt
 // before the first call if any part of the store is damaged.
-func (s *Store) Snapshot(f func(Change) error) (index uint64, err error) { return s.snapshot(scan, f) }
-
-// SnapshotCluster is like Snapshot, but only for the records of one member cluster, and those that belong to none.
-func (s *Store) SnapshotCluster(cluster string, f func(Change) error) (index uint64, err error) {
-	return s.snapshot(func(tx *bolt.Tx, f func(*Record) error) error {
-		all := func(string) bool { return true }
-		if err := scanNamespaces(tx, "", all, f); err != nil {
-			return err
-		}
-		return scanNamespaces(tx, cluster, all, f)
-	}, f)
-}
-
-func (s *Store) snapshot(scan func(*bolt.Tx, func(*Record) error) error, f func(Change) error) (index uint64,
-	err error) {
+func (s *Store) Snapshot(f func(Change) error) (index uint64, err error) {
 	err = s.viewVerified(func(tx *bolt.Tx) error {
 		meta, err := readMeta(tx)
 		if err != nil {
@@ -411,11 +420,23 @@ func (s *Store) snapshot(scan func(*bolt.Tx, func(*Record) error) error, f func(
 	return index, err
 }
 
-// List returns the records of one kind, of one cluster or (with "") of all clusters.
-func (s *Store) List(kind record.Kind, cluster string) ([]*Record, error) {
-	var out []*Record
-	err := s.Scan(func(r *Record) error {
-		if r.Key.Kind == kind && (cluster == "" || r.Key.Cluster == cluster) {
+// List returns the records of one kind, of one cluster or (with "") of all clusters. It decodes no others.
+func (s *Store) List(kind record.Kind, cluster string) (out []*Record, err error) {
+	var prefix []byte
+	if cluster != "" {
+		prefix = appendPart(nil, cluster)
+	}
+	bucket, wanted := bucketOf(kind), appendPart(nil, string(kind))
+	err = s.view(func(tx *bolt.Tx) error {
+		cursor := tx.Bucket(bucket).Cursor()
+		for k, v := cursor.Seek(prefix); k != nil && bytes.HasPrefix(k, prefix); k, v = cursor.Next() {
+			if !bytes.HasPrefix(afterPart(afterPart(k)), wanted) {
+				continue
+			}
+			r, err := decodeAt(bucket, k, v, recordKey)
+			if err != nil {
+				return err
+			}
 			out = append(out, r)
 		}
 		return nil
@@ -425,24 +446,27 @@ func (s *Store) List(kind record.Kind, cluster string) ([]*Record, error) {
 
 // Referrers returns the records that refer to a key, in no particular order.
 func (s *Store) Referrers(k Key) []Key {
+	s.needIndex(k.Cluster)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.Collect(s.mem.referrers[k].All())
+	return slices.Collect(s.mem.referrers[k.Cluster][k].All())
 }
 
 // IsReferenced reports whether any record refers to a key.
 func (s *Store) IsReferenced(k Key) bool {
+	s.needIndex(k.Cluster)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.mem.referrers[k].Len() > 0
+	return s.mem.referrers[k.Cluster][k].Len() > 0
 }
 
 // Referenced returns the keys in the range of a shard that any record refers to, in no particular order.
 func (s *Store) Referenced(r Shard) []Key {
+	s.needIndex(r.Cluster)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var out []Key
-	for k := range s.mem.referrers {
+	for k := range s.mem.referrers[r.Cluster] {
 		if r.Covers(k) {
 			out = append(out, k)
 		}
@@ -455,6 +479,13 @@ func (s *Store) Table() (version uint64, shards []Shard) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.mem.version, s.mem.sortedShards()
+}
+
+// Shards returns the shards of one member cluster, sorted by ID.
+func (s *Store) Shards(cluster string) []Shard {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.mem.shardsOf(cluster)
 }
 
 // Replicas returns the replicas, sorted by ID.
@@ -485,6 +516,12 @@ func (s *Store) Fleet(name string) (Fleet, bool) {
 
 // Rollbacks returns the records with a rollback that is in force or being prepared, in no particular order.
 func (s *Store) Rollbacks() []Key {
+	s.mu.RLock()
+	unindexed := slices.Collect(maps.Keys(s.mem.unindexed))
+	s.mu.RUnlock()
+	for _, cluster := range unindexed {
+		s.needIndex(cluster)
+	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.Collect(s.mem.rollbacks.All())

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 )
 
@@ -17,7 +17,10 @@ func (st *step) sweep(p *PutCommand) error {
 			return err
 		}
 	}
-	shards := slices.DeleteFunc(st.m.sortedShards(), func(r Shard) bool { return r.Cluster != shard.Cluster })
+	if err := st.needIndex(shard.Cluster); err != nil {
+		return err
+	}
+	shards := st.m.shardsOf(shard.Cluster)
 	if slices.ContainsFunc(shards, func(r Shard) bool { return !r.Swept }) || st.m.unresolved(shard.Cluster) {
 		return nil
 	}
@@ -34,7 +37,11 @@ func (st *step) sweep(p *PutCommand) error {
 // writeFlags writes a shard of which only Swept, Complete or Compiler changed. The table keeps its version, since
 // plans do not read these fields.
 func (st *step) writeFlags(r Shard) error {
+	old, known := st.m.shards[r.ID]
 	st.m.shards[r.ID] = r
+	if !known || old.Cluster != r.Cluster { // as in a copy
+		st.m.orderShards()
+	}
 	st.event.TableMoved = true
 	return st.write(bucketShards, seqKey(r.ID), r)
 }
@@ -42,12 +49,12 @@ func (st *step) writeFlags(r Shard) error {
 // unresolved reports whether any record refers to a record of the cluster that does not exist. It caches the missing
 // record that it found, so that the next full search is only needed after that one appeared.
 func (m *memory) unresolved(cluster string) bool {
-	missing := func(k Key) bool { return k.Cluster == cluster && m.referrers[k].Len() > 0 && !m.exists.Has(k) }
+	missing := func(k Key) bool { return m.referrers[cluster][k].Len() > 0 && !m.exists.Has(k) }
 	if missing(m.awaited[cluster]) {
 		return true
 	}
 	delete(m.awaited, cluster)
-	for k := range m.referrers {
+	for k := range m.referrers[cluster] {
 		if missing(k) {
 			m.awaited[cluster] = k
 			return true
@@ -57,20 +64,13 @@ func (m *memory) unresolved(cluster string) bool {
 }
 
 // inherited returns Swept and Complete for a new or changed shard: true if they were true for its whole range.
-func inherited(shards map[uint64]Shard, r Shard) (swept, complete bool) {
-	if old := shards[r.ID]; old.Cluster == r.Cluster && old.From == r.From && old.To == r.To {
-		return old.Swept, old.Complete
-	}
-	before := slices.SortedFunc(maps.Values(shards), func(a, b Shard) int {
-		if a.From < b.From {
-			return -1
-		}
-		return 1
-	})
+// before has the shards of its cluster until now.
+func inherited(before []Shard, r Shard) (swept, complete bool) {
+	before = slices.SortedFunc(slices.Values(before), func(a, b Shard) int { return cmp.Compare(a.From, b.From) })
 	swept, complete = true, true
 	at, covered := r.From, false
 	for _, old := range before {
-		if old.Cluster != r.Cluster || covered || old.From > at || old.To != 0 && old.To <= at {
+		if covered || old.From > at || old.To != 0 && old.To <= at {
 			continue
 		}
 		swept, complete = swept && old.Swept, complete && old.Complete
@@ -80,15 +80,9 @@ func inherited(shards map[uint64]Shard, r Shard) (swept, complete bool) {
 }
 
 // inheritedCompiler returns Compiler for a new or changed shard: that of the shard in which its range began.
-func inheritedCompiler(shards map[uint64]Shard, r Shard) int {
-	covers := func(old Shard) bool {
-		return old.Cluster == r.Cluster && old.From <= r.From && (old.To == 0 || r.From < old.To)
-	}
-	if old := shards[r.ID]; covers(old) {
-		return old.Compiler
-	}
-	for _, old := range shards { // they do not overlap, so the order does not matter
-		if covers(old) {
+func inheritedCompiler(before []Shard, r Shard) int {
+	for _, old := range before { // they do not overlap, so the order does not matter
+		if old.From <= r.From && (old.To == 0 || r.From < old.To) {
 			return old.Compiler
 		}
 	}
