@@ -129,6 +129,24 @@ func (s *Server) HandOver(r Referral) {
 	}
 }
 
+// Shed ends the streams of up to n proxies, so that they connect to another replica, and returns their number. It
+// chooses those that have been here longest, so one that has found no other replica is the last to go again.
+func (s *Server) Shed(n int) int {
+	if n <= 0 {
+		return 0
+	}
+	s.mu.Lock()
+	all := slices.Collect(maps.Values(s.proxies))
+	s.mu.Unlock()
+	all = slices.DeleteFunc(all, func(st *stream) bool { return s.cfg.Stays(st.id) })
+	slices.SortFunc(all, func(a, b *stream) int { return a.reporter.start.Compare(b.reporter.start) })
+	all = all[:min(n, len(all))]
+	for _, st := range all {
+		st.end(s.refer(st.grpc.Context(), st.id, Referral{Reason: "this one has more than its share of proxies"}))
+	}
+	return len(all)
+}
+
 // checkReferral returns the error that turns a new stream away, or nil. vetted means that the proxy has already looked
 // for a better replica.
 func (s *Server) checkReferral(ctx context.Context, id Identity) (vetted bool, err error) {

@@ -62,6 +62,29 @@ func TestProxyWithoutAnotherReplicaStays(t *testing.T) {
 	})
 }
 
+func TestShedProxyIsSentNothingAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stays atomic.Bool
+		s := plainServer(Config{Stays: func(Identity) bool { return stays.Load() }})
+		full(s)
+		p := openPipe(t, s)
+		p.ask(resource.Cluster)
+		version := p.expect(resource.Cluster, "a").Resources[0].Version
+		if stays.Store(true); s.Shed(1) != 0 {
+			t.Error("a proxy without another replica was sent away")
+		}
+		if stays.Store(false); s.Shed(0) != 0 || s.Shed(2) != 1 {
+			t.Error("not exactly one proxy was sent away")
+		}
+		p.referred()
+		sent, back := s.Stats().Resources, openPipe(t, s)
+		back.toServer <- reconnect(resource.Cluster, map[string]string{"a": version})
+		if synctest.Wait(); s.Stats().Streams != 1 || s.Stats().Resources != sent {
+			t.Errorf("after it came back: %+v", s.Stats())
+		}
+	})
+}
+
 // TestProxyThatFindsNoBetterReplicaSettles plays a day in which a proxy comes back after random pauses.
 func TestProxyThatFindsNoBetterReplicaSettles(t *testing.T) {
 	for seed := range uint64(6) {

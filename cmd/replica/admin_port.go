@@ -15,7 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/view"
 )
 
-// serveAdmin starts the server of the admin port, which has no endpoints until openAdmin.
+// serveAdmin starts the server of the admin port, which has no endpoints until openOnceLoaded.
 func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), err error) {
 	users, secure, err := r.protectAdmin()
 	if err != nil {
@@ -56,8 +56,8 @@ func (r *replica) protectAdmin() (admin.Users, *tls.Config, error) {
 	return users, r.peers.PublicServerConfig("h2", "http/1.1"), nil
 }
 
-// openAdmin registers the endpoints of the admin port, once the replica's state is loaded.
-func (r *replica) openAdmin(port *admin.Server) {
+// makeAdmin creates the parts that answer on the admin port.
+func (r *replica) makeAdmin() {
 	r.metrics.Watch(r.measureReplica, r.measureGroup)
 	r.inspector = admin.Inspector{Store: r.db, Serving: r.pipe, Liveness: statuses.Liveness(r.membership),
 		Open: r.keys.Key.Open}
@@ -68,7 +68,6 @@ func (r *replica) openAdmin(port *admin.Server) {
 		Changes: func() (served, news <-chan struct{}) { return r.pipe.NextStep(), r.statuses.News.Wait() }}
 	r.makeOperator()
 	r.journal = admin.OpenJournal(r.role.actions, r.db, r.membership.Require, r.log)
-	port.Open(r.adminTable(), r.journal)
 }
 
 // makeOperator creates the parts that answer the requests of operators.

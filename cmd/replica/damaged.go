@@ -69,6 +69,8 @@ func (r *replica) serveReadable(ctx context.Context, dir string) (stop func(), e
 	stopXDS, err := r.serveXDS(ctx, records)
 	if err != nil {
 		stopXDS = func() {}
+	} else {
+		r.pipe.Load()
 	}
 	r.log.Warn("serving proxies from the readable part of a damaged store", "records", len(records))
 	return func() {

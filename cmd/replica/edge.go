@@ -35,6 +35,7 @@ func (r *replica) edgeRole() role {
 		watch:       func() (*standing.Monitor, func(), error) { return e.Monitor(), func() {}, nil },
 		commitIndex: e.CatchUp,
 		attach: func() {
+			r.pipe.Load() // The copy holds one cluster, and its index can go back.
 			e.Attach(r.pipe, r.registry)
 			r.pods.InPods = func(string) bool { return true }
 		},

@@ -25,7 +25,7 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("assigning shards", s.Leader.Run)
 	run("watching the progress of replicas", func(ctx context.Context) { progress.Watch(ctx, s.Leader) })
 	run("rolling global policies out", policies.Run)
-	run("maintaining pins and rollbacks", s.Versions.Maintain)
+	run("maintaining pins and rollbacks", r.onceAssembled(s.Versions.Maintain))
 	run("writing statuses", r.onceAssembled(func(ctx context.Context) { r.statuses.Write(ctx, s.Leader) }))
 	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) {
 		r.keys.WithFleetBundle(ctx, envoys.Provision)
@@ -35,12 +35,14 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 			r.dns.Lead(ctx, r.dnsClient)
 		}
 	}))
-	run("recording crashes of Envoy", func(ctx context.Context) { r.statuses.RecordCrashes(ctx, s.Group) })
-	run("rotating keys", rotator.Lead)
+	run("recording crashes of Envoy", r.onceAssembled(func(ctx context.Context) {
+		r.statuses.RecordCrashes(ctx, s.Group)
+	}))
+	run("rotating keys", r.onceAssembled(rotator.Lead))
 	run("following certificates", r.followCertificates)
 	run("selecting the pods of XBackends", r.onceAssembled(envoys.SelectPods))
-	run("holding the installation", r.uninstall.Lead)
-	run("leading member clusters", r.registry.Lead)
+	run("holding the installation", r.onceAssembled(r.uninstall.Lead))
+	run("leading member clusters", r.onceAssembled(r.registry.Lead))
 	run("removing former members", s.RemoveNonMembers)
 	wg.Wait()
 	r.statuses.EndTerm()

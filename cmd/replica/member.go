@@ -25,6 +25,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // memberRole returns the role of a replica that takes part in the group.
@@ -60,8 +61,8 @@ func (r *replica) memberRole() role {
 	}
 }
 
-// openState opens the store of a member of the group, and returns all records. A damaged store is replaced by a copy of
-// the group's.
+// openState opens the store of a member of the group, and returns the records of secrets. A damaged store is replaced
+// by a copy of the group's.
 func (r *replica) openState(ctx context.Context) ([]*store.Record, error) {
 	if err := group.Restore(ctx, r.groupConfig()); err != nil {
 		return nil, err
@@ -70,10 +71,7 @@ func (r *replica) openState(ctx context.Context) ([]*store.Record, error) {
 		if _, err := group.SetAside(ctx, config); err != nil {
 			return nil, err
 		}
-		var records []*store.Record
-		visit := func(rec *store.Record) { records = append(records, rec) }
-		var err error
-		r.db, err = store.Open(config.StoreDir, store.Options{Logger: r.log, Visit: visit})
+		records, err := r.openLazily(config.StoreDir)
 		if err == nil && r.predatesKeys(ctx, config, records) {
 			if err := r.awaitNewerState(ctx, config); err != nil {
 				return nil, err
@@ -87,6 +85,20 @@ func (r *replica) openState(ctx context.Context) ([]*store.Record, error) {
 			return nil, err
 		}
 	}
+}
+
+// openLazily opens a store, and decodes only the records of secrets.
+func (r *replica) openLazily(dir string) ([]*store.Record, error) {
+	db, err := store.Open(dir, store.Options{Logger: r.log, Lazy: true})
+	if err != nil {
+		return nil, err
+	}
+	secrets, err := db.List(record.KindSecret, "")
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	r.db = db
+	return secrets, nil
 }
 
 // join joins the group, and starts everything that a member runs.
@@ -108,6 +120,7 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	run("following the shard table", loop.Infallible(s.Manager.Run))
 	run("broadcasting endpoints", s.Broadcaster.Run)
 	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
+	run("spreading proxies", func(ctx context.Context) error { return r.pipe.Spread(ctx, g) })
 	run("checking for deleted pods", r.pods.Run)
 	run("sending heartbeats", loop.Infallible(s.SendHeartbeats))
 	run("reporting proxies", loop.Infallible(func(ctx context.Context) { r.statuses.Acks.Send(ctx, s.ID, g) }))
@@ -144,7 +157,7 @@ func (r *replica) openGroup(ctx context.Context) (g *group.Group, err error) {
 	return g, nil
 }
 
-// handle registers the handlers for calls of other replicas.
+// handle registers the handlers for calls of other replicas. All but the session's wait until all clusters are loaded.
 func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) {
 	g := s.Group
 	registrar := &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
@@ -153,6 +166,7 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) 
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
 		Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
 	s.Handle(m)
+	m = loadedMux{m, r.pipe}
 	r.statuses.Handle(m)
 	registrar.Handle(m)
 	rotator.Handle(m)

@@ -32,6 +32,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/dns"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/metrics"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/operate"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
@@ -81,7 +82,7 @@ type replica struct {
 	pods *fleets.Pods
 	feed *edge.Feed // feed is nil unless this replica sends edge replicas their copy.
 
-	// openAdmin sets these fields.
+	// makeAdmin sets these fields.
 	inspector admin.Inspector
 	view      *view.Builder
 	views     admin.Views
@@ -156,20 +157,18 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	r.pods = &fleets.Pods{Pipeline: r.pipe, Registry: r.registry, Departed: &r.departed, Log: r.log}
 	r.role.attach()
-	servesProxies.Store(true)
-	setGCPercent()
 	stopCertificates, err := r.serveCertificates()
 	if err != nil {
 		return err
 	}
 	defer stopCertificates()
-	r.openAdmin(port)
-	return r.participate(ctx, stopXDS)
+	r.makeAdmin()
+	return r.participate(ctx, port, stopXDS)
 }
 
 // participate runs this replica until ctx is done or an error occurs that a retry cannot fix, and then shuts it down in
 // order.
-func (r *replica) participate(ctx context.Context, stopXDS func()) error {
+func (r *replica) participate(ctx context.Context, port *admin.Server, stopXDS func()) error {
 	work, stopWork := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopWork()
 	active, fail := context.WithCancelCause(ctx) // the first error stops this replica, even while it waits to join
@@ -185,7 +184,8 @@ func (r *replica) participate(ctx context.Context, stopXDS func()) error {
 		})
 	}
 	run("serving committed state", r.pipe.Run)
-	run("looking for problems", r.survey.Run)
+	run("opening the admin port", func(ctx context.Context) error { return r.openOnceLoaded(ctx, port) })
+	run("looking for problems", loop.Infallible(r.onceAssembled(func(ctx context.Context) { _ = r.survey.Run(ctx) })))
 	run("renewing certificates for traffic between clusters", r.pipe.RenewTraffic)
 	if r.cfg.HomeNamespace != "" {
 		run("renewing own certificates", r.keys.RenewOwn)
@@ -259,7 +259,7 @@ func listen(what, flag, address string) (net.Listener, error) {
 	return l, nil
 }
 
-// openStore opens the keys and the store, and returns all records.
+// openStore opens the keys and the store, and returns the records that the keys must open.
 func (r *replica) openStore(ctx context.Context) (_ []*store.Record, err error) {
 	if r.keys, err = r.role.openKeys(r.cfg.keys(r.log)); err != nil {
 		return nil, err
@@ -274,10 +274,11 @@ func (r *replica) catchUp(ctx context.Context, _ string) error {
 	if err != nil {
 		return err
 	}
-	return r.pipe.Await(ctx, index)
+	return r.pipe.AwaitCluster(ctx, "", index)
 }
 
-// serveXDS serves proxies from disk, before this replica is in contact with the others.
+// serveXDS serves proxies from disk, before this replica is in contact with the others. Each waits until the pipeline
+// has loaded its cluster.
 func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop func(), err error) {
 	if r.issuer, err = r.role.newIssuer(r.keys.Key); err != nil {
 		return nil, err
@@ -317,7 +318,6 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	sctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan error, 1)
 	go func() { done <- r.xds.Serve(sctx, lis, r.proxies.ServerConfig("h2")) }()
-	pipe.Load()
 	return func() {
 		dctx, stop := context.WithTimeout(context.Background(), 5*time.Second)
 		defer stop()

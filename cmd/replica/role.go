@@ -23,13 +23,15 @@ type role struct {
 	membership *session.Membership
 
 	// These open the state.
-	openKeys  func(*keys.Config) (*keys.Keyring, error)
-	openStore func(context.Context) ([]*store.Record, error) // openStore sets replica.db, and returns all records.
+	openKeys func(*keys.Config) (*keys.Keyring, error)
+	// openStore sets replica.db, and returns at least the records of secrets.
+	openStore func(context.Context) ([]*store.Record, error)
 
 	// These serve proxies.
 	newIssuer func(*seal.Key) (*serving.Issuer, error)
 	watch     func() (m *standing.Monitor, stop func(), err error)
-	askOwner  func(ctx context.Context, replica string) ([]byte, error) // askOwner is nil if there is nobody to ask.
+	// askOwner is nil if there is nobody to ask.
+	askOwner func(ctx context.Context, replica string, body []byte) ([]byte, error)
 	// commitIndex returns an index at which the store has all that the group has committed by now.
 	commitIndex func(context.Context) (uint64, error)
 

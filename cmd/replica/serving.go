@@ -59,11 +59,15 @@ type ServingConfig struct {
 }
 
 // NewServing prepares to serve proxies from the records on disk, before this replica is in contact with the others.
-// records must be all records that the store read when it was opened, and nothing may have been applied to the store
-// since. Call Load, and then Run.
+// It reads them from the store, so records may be nil. Nothing may be applied to the store meanwhile. Run loads each
+// member cluster when a proxy needs it, unless Load has loaded all before.
 func NewServing(c ServingConfig, records []*store.Record) (*Serving, error) {
-	config := serving.Config{Store: c.Store, XDS: c.XDS, Assembly: c.Assembly, Logger: c.Logger, Open: c.Open,
-		AskOwner: c.AskOwner}
+	config := serving.Config{Store: c.Store, XDS: c.XDS, Assembly: c.Assembly, Logger: c.Logger, Open: c.Open}
+	if c.AskOwner != nil {
+		config.AskOwner = func(ctx context.Context, replica string, _ []byte) ([]byte, error) {
+			return c.AskOwner(ctx, replica)
+		}
+	}
 	if c.Lookout != nil {
 		config.Standing = &standing.Monitor{Log: c.Logger,
 			Source: &standing.Member{Store: c.Store, Lookout: c.Lookout, Group: c.Group}}

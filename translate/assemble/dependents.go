@@ -35,9 +35,7 @@ func (s *State) NewestObjects() []record.Key {
 	}
 	var all []object
 	for e := range s.scan() {
-		switch e.key.Kind {
-		case record.KindClass, record.KindGateway, record.KindListenerSet, record.KindRoute, record.KindPolicy,
-			record.KindExport:
+		if hasStatus(e.key.Kind) {
 			all = append(all, object{&e.key, e.cur.Index})
 		}
 	}

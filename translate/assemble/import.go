@@ -246,6 +246,24 @@ func (s *State) members(k record.Key, i *record.Import) []exporter {
 	return out
 }
 
+// Exporters returns the other member clusters whose endpoints a fleet imports, sorted.
+func (s *State) Exporters(fleet string) []string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	f := s.fleet(fleet)
+	if f == nil {
+		return nil
+	}
+	clusters := map[string]bool{}
+	for k := range f.imports {
+		for _, e := range s.clusterset(k).exports {
+			clusters[e.key.Cluster] = true
+		}
+	}
+	delete(clusters, f.key.Cluster)
+	return slices.Sorted(maps.Keys(clusters))
+}
+
 // importedEndpoints returns the endpoints of an import, with one locality for each member cluster.
 func (s *State) importedEndpoints(k record.Key, b *record.Backend, fleet string, of endpointsOf) resource.Resource {
 	out := resource.Resource{Type: resource.Endpoints, Name: b.Name, Parts: []map[string]string{{}}}

@@ -17,6 +17,8 @@ type Part struct {
 // Parts divides all records of a State into parts: one for each member cluster, except that clusters which export or
 // import Services share one. Each also has the records that belong to no cluster. Parts are sorted by their first
 // cluster.
+//
+// Deprecated: A replica loads one cluster at a time, with the exports that it needs of others.
 func Parts(all []Change) []Part {
 	shares := map[string]bool{} // by cluster: it takes part in the clusterset
 	for _, c := range all {

@@ -234,14 +234,26 @@ func (s *State) Objects() []record.Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	var out []record.Key
-	for k := range s.entries {
-		switch k.Kind {
-		case record.KindClass, record.KindGateway, record.KindListenerSet, record.KindRoute, record.KindPolicy,
-			record.KindExport:
-			out = append(out, k)
-		}
+	for _, keys := range s.objects {
+		out = slices.AppendSeq(out, keys.All())
 	}
 	return out
+}
+
+// ObjectsIn is like Objects, but for one member cluster.
+func (s *State) ObjectsIn(cluster string) []record.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Collect(s.objects[cluster].All())
+}
+
+func hasStatus(kind record.Kind) bool {
+	switch kind {
+	case record.KindClass, record.KindGateway, record.KindListenerSet, record.KindRoute, record.KindPolicy,
+		record.KindExport:
+		return true
+	}
+	return false
 }
 
 // Clusters returns the member clusters that have records, sorted.

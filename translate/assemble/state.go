@@ -52,6 +52,7 @@ type tables struct {
 	entrances map[string]set     // by cluster: east-west Gateways, which serve other clusters
 	scopes    map[string]*scoped // by cluster: default Gateways, and the routes that ask for them
 	gateways  clusterIndex       // records of Gateways
+	objects   clusterIndex       // records whose objects have a status
 	fleets    map[record.Key]*fleet
 	routes    map[record.Key]*routeState
 	attached  index                // by Gateway: routes whose status mentions it, or whose traffic it serves
@@ -128,6 +129,7 @@ func newTables() tables {
 		entrances: map[string]set{},
 		scopes:    map[string]*scoped{},
 		gateways:  clusterIndex{},
+		objects:   clusterIndex{},
 		fleets:    map[record.Key]*fleet{},
 		routes:    map[record.Key]*routeState{},
 		attached:  index{},
@@ -370,6 +372,9 @@ func (w *work) backend(fleet, k record.Key) { w.fleet(fleet).backends[k] = true 
 
 // index adds a record to the indexes; unindex removes it.
 func (s *State) index(e *entry) {
+	if hasStatus(e.key.Kind) {
+		s.objects.Add(e.key.Cluster, e.key)
+	}
 	for _, r := range e.refs() {
 		s.referrers.Add(r, e.key)
 	}
@@ -409,6 +414,7 @@ func (s *State) index(e *entry) {
 }
 
 func (s *State) unindex(e *entry) {
+	s.objects.Remove(e.key.Cluster, e.key)
 	for _, r := range e.refs() {
 		s.referrers.Remove(r, e.key)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/enroll"
 	"github.com/fleetgate/fleetgate/cluster/fleet"
@@ -63,8 +64,16 @@ func (p *Pods) Review(ctx context.Context, cluster, token string) (enroll.Pod, e
 	return pod, err
 }
 
+// loadTimeout is how long a pod waits for a replica that has just started to load its cluster, before it tries again.
+const loadTimeout = 5 * time.Second
+
 // GatewayOfAccount returns the Gateway whose fleet runs under a service account.
 func (p *Pods) GatewayOfAccount(cluster, namespace, account string) (string, bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
+	defer cancel()
+	if p.Pipeline.AwaitCluster(ctx, cluster, 0) != nil {
+		return "", false
+	}
 	for _, g := range GatewaysOf(p.Pipeline, cluster) {
 		if g[0] != namespace {
 			continue

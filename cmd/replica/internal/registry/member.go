@@ -187,11 +187,9 @@ func recordsOf(cluster string, events []event.Event) (keys []record.Key) {
 
 // served returns the objects of a cluster that are currently served.
 func (r *Registry) served(cluster string) (out []event.Ref) {
-	for _, k := range r.pipe.Objects() {
-		if k.Cluster == cluster {
-			kind, namespace, name := translate.ObjectOf(k)
-			out = append(out, event.Ref{Kind: kind, Namespace: namespace, Name: name})
-		}
+	for _, k := range r.pipe.ObjectsIn(cluster) {
+		kind, namespace, name := translate.ObjectOf(k)
+		out = append(out, event.Ref{Kind: kind, Namespace: namespace, Name: name})
 	}
 	return out
 }
@@ -199,6 +197,11 @@ func (r *Registry) served(cluster string) (out []event.Ref) {
 // follow runs a member cluster's source until ctx is done.
 func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 	cluster := c.Name
+	if r.pipe != nil { // After a start, proxies get the CPU first, and Expect needs the cluster's records.
+		if err := r.pipe.AwaitCluster(ctx, cluster, 0); err != nil {
+			return err
+		}
+	}
 	files, isDirectory := c.Source.(*directory.Source)
 	if s, ok := c.Source.(*kube.Source); ok && r.cfg.EdgeOf == "" { // an edge replica deletes nothing
 		s.Expect(r.served(cluster))

@@ -78,13 +78,17 @@ func (p *Pipeline) uncommittedPayload(k record.Key) ([]byte, bool) {
 
 // epoch returns the epoch of the shard that a key belongs to.
 func (p *Pipeline) epoch(k store.Key) uint64 {
-	_, shards := p.db.Table()
-	for _, shard := range shards {
-		if shard.Covers(k) {
-			return shard.Epoch
+	s, _ := p.shardOf(k)
+	return s.Epoch
+}
+
+func (p *Pipeline) shardOf(k store.Key) (_ store.Shard, ok bool) {
+	for _, s := range p.db.Shards(k.Cluster) {
+		if s.Covers(k) {
+			return s, true
 		}
 	}
-	return 0
+	return store.Shard{}, false
 }
 
 // logged identifies the last committed proposal that contained the endpoints of a key.

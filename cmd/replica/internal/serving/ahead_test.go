@@ -58,11 +58,11 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 	}
 	confirm := func(o *of, pending ...shard.EndpointUpdate) {
 		_, shards := o.c.DB.Table()
-		o.p.confirming.call = func(context.Context, string) ([]byte, error) {
+		o.p.confirming.call = func(context.Context, string, []byte) ([]byte, error) {
 			return json.Marshal(ownerAnswer{Shards: shards, Index: o.c.DB.Applied(), Updates: pending,
 				Unheard: map[string]time.Duration{replicatest.Cluster: o.unheard}})
 		}
-		if got := o.p.askOwners(o.t.Context()); len(got) != 1 {
+		if got := o.p.askOwners(o.t.Context(), shards); len(got) != 1 {
 			o.t.Fatalf("confirmed: %v", got)
 		}
 	}

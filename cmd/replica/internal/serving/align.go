@@ -33,7 +33,7 @@ type fleetIndexes struct {
 func (p *Pipeline) indexesAfter(index uint64) fleetIndexes {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	out := fleetIndexes{Served: p.served, Fleets: map[string]uint64{}}
+	out := fleetIndexes{Served: p.ServedIndex(), Fleets: map[string]uint64{}}
 	for fleet, last := range p.fleets {
 		if last > index {
 			out.Fleets[fleet] = last
@@ -63,7 +63,7 @@ func (p *Pipeline) AlignWithLeader(ctx context.Context, g *group.Group) error {
 		if now := g.Term(); now != term {
 			term, aligned = now, 0
 		}
-		if aligned >= p.ServedIndex() {
+		if served, _, _ := p.progressNow(); aligned >= served {
 			return
 		}
 		if to, err := askIndexes(ctx, g, aligned); err != nil {

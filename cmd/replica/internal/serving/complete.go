@@ -139,15 +139,20 @@ func (p *Pipeline) IsFleetComplete(fleet string) bool {
 	}
 }
 
-// finish records that the configuration of clusters is complete and served. The caller holds mu.
+// finish records that the configuration of clusters is complete, and served once they are loaded. The caller holds mu.
 func (p *Pipeline) finish(clusters ...string) {
 	for _, cluster := range clusters {
+		if p.loading.isPending(cluster) {
+			p.loading.complete[cluster] = true
+			continue
+		}
+		delete(p.loading.complete, cluster)
 		if p.complete.has(cluster) {
 			continue
 		}
 		close(p.complete.of(cluster))
 		if p.touch != nil {
-			p.touch(slices.DeleteFunc(p.state.Objects(), func(k record.Key) bool { return k.Cluster != cluster }))
+			p.touch(p.state.ObjectsIn(cluster))
 		}
 	}
 }
@@ -156,9 +161,10 @@ func (p *Pipeline) finish(clusters ...string) {
 func CompleteClusters(db *store.Store) []string {
 	_, shards := db.Table()
 	var out []string
+	seen := map[string]bool{}
 	for _, shard := range shards {
-		if shard.Complete && !slices.Contains(out, shard.Cluster) {
-			out = append(out, shard.Cluster)
+		if shard.Complete && !seen[shard.Cluster] {
+			out, seen[shard.Cluster] = append(out, shard.Cluster), true
 		}
 	}
 	return out

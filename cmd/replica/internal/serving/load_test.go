@@ -12,28 +12,26 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-func TestAwaitedPartsAreAssembledFirst(t *testing.T) {
+func TestAwaitedClustersAreLoadedFirst(t *testing.T) {
 	l := &loading{}
-	for _, clusters := range [][]string{{"a"}, {"b"}, {"c", "d"}, {"e"}} {
-		l.parts = append(l.parts, &loadingPart{Part: assemble.Part{Clusters: clusters}, done: make(chan struct{})})
+	l.begin([]string{"a", "b", "c", "d", "e"})
+	l.want("b", wantedByTask)
+	awaited := l.wantFleet("e/default/gw")
+	if l.wantFleet("d/default/gw"); l.wantFleet("e/default/other") != awaited {
+		t.Error("the fleets of one cluster wait for different things")
 	}
-	first := l.next()
-	awaited := l.await("d/default/gw")
-	if l.await("b/default/gw"); l.await("c/default/other") != awaited {
-		t.Error("the fleets of one part wait for different things")
-	}
-	if l.await("unknown/default/gw") != nil {
-		t.Error("a fleet that is not on disk waits")
+	if l.wantFleet("unknown/default/gw") != l.pending[""].done {
+		t.Error("a fleet that is not on disk does not wait for the global policies")
 	}
 	var order []string
-	for p := first; p != nil; p = l.next() {
-		order = append(order, p.Clusters...)
-		l.finish(p)
+	for c, _ := l.next(); c != nil; c, _ = l.next() {
+		order = append(order, c.name)
+		l.remove(c)
 	}
-	if want := []string{"a", "c", "d", "b", "e"}; !slices.Equal(order, want) {
+	if want := []string{"", "e", "d", "b", "a", "c"}; !slices.Equal(order, want) {
 		t.Errorf("order %v, want %v", order, want)
 	}
-	if <-awaited; l.await("d/default/gw") != nil {
+	if l.wantFleet("d/default/gw") != nil || l.wantFleet("unknown/default/gw") != nil {
 		t.Error("a fleet that is already served waits")
 	}
 }

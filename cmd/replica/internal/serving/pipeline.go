@@ -2,6 +2,7 @@ package serving
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -36,7 +37,6 @@ type Pipeline struct {
 	stepped func([]store.Event, time.Time, map[string]uint64) // see Config.Stepped
 
 	standing   *standing.Monitor // may be nil
-	progress   progress
 	complete   completeness
 	loading    loading
 	confirming confirming
@@ -55,21 +55,28 @@ type Pipeline struct {
 	logged      map[store.Key]logged // last committed proposal of each key's endpoints since the start
 	from        uint64               // index of the last rebuild
 	drained     uint64               // index of the newest drain that the last rebuild has read
-	served      uint64               // index up to which every step has been handed to xds
-	advanced    chan struct{}        // closed when served changes
 	rebuilt     chan struct{}        // holds a token after a rebuild
 	cancel      func()
 	events      <-chan store.Event
+
+	// These change under both mu and advancing, so that those who only wait are not held up by a step.
+	advancing sync.Mutex
+	served    uint64        // index up to which every step has been handed to xds, for the clusters that are loaded
+	loaded    bool          // all clusters are loaded
+	advanced  chan struct{} // closed when these change
 }
 
-// rebuild assembles everything from the store. That takes seconds, during which the old state is served, with the
-// endpoints that are sent ahead of the log.
+// rebuild assembles all loaded clusters from the store. That takes seconds, during which the old state is served, with
+// the endpoints that are sent ahead of the log.
 func (p *Pipeline) rebuild() error {
 	clusters := CompleteClusters(p.db) // read before the scan: a cluster that becomes complete later causes an event
 	p.unread = unread{changed: true}
-	var changes []assemble.Change
+	p.loading.restart()
+	var records []store.Change
 	index, err := p.db.Snapshot(func(c store.Change) error {
-		changes = append(changes, p.change(c))
+		if p.loading.takes(c.Key, c.Index) {
+			records = append(records, c)
+		}
 		if p.check == nil {
 			return nil
 		}
@@ -77,6 +84,10 @@ func (p *Pipeline) rebuild() error {
 	})
 	if err != nil {
 		return fmt.Errorf("reading the route store: %w", err)
+	}
+	changes, err := p.changesOf(records)
+	if err != nil {
+		return err
 	}
 	state, drained := p.newState()
 	delta := state.Apply(changes)
@@ -102,43 +113,65 @@ func (p *Pipeline) rebuild() error {
 
 // markServed records that everything up to an index is served. The caller holds mu.
 func (p *Pipeline) markServed(index uint64) {
-	p.served = index
+	p.advancing.Lock()
+	defer p.advancing.Unlock()
+	p.served, p.loaded = index, len(p.loading.pending) == 0
 	close(p.advanced)
 	p.advanced = make(chan struct{})
 }
 
-// ServedIndex returns the index up to which everything is served.
+func (p *Pipeline) progressNow() (served uint64, loaded bool, advanced <-chan struct{}) {
+	p.advancing.Lock()
+	defer p.advancing.Unlock()
+	return p.served, p.loaded, p.advanced
+}
+
+// servedForAge implements standing.Monitor.Served. Steps wait while a large cluster is loaded for a proxy, which does not
+// make the replica older.
+func (p *Pipeline) servedForAge() uint64 {
+	if p.loading.stalls.Load() {
+		return p.db.Applied()
+	}
+	served, _, _ := p.progressNow()
+	return served
+}
+
+// ServedIndex returns the index up to which everything is served, which is 0 until all clusters are loaded.
 func (p *Pipeline) ServedIndex() uint64 {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.served
+	if served, loaded, _ := p.progressNow(); loaded {
+		return served
+	}
+	return 0
 }
 
 // NextStep returns a channel that is closed when a further index is served.
 func (p *Pipeline) NextStep() <-chan struct{} {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	return p.advanced
+	_, _, advanced := p.progressNow()
+	return advanced
 }
 
-// Await waits until everything up to an index is served, which happens after the store has applied it.
-func (p *Pipeline) Await(ctx context.Context, index uint64) error {
+// Await waits until all clusters are served up to an index, which happens after the store has applied it. After a
+// start, that takes until the last cluster is loaded: proxies and the tasks of one cluster use AwaitCluster.
+func (p *Pipeline) Await(ctx context.Context, index uint64) error { return p.await(ctx, index, true) }
+
+func (p *Pipeline) await(ctx context.Context, index uint64, all bool) error {
 	for {
-		p.mu.RLock()
-		served, moved := p.served, p.advanced
-		p.mu.RUnlock()
-		if served >= index {
+		served, loaded, moved := p.progressNow()
+		if served >= index && (loaded || !all) {
 			return nil
 		}
 		select {
 		case <-moved:
 		case <-ctx.Done():
+			if all && !loaded {
+				return fmt.Errorf("this replica has just started, and is loading its member clusters: %w", ctx.Err())
+			}
 			return fmt.Errorf("waiting for index %d to be served (now: %d): %w", index, served, ctx.Err())
 		}
 	}
 }
 
-// Run applies every committed step until ctx is done. Load must have returned before.
+// Run loads the clusters that Load has not, and applies every committed step until ctx is done.
 func (p *Pipeline) Run(ctx context.Context) error {
 	defer p.cancel()
 	var work sync.WaitGroup
@@ -154,20 +187,33 @@ func (p *Pipeline) Run(ctx context.Context) error {
 		work.Go(func() { contain.Keep(asking, p.log, "confirming endpoints", p.confirmClusters) })
 	}
 	for {
-		select {
-		case <-ctx.Done():
+		if err := p.advance(ctx); ctx.Err() != nil || errors.Is(err, errStoreClosed) {
 			return nil
-		case e, ok := <-p.events:
-			if !ok {
-				return nil
-			}
-			events := p.waiting(e)
-			if err := p.step(events...); err != nil {
-				return err
-			}
-			p.progress.index.Store(events[len(events)-1].Index)
+		} else if err != nil {
+			return err
 		}
 	}
+}
+
+// advance serves the events that are waiting, and loads a part of a cluster. If all are loaded, it waits for an event.
+func (p *Pipeline) advance(ctx context.Context) error {
+	if len(p.loading.pending) == 0 || len(p.events) > 0 {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case e, ok := <-p.events:
+			if !ok {
+				return errStoreClosed
+			}
+			if err := p.step(p.waiting(e)...); err != nil {
+				return err
+			}
+		}
+	}
+	if c, u := p.loading.next(); c != nil {
+		return p.load(ctx, c, u.atOnce())
+	}
+	return nil
 }
 
 // change converts a stored record to the input of assembly. For a deletion, the caller holds mu.
@@ -266,7 +312,8 @@ func (p *Pipeline) SetAside() []assemble.Unusable {
 	return p.Assembled().SetAside()
 }
 
-// Assembled returns the state that proxies are served from.
+// Assembled returns the state that proxies are served from. After a start, it lacks clusters: ask about one only after
+// AwaitCluster or if IsComplete holds, and about all only after Await.
 func (p *Pipeline) Assembled() *assemble.State {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
@@ -356,6 +403,9 @@ func (p *Pipeline) Route(k record.Key) (assemble.RouteStatus, bool) {
 // Due returns the index that a fleet must have ACKed for everything up to index to be live. There is nothing to ACK
 // beyond the fleet's last change. It waits for the step in progress, whose index the caller may have read from state.
 func (p *Pipeline) Due(fleet string, index uint64) uint64 {
+	if cluster, _, _ := record.SplitName(fleet); p.loading.isPending(cluster) {
+		return index
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return min(index, p.fleets[fleet])
@@ -379,6 +429,11 @@ func (p *Pipeline) Exports() []record.Key {
 // Objects returns all records whose objects have a status, the one that changed last first.
 func (p *Pipeline) Objects() []record.Key {
 	return p.Assembled().NewestObjects()
+}
+
+// ObjectsIn returns the records of one member cluster whose objects have a status, in no order.
+func (p *Pipeline) ObjectsIn(cluster string) []record.Key {
+	return p.Assembled().ObjectsIn(cluster)
 }
 
 // Attached returns the records of ListenerSets and policies, which have a status because of a Gateway.

@@ -19,7 +19,7 @@ func (p *Pipeline) referWith(m *standing.Monitor) func(context.Context) xds.Refe
 		for ctx.Err() == nil {
 			s, _ := checks.next(ctx)
 			// A replica that is not current may still be loading, and has nothing newer than what it loads.
-			if s != nil && (s.Trouble != nil || p.Await(ctx, p.db.Applied()) == nil) {
+			if s != nil && (s.Trouble != nil || p.AwaitCluster(ctx, "", p.db.Applied()) == nil) {
 				return s.Referral
 			}
 		}

@@ -23,7 +23,7 @@ type Config struct {
 	// Open decrypts a sealed secret.
 	Open func(sealed, additional []byte) ([]byte, error)
 	// AskOwner sends OwnerCall to a replica of the group, which may be this one; nil = this replica is in no group.
-	AskOwner func(ctx context.Context, replica string) ([]byte, error)
+	AskOwner func(ctx context.Context, replica string, body []byte) ([]byte, error)
 	// Heard returns the last time at which the changes of a member cluster are known to have reached this replica. It
 	// tries to make sure of that anew until ctx ends. nil = they always do.
 	Heard func(ctx context.Context, cluster string) time.Time
@@ -40,12 +40,12 @@ type Config struct {
 	Stepped func(events []store.Event, began time.Time, fleets map[string]uint64)
 }
 
-// New prepares to serve proxies from the records on disk. records must be all records that the store read when it was
-// opened, and nothing may have been applied to the store since.
+// New prepares to serve proxies from the records on disk. Nothing may be applied to the store meanwhile. records are
+// those that must pass Config.Check first.
 func New(c Config, records []*store.Record) (*Pipeline, error) {
 	p := &Pipeline{db: c.Store, open: c.Open, issuer: c.Issuer, check: c.Check, touch: c.Touch, selects: c.Selects,
 		changed: c.Changed, stepped: c.Stepped, log: c.Logger, config: c.Assembly, standing: c.Standing}
-	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.await
+	c.XDS.Trial, c.XDS.Complete, c.XDS.Loaded = p.trial, p.completeFleet, p.loading.wantFleet
 	c.XDS.KeepScopes, p.config.KeepsScopes = p.keepScopes, p.scopes.has
 	if c.XDS.WaitCaughtUp != nil {
 		c.XDS.WaitCaughtUp, c.XDS.Confirm = inRounds(c.XDS.WaitCaughtUp), p.confirm
@@ -53,8 +53,7 @@ func New(c Config, records []*store.Record) (*Pipeline, error) {
 	}
 	if c.Standing != nil {
 		c.XDS.Refer = p.referWith(c.Standing)
-		p.progress.index.Store(p.db.Applied())
-		c.Standing.Served = func() uint64 { return p.progress.served(p.db) }
+		c.Standing.Served = p.servedForAge
 	}
 	p.server = xds.New(c.XDS)
 	return p, p.prepare(records)

@@ -7,7 +7,7 @@ func (p *Pipeline) Reaches(fleet string, acked uint64) uint64 {
 		return acked
 	}
 	defer p.mu.RUnlock()
-	if last, known := p.fleets[fleet]; known && acked >= last {
+	if last, known := p.fleets[fleet]; known && p.loaded && acked >= last {
 		return max(acked, p.served)
 	}
 	return acked

@@ -23,7 +23,8 @@ func (p *Pipeline) step(events ...store.Event) error {
 		n := together(events)
 		// A step that has panicked may be half applied. If the store cannot be served either, the replica must stop,
 		// because it no longer knows what its proxies have.
-		if events[0].Reset || !contain.Do(p.log, "serving a change", func() { p.apply(events[:n]) }) {
+		apply := func() error { return p.apply(events[:n]) }
+		if events[0].Reset || contain.Call(p.log, "serving a change", apply) != nil {
 			if err := contain.Call(p.log, "serving the store", p.rebuild); err != nil {
 				return err
 			}
@@ -78,7 +79,7 @@ func repeatsEndpoints(e store.Event, seen map[store.Key]bool) (repeats bool) {
 }
 
 // apply serves events that can be applied as one; see together.
-func (p *Pipeline) apply(events []store.Event) {
+func (p *Pipeline) apply(events []store.Event) error {
 	began := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -88,11 +89,12 @@ func (p *Pipeline) apply(events []store.Event) {
 	}
 	if last.Removed != "" {
 		p.complete.forget(last.Removed)
+		delete(p.loading.complete, last.Removed)
 	}
 	if last.Index <= p.from {
-		return
+		return nil
 	}
-	var changes []assemble.Change
+	var records []store.Change
 	var at span
 	for _, e := range events {
 		if e.Index <= p.from {
@@ -100,12 +102,20 @@ func (p *Pipeline) apply(events []store.Event) {
 		}
 		p.dropCommitted(e.Put, e.Changes)
 		for _, c := range e.Changes {
-			changes = append(changes, p.change(c))
+			if !p.loading.takes(c.Key, e.Index) {
+				p.dropDeleted(c)
+				continue
+			}
+			records = append(records, c)
 			at.add(c.Key.Cluster, e.Index)
 		}
 	}
+	changes, err := p.changesOf(records)
+	if err != nil {
+		return err
+	}
 	if len(changes) > 0 {
-		delta := p.state.Apply(newestOf(changes))
+		delta := p.state.Apply(changes)
 		p.publish(at, delta)
 		p.reportStep(events, began, delta)
 	}
@@ -114,6 +124,7 @@ func (p *Pipeline) apply(events []store.Event) {
 		p.doubtStale()
 	}
 	p.markServed(last.Index)
+	return nil
 }
 
 // reportStep calls Config.Stepped. The caller holds mu.

@@ -102,12 +102,12 @@ func (m *Membership) Heartbeats() map[string]shard.Heartbeat {
 func (m *Membership) Reports() map[string]shard.Report { return Reports(m.Heartbeats(), time.Now()) }
 
 // AskOwner implements serving.Config.AskOwner.
-func (m *Membership) AskOwner(ctx context.Context, replica string) ([]byte, error) {
+func (m *Membership) AskOwner(ctx context.Context, replica string, body []byte) ([]byte, error) {
 	g := m.Group()
 	if g == nil {
 		return nil, group.ErrNoLeader
 	}
-	return g.Call(ctx, replica, serving.OwnerCall, nil)
+	return g.Call(ctx, replica, serving.OwnerCall, body)
 }
 
 // CommitIndex asks the leader for its commit index. It waits half a second for a replica that is about to join.
