@@ -46,6 +46,11 @@ func install(ctx context.Context, b *study.Bench, s scale) (*installation, error
 		return nil, fmt.Errorf("%s version: %w", program, err)
 	}
 	b.Note("The control plane is %s.", bytes.TrimSpace(version))
+	return s.start(ctx, program)
+}
+
+// start starts replicas of a program.
+func (s scale) start(ctx context.Context, program string) (_ *installation, err error) {
 	i := &installation{}
 	if i.dir, err = os.MkdirTemp("", "loadtest-"); err != nil {
 		return nil, err
