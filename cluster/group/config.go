@@ -117,6 +117,8 @@ type Config struct {
 	ScaledAway func(pod string) bool // reports whether a pod was scaled away for good; nil = no pod was
 	// tells an operator how to recover the group on a replica; default: run fleetgate recover there
 	Recovery func(pod string) string
+	// Waiting is told why AwaitReplacement has to wait and what to do, and nil when it returns. It may be nil.
+	Waiting func(error)
 
 	// Accepted returns store.Command.Accepted for a command that this leader appends. It must not block, and may be nil.
 	Accepted func(store.Command) []uint64
@@ -176,6 +178,9 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Recovery == nil {
 		c.Recovery = func(pod string) string { return "run `fleetgate recover` on " + pod }
+	}
+	if c.Waiting == nil {
+		c.Waiting = func(error) {}
 	}
 	if c.Network == nil {
 		c.Network = peer.TCP{}

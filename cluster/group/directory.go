@@ -27,8 +27,8 @@ const (
 	receivedFile    = "received.json"
 )
 
-// rejoinAdvice ends the errors about a damaged directory.
-const rejoinAdvice = "empty the data directory; the replica then rejoins the group"
+// rejoinAdvice ends the errors about a damaged directory, which may hold the last copy of the state.
+const rejoinAdvice = "keep the data directory: the replica repairs itself, or `fleetgate status` says what to do"
 
 // server identifies a member.
 type server struct {

@@ -70,6 +70,8 @@ type hello struct {
 	Trouble    diagnosis `json:"trouble,omitzero"`  // why it sees no leader
 	Keys       []string  `json:"keys,omitempty"`    // see Config.Keys
 	NoVote     bool      `json:"noVote,omitempty"`  // see Config.NoVote
+	Lends      bool      `json:"lends,omitempty"`   // it hands out its store; see handleLend
+	Damage     *remains  `json:"damage,omitempty"`  // nil = its state is sound
 
 	Quiet time.Duration `json:"quiet,omitempty"` // Group.Quiet, or its age if that is more; only set with Leader
 }
@@ -355,7 +357,7 @@ func (g *Group) joined() error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.guard.member.Store(g.damaged == nil)
+	g.guard.member.Store(keepsVote(g.damaged))
 	return nil
 }
 
@@ -546,7 +548,7 @@ func (g *Group) checkPeers(ctx context.Context, hasLeader, led bool) error {
 	if theirs := foreignGroup(m.ClusterID, len(g.cfg.Peers), answers); theirs != "" && !led {
 		return otherGroup(g.cfg.Dir, m.ClusterID, "its peers belong to group "+theirs)
 	}
-	if outdated(m, answers) && g.damage() == nil {
+	if outdated(m, answers) && keepsVote(g.damage()) {
 		g.ReplaceState(errors.New("the group was recovered without this replica"))
 	}
 	if !hasLeader {
@@ -626,7 +628,10 @@ func (g *Group) hello() hello {
 	h := hello{ID: g.id, Address: g.addr, ClusterID: m.ClusterID, Generation: m.Generation, Initial: m.Initial,
 		Applied: g.cfg.Store.Applied(),
 		Last:    lastOf(g.raft), Votes: g.guard.member.Load(), Leaving: g.leaving.Load(), Keys: g.cfg.Keys()}
-	h.NoVote = g.cfg.NoVote
+	h.NoVote, h.Lends = g.cfg.NoVote, g.lends()
+	if g.damage() != nil {
+		h.Damage = cmp.Or(g.remains.Load(), &remains{})
+	}
 	h.Trouble, _ = g.trouble.Load().(diagnosis)
 	for _, s := range g.servers() {
 		h.Members = append(h.Members, peer.HostPort(string(s.Address)))

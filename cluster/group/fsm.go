@@ -119,6 +119,9 @@ func (m *machine) apply(logs []*raft.Log) ([]store.Result, error) {
 	if i := slices.IndexFunc(results, func(r store.Result) bool { return r.Code == store.CodeDiverged }); i >= 0 {
 		m.differs(logs[i].Index)
 	}
+	if err != nil && slices.ContainsFunc(entries, func(e store.Entry) bool { return !store.IsIntact(e.Data) }) {
+		err = fmt.Errorf("%w: %w", ErrDamaged, err) // The log is at fault, not the store.
+	}
 	if err != nil {
 		return nil, m.fail(fmt.Errorf("the store rejected committed entries %d to %d: %w", logs[0].Index,
 			logs[len(logs)-1].Index, err))

@@ -42,8 +42,9 @@ type Group struct {
 	inFlight  *semaphore.Weighted // bytes queued for the log
 	verifying *semaphore.Weighted // see maxVerifying
 
-	machine  *machine
-	notifier *notifier
+	machine   *machine
+	snapshots *snapshots
+	notifier  *notifier
 
 	backoff   *backoff
 	timing    sync.Mutex  // held while Raft's timeouts are changed
@@ -55,6 +56,10 @@ type Group struct {
 	comparisons []*comparison
 
 	disk diskState
+
+	marking  sync.Mutex // held by ReplaceState; acquired before mu
+	remains  atomic.Pointer[remains]
+	examined examined // used only by examineRunning
 
 	skipped atomic.Pointer[skipped] // see lastForStore
 	age     atomic.Int64            // see ReportAge
@@ -184,7 +189,7 @@ func (g *Group) identify() error {
 	}
 	if g.member.ClusterID == "" && g.cfg.Store.Applied() > 0 {
 		return fmt.Errorf("%s: %w: the store holds a group's state, but the record of the group membership is "+
-			"missing: empty both to rejoin", g.cfg.Dir, ErrDamaged)
+			"missing: %s", g.cfg.Dir, ErrDamaged, rejoinAdvice)
 	}
 	g.dir.addChecksum()
 	return nil
@@ -203,10 +208,11 @@ func backWithOwner(damaged error, owner, pod string) bool {
 func (g *Group) checkOwner() error {
 	owner := g.member.Pod
 	if backWithOwner(g.damaged, owner, g.cfg.Pod) {
-		g.damaged = nil
-		return os.Remove(filepath.Join(g.cfg.Dir, markFile))
+		err := os.Remove(filepath.Join(g.cfg.Dir, markFile))
+		g.damaged = damage(g.cfg.Dir)
+		return err
 	}
-	if owner == "" || owner == g.cfg.Pod || g.damaged != nil {
+	if owner == "" || owner == g.cfg.Pod || !keepsVote(g.damaged) {
 		return nil
 	}
 	g.damaged = errors.New(misplacedPrefix + owner + ": give each replica its own volume")
@@ -246,9 +252,8 @@ func (g *Group) openLogs(w watchdog) (raft.LogStore, error) {
 func (g *Group) checkLog(last uint64) error {
 	applied := g.cfg.Store.Applied()
 	if g.member.Joined && last == 0 && applied == 0 {
-		return fmt.Errorf(
-			"%s: %w: this replica was a member, but its log is missing: empty the whole data directory to rejoin",
-			g.cfg.Dir, ErrDamaged)
+		return fmt.Errorf("%s: %w: this replica was a member, but its log is missing: %s", g.cfg.Dir, ErrDamaged,
+			rejoinAdvice)
 	}
 	if last == 0 || last >= applied && !g.contradictsSnapshot(applied) {
 		return nil
@@ -275,6 +280,7 @@ func (g *Group) contradictsSnapshot(index uint64) bool {
 // start starts Raft and everything that watches it.
 func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	snaps := &snapshots{dir: g.dir, machine: g.machine, logs: logs, corrupt: g.ReplaceState}
+	g.snapshots = snaps
 	if _, err := snaps.List(); err != nil { // Raft would drop the kind of the error
 		return err
 	}
@@ -284,7 +290,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	}
 	g.notifier.logs = logs
 	g.guard = newGuard(g)
-	g.guard.member.Store(g.member.Joined && g.damaged == nil)
+	g.guard.member.Store(g.member.Joined && keepsVote(g.damaged))
 	g.calls = peer.NewCaller(g.endpoint)
 	g.calls.Handle(callIntroduce, g.handleIntroduce)
 	notices := make(chan bool, 16)                                     // Raft blocks when it is full
@@ -310,6 +316,8 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 		g.calls.Handle(c.call, c.handle)
 		g.work.Go(func() { c.run(g.ctx) })
 	}
+	g.calls.Handle(callLend, g.handleLend)
+	g.calls.Handle(callLendPart, g.handleLendPart)
 	g.calls.Handle(callLeave, g.handleLeave)
 	g.calls.Handle(callReview, g.handleReview)
 	g.HandleAction(callRemove, g.handleRemove)

@@ -814,7 +814,7 @@ func TestOpenRefuses(t *testing.T) {
 		"log that is damaged": {func(file string) error {
 			return os.WriteFile(file,
 				make([]byte, 64<<10), 0o600)
-		}, "empty the data directory"},
+		}, "keep the data directory"},
 		"log that the system does not let be opened": {func(file string) error { return os.Mkdir(file, 0o700) },
 			"leave the data directory"},
 	} {

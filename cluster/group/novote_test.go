@@ -63,6 +63,7 @@ func TestMembersWithoutAVoteCannotReplaceTheStateOfTheOnlyVoter(t *testing.T) {
 	startAll(t, ns)
 	eventually(t, "one voter", func() bool { return slices.Equal(ns[1].Voters(), []string{ns[0].ID()}) })
 	ns[0].close()
+	ns[0].wipe() // A recovery could continue with its store.
 	if err := AwaitReplacement(within(t, time.Minute), ns[0].cfg, errors.New("damaged")); !errors.Is(err, ErrAlone) {
 		t.Errorf("got %v, want %v", err, ErrAlone)
 	}

@@ -34,6 +34,9 @@ func (g *Group) Ready() error {
 // Trouble returns the reason why this replica cannot currently take part in the group's decisions, nil if it can.
 func (g *Group) Trouble() error {
 	if err := g.Unfit(); err != nil {
+		if d, _ := g.trouble.Load().(diagnosis); g.damage() != nil && d.Text != "" {
+			err = fmt.Errorf("%w; %s", err, d.Text)
+		}
 		return fmt.Errorf("this replica does not take part in the group until this is fixed: %w", err)
 	}
 	leader, _ := g.Leader()
@@ -107,7 +110,8 @@ type diagnosis struct {
 func diagnose(self hello, answers []hello, recovery func(pod string) string) diagnosis {
 	best := self
 	for _, h := range answers {
-		if h.ClusterID == self.ClusterID && h.Generation == self.Generation && best.Last.olderThan(h.Last) {
+		if h.ClusterID == self.ClusterID && h.Generation == self.Generation && len(h.Voters) > 0 &&
+			(len(best.Voters) == 0 || best.Last.olderThan(h.Last)) {
 			best = h
 		}
 	}
@@ -118,26 +122,73 @@ func diagnose(self hello, answers []hello, recovery func(pod string) string) dia
 	if moved := misplaced(voters, all); len(moved) > 1 { // they are swapped, not lost
 		return diagnosis{Text: strings.Join(moved, ", ") + ": give each replica its own volume"}
 	}
-	var gone, silent []string
-	for _, id := range voters {
-		i := slices.IndexFunc(all, func(h hello) bool { return peer.PodOf(h.ID) == peer.PodOf(id) })
-		if i < 0 {
-			silent = append(silent, peer.PodOf(id))
-		} else if all[i].ID != id {
-			gone = append(gone, peer.PodOf(id))
+	return countVoters(voters, all).diagnose(remedy(self.ClusterID, all, recovery))
+}
+
+// remedy tells an operator how to continue with the best copy of a group's state.
+func remedy(group string, all []hello, recovery func(pod string) string) string {
+	best := bestCopy(slices.DeleteFunc(slices.Clone(all), func(h hello) bool { return h.ClusterID != group }))
+	if best.isDamaged() && best.keeps().Index == 0 {
+		return noUsableStore
+	}
+	return recovery(peer.PodOf(best.ID))
+}
+
+// tally lists the pods of the voters that cannot take part in an election.
+type tally struct {
+	voters       int
+	gone, silent []string
+	damaged      []string
+	waiting      int // how many of the damaged ones need no more than a store
+	repairing    []string
+}
+
+func countVoters(voters []string, all []hello) tally {
+	t := tally{voters: len(voters)}
+	for _, id := range slices.Sorted(slices.Values(voters)) {
+		pod := peer.PodOf(id)
+		switch i := slices.IndexFunc(all, func(h hello) bool { return peer.PodOf(h.ID) == pod }); {
+		case i < 0:
+			t.silent = append(t.silent, pod)
+		case all[i].isRepairing(all):
+			t.repairing = append(t.repairing, pod)
+		case all[i].isDamaged():
+			t.damaged = append(t.damaged, pod)
+			if all[i].Damage != nil && all[i].Damage.Needs > 0 {
+				t.waiting++
+			}
+		case all[i].ID != id:
+			t.gone = append(t.gone, pod)
 		}
 	}
-	slices.Sort(gone)
-	slices.Sort(silent)
-	if len(voters)-len(gone) < majority(len(voters)) {
+	return t
+}
+
+func (t tally) diagnose(remedy string) diagnosis {
+	left, damaged := t.voters-len(t.gone)-len(t.damaged), ""
+	if len(t.damaged) > 0 {
+		damaged = fmt.Sprintf("%d of %d voters are damaged (%s)", len(t.damaged), t.voters,
+			strings.Join(t.damaged, ", "))
+	}
+	if len(t.silent) > 0 { // One of them may have the store that those are waiting for.
+		left += t.waiting
+	}
+	switch {
+	case len(t.repairing) > 0:
+		return diagnosis{Text: "damaged replicas are repairing themselves: " + strings.Join(t.repairing, ", ")}
+	case left < majority(t.voters) && damaged == "":
 		return diagnosis{Lost: true, Text: fmt.Sprintf("%d of %d voters lost their disks (%s), so no leader can "+
 			"ever be elected. If these disks cannot be brought back: %s",
-			len(gone), len(voters), strings.Join(gone, ", "), recovery(peer.PodOf(best.ID)))}
-	}
-	if len(silent) > 0 {
-		return diagnosis{
-			Text: fmt.Sprintf("%d of %d voters do not answer: start %s. If their disks are lost for good: %s",
-				len(silent), len(voters), strings.Join(silent, ", "), recovery(peer.PodOf(best.ID)))}
+			len(t.gone), t.voters, strings.Join(t.gone, ", "), remedy)}
+	case left < majority(t.voters):
+		if len(t.silent) > 0 {
+			remedy = fmt.Sprintf("start %s if possible, or else %s", strings.Join(t.silent, ", "), remedy)
+		}
+		return diagnosis{Lost: true, Text: damaged + ", and too few others are left to elect a leader: " + remedy}
+	case len(t.silent) > 0:
+		text := fmt.Sprintf("%s; %d of %d voters do not answer: start %s. If their disks are lost for good: %s",
+			damaged, len(t.silent), t.voters, strings.Join(t.silent, ", "), remedy)
+		return diagnosis{Text: strings.TrimPrefix(text, "; ")}
 	}
 	return diagnosis{Text: "an election is in progress"}
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
 )
 
-// A group that lost a majority of its disks can never elect a leader again. An operator then chooses one replica to
-// continue alone: it becomes the only voter, and the others join it as new replicas.
+// A group that lost a majority of its logs can never elect a leader again. An operator then chooses one replica to
+// continue alone: it becomes the only voter, and the others join it as new replicas. That replica may itself be
+// damaged; see rescue.
 //
 // The request is a file in the replica's directory, so that anyone with write access can request a recovery, whether or
 // not the process is running. The replica stops with ErrRecover as soon as it sees the request, and carries it out at
@@ -57,6 +58,9 @@ type Recovery struct {
 	Index   uint64   // newest entry of its log; 0 = nothing survived, and a new group is bootstrapped
 	Silent  []string // peers that do not answer
 	Members []string // peers that answer, and join as new replicas
+	Ahead   []string // damaged peers whose logs go further, but continue no usable store
+
+	LosesHistory bool // the history of changes is damaged, and is dropped
 }
 
 // PlanRecovery asks all replicas, and returns an error if a recovery would do harm.
@@ -75,14 +79,14 @@ func planRecovery(c Config, answers []hello, silent map[string]string) (Recovery
 	if i := slices.IndexFunc(answers, func(h hello) bool { return peer.HostPort(h.Address) == c.Advertise }); i >= 0 {
 		self = answers[i]
 	}
-	r.Index = self.Last.Index
+	r.Index, r.LosesHistory = self.keeps().Index, self.Damage != nil && self.Damage.LacksHistory
+	if err := checkRecovery(self, answers); err != nil {
+		return r, err
+	}
 	for _, h := range answers {
-		if h.Leader != "" {
-			return r, fmt.Errorf("the group has a leader, %s: there is nothing to recover", peer.HostPort(h.Leader))
-		}
-		if self.Last.olderThan(h.Last) {
-			return r, fmt.Errorf("%s has newer state (index %d, this replica has %d): recover the group there",
-				peer.PodOf(h.ID), h.Last.Index, self.Last.Index)
+		if h.ID != self.ID && h.isDamaged() && h.Generation >= self.Generation && self.keeps().olderThan(h.Last) &&
+			h.Last.Index > r.Index {
+			r.Ahead = append(r.Ahead, peer.PodOf(h.ID))
 		}
 		if h.ID != self.ID {
 			r.Members = append(r.Members, peer.PodOf(h.ID))
@@ -94,9 +98,37 @@ func planRecovery(c Config, answers []hello, silent map[string]string) (Recovery
 		}
 		r.Silent = append(r.Silent, peer)
 	}
+	slices.Sort(r.Ahead)
 	slices.Sort(r.Members)
 	slices.Sort(r.Silent)
 	return r, nil
+}
+
+// noUsableStore says what to do if no recovery can help.
+const noUsableStore = "no replica that answers has a usable store: stop all replicas, move their data directories " +
+	"away, start them, and run `fleetgate restore` if there is a backup"
+
+// checkRecovery returns an error if a recovery on a replica is needless, or would lose more than is necessary.
+func checkRecovery(self hello, answers []hello) error {
+	for _, h := range answers {
+		if h.Leader != "" {
+			return fmt.Errorf("the group has a leader, %s: there is nothing to recover", peer.HostPort(h.Leader))
+		}
+	}
+	for _, h := range answers {
+		if h.isRepairing(answers) {
+			return fmt.Errorf("%s is repairing its store, and may have newer state: try again in a moment. If this "+
+				"lasts, see its log, or stop it to recover without it", peer.PodOf(h.ID))
+		}
+	}
+	switch best := bestCopy(append([]hello{self}, answers...)); {
+	case best.ID != self.ID:
+		return fmt.Errorf("%s has newer state (index %d, this replica has %d): recover the group there",
+			peer.PodOf(best.ID), best.keeps().Index, self.keeps().Index)
+	case self.isDamaged() && self.keeps().Index == 0:
+		return errors.New(noUsableStore)
+	}
+	return nil
 }
 
 // recover carries out a requested recovery before Raft starts.
@@ -138,11 +170,9 @@ func (g *Group) recover(ctx context.Context, logs raft.LogStore, stable raft.Sta
 // recovered returns the membership of this replica after the recovery. It keeps the group's ID, which the marker and
 // the other replicas know.
 func (g *Group) recovered(ctx context.Context, answers []hello) (membership, error) {
-	m := membership{Version: formatVersion, ClusterID: g.membership().ClusterID,
-		Generation: uint64(time.Now().UnixMilli())}
+	m := membership{Version: formatVersion, ClusterID: g.membership().ClusterID, Generation: nextGeneration(answers)}
 	for _, h := range answers {
 		m.ClusterID = cmp.Or(m.ClusterID, h.ClusterID)
-		m.Generation = max(m.Generation, h.Generation+1)
 	}
 	if m.ClusterID == "" {
 		m.ClusterID = cmp.Or(g.cfg.ClusterID, newClusterID())

@@ -9,120 +9,138 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
+	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
 // A replica whose state is damaged, or differs from the group's, gets a sound copy without an operator:
 //
-//  1. MarkDamaged persists the reason. From then on the replica has no vote, but serves what it still can.
-//  2. Once the group has a majority without this replica, the process exits (Config.Fatal).
-//  3. The next start calls SetAside before it opens the store. SetAside moves the log and the store away, and the
-//     replica rejoins the group under a new incarnation, as after the loss of its disk.
+//  1. MarkDamaged persists the reason. From then on the replica does not lead, but serves what it still can. It keeps
+//     its vote if only its store is damaged.
+//  2. The process exits (Config.Fatal) once another replica has a store for it, or the group has a majority without it.
+//  3. The next start calls SetAside before it opens the store. SetAside fetches that store; see handleLend. Otherwise
+//     it moves the log and the store away, and the replica rejoins under a new incarnation, as after the loss of its
+//     disk.
 //
 // Without such a majority nothing is moved, because a damaged copy may be the last one.
 
-// markFile holds the reason why a directory is damaged.
-const markFile = "damaged"
+// These files hold the reason why a directory is damaged. Earlier releases know only markFile.
+const (
+	markFile      = "damaged"       // the replica has lost its vote
+	storeMarkFile = "damaged-store" // it needs another store
+	divergedFile  = "diverged"      // its state passes all checks, but is wrong
+)
+
+// ofStoreAlone reports whether some damage leaves the log, the term and the votes of a replica intact.
+func ofStoreAlone(reason error) bool {
+	return errors.Is(reason, store.ErrCorrupt) && !errors.Is(reason, ErrDamaged)
+}
+
+// keepsVote reports whether a replica may vote with some damage, which may be nil.
+func keepsVote(damage error) bool { return damage == nil || ofStoreAlone(damage) }
 
 // MarkDamaged records on disk that the state of the replica whose Config.Dir is dir must be replaced by the group's.
+// If the reason is store.ErrCorrupt, that concerns only its store.
 func MarkDamaged(dir string, reason error) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("marking the state as damaged: %w", err)
+	files := []string{markFile}
+	if ofStoreAlone(reason) {
+		files = []string{storeMarkFile}
+	} else if errors.Is(reason, errDiverged) {
+		files = append(files, divergedFile)
 	}
-	if err := atomicfile.Write(filepath.Join(dir, markFile), []byte(reason.Error()), 0o600); err != nil {
+	err := os.MkdirAll(dir, 0o700)
+	for _, file := range files {
+		err = cmp.Or(err, atomicfile.Write(filepath.Join(dir, file), []byte(reason.Error()), 0o600))
+	}
+	if err != nil {
 		return fmt.Errorf("marking the state as damaged: %w", err)
 	}
 	return nil
 }
 
-// damage returns the reason that MarkDamaged recorded, nil if there is none.
-func damage(dir string) error {
-	raw, err := os.ReadFile(filepath.Join(dir, markFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("reading why the state is damaged: %w", err)
-	}
-	return errors.New(string(raw))
+func isMarked(dir, file string) bool {
+	_, err := os.Stat(filepath.Join(dir, file))
+	return err == nil
 }
 
-// SetAside moves the state of a marked replica away if the group has a majority without it. It reports whether it did,
-// so that the replica starts with an empty disk. If the state is not marked, or the group needs this disk, or the disk
-// has returned from another replica, SetAside changes nothing. Call it before opening the store.
+// storeDamage is the reason in storeMarkFile.
+type storeDamage string
+
+func (d storeDamage) Error() string      { return string(d) }
+func (storeDamage) Is(target error) bool { return target == store.ErrCorrupt }
+
+// damage returns the gravest reason that MarkDamaged recorded, nil if there is none.
+func damage(dir string) error {
+	for _, file := range []string{markFile, storeMarkFile} {
+		switch raw, err := os.ReadFile(filepath.Join(dir, file)); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return fmt.Errorf("reading why the state is damaged: %w", err)
+		case file == storeMarkFile:
+			return storeDamage(raw)
+		default:
+			return errors.New(string(raw))
+		}
+	}
+	return nil
+}
+
+// SetAside repairs a marked replica. It replaces a damaged store alone if it can. Otherwise it moves the state away if
+// the group has a majority without it, or if an operator has requested a recovery from what remains of it. It reports
+// whether it moved the state, so that the replica starts with an empty log. If the state is not marked, or the group
+// needs this disk, or the disk has returned from another replica, SetAside changes nothing. Call it before opening the
+// store.
 func SetAside(ctx context.Context, c Config) (bool, error) {
 	reason := damage(c.Dir)
-	if reason == nil {
+	if reason == nil && !c.isRescuing() {
 		return false, nil
 	}
 	c, err := c.withDefaults()
 	if err != nil {
 		return false, err
 	}
-	running, err := openDirectory(c.Dir) // fails if another process uses the state: it would write into the new one
+	d, err := openDirectory(c.Dir) // fails if another process uses the state: it would write into the new one
 	if err != nil {
 		return false, err
 	}
-	defer func() { _ = running.close() }()
-	if m, err := running.membership(); err == nil && backWithOwner(reason, m.Pod, c.Pod) {
+	defer func() { _ = d.close() }()
+	if m, err := d.membership(); err == nil && backWithOwner(reason, m.Pod, c.Pod) && !isMarked(c.Dir, storeMarkFile) {
 		return false, nil
 	}
 	answers, silent := survey(ctx, c, c.others())
-	if !dispensable(c.Pod, answers) {
+	if rescued, err := c.rescueIfRequested(d, answers); rescued || err != nil || reason == nil {
+		return rescued, err
+	}
+	spare := dispensable(c.Pod, answers)
+	if (ofStoreAlone(reason) || !spare) && isMarked(c.Dir, storeMarkFile) &&
+		c.replaceStore(ctx, d, c.describeDamaged(d), answers) {
+		return false, nil
+	}
+	if !spare {
 		c.Logger.Error("this replica's state is damaged, and the group has no majority without it: its state stays "+
 			"until the others are back",
 			"reason", reason, "silent", reasons(silent))
 		return false, nil
 	}
-	for _, dir := range c.stateDirs() { // the mark moves last: after a crash the next start continues
-		if err := moveAside(dir); err != nil {
-			return false, fmt.Errorf("setting the damaged state aside: %w", err)
-		}
+	if err := c.moveStateAside(); err != nil {
+		return false, err
 	}
 	c.Logger.Warn("this replica's damaged state was set aside, and is replaced by the group's", "reason", reason)
 	return true, nil
 }
 
-// ErrAlone means that a damaged replica has no others, and says what to do.
-var ErrAlone = errors.New("there is no other replica to fetch the state from: stop this one, move its data " +
-	"directory away, run `fleetgate restore` if there is a backup, and start it. Without a backup it compiles its " +
-	"clusters again, and loses the history, the rollbacks and the registrations of clusters")
-
-// AwaitReplacement marks a state that cannot even be opened, and waits until the group can do without it, so that
-// SetAside moves it away. If there are no other voters to fetch a state from, it returns reason and ErrAlone.
-func AwaitReplacement(ctx context.Context, c Config, reason error) error {
-	c, err := c.withDefaults()
-	if err != nil {
-		return err
-	}
-	if len(c.others()) == 0 {
-		return fmt.Errorf("%w; %w", reason, ErrAlone)
-	}
-	if err := MarkDamaged(c.Dir, reason); err != nil {
-		return errors.Join(reason, err)
-	}
-	for logged := ""; ; pause(ctx, time.Second) {
-		answers, silent := survey(ctx, c, c.others())
-		if dispensable(c.Pod, answers) {
-			return nil
-		}
-		if len(silent) == 0 && votesAlone(c.Pod, answers) {
-			return fmt.Errorf("%w; %w", reason, ErrAlone)
-		}
-		if ctx.Err() != nil {
-			return errors.Join(reason, ctx.Err())
-		}
-		if why := reasons(silent); logged == "" || why != logged {
-			logged = cmp.Or(why, "no leader")
-			c.Logger.Error("this replica's state is damaged: it is replaced once the other replicas have a leader",
-				"reason", reason, "silent", why)
+// moveStateAside moves the store and the log away. The mark moves last, so after a crash the next start continues.
+func (c Config) moveStateAside() error {
+	for _, dir := range c.stateDirs() {
+		if err := moveAside(dir); err != nil {
+			return fmt.Errorf("setting the damaged state aside: %w", err)
 		}
 	}
+	return nil
 }
 
 // asideSuffix is appended to the name of a directory that is set aside. The copy is removed once the replica has its
@@ -174,7 +192,7 @@ func survey(ctx context.Context, c Config, peers []string) (answers []hello, sil
 	return pollGroup(ctx, client, c, peers, func(hello) bool { return true })
 }
 
-// dispensable reports whether the group has a leader and a majority of answering voters without the given pod.
+// dispensable reports whether the group has a leader and a majority of sound voters without the given pod.
 func dispensable(pod string, answers []hello) bool {
 	led := slices.DeleteFunc(slices.Clone(answers), func(h hello) bool { return h.Leader == "" })
 	if len(led) == 0 {
@@ -183,7 +201,7 @@ func dispensable(pod string, answers []hello) bool {
 	group := newest(led)[0]
 	living := map[string]bool{}
 	for _, h := range answers {
-		if h.ClusterID == group.ClusterID && h.Generation == group.Generation && h.Votes &&
+		if h.ClusterID == group.ClusterID && h.Generation == group.Generation && h.Votes && !h.isDamaged() &&
 			slices.Contains(group.Voters, h.ID) && peer.PodOf(h.ID) != pod {
 			living[h.ID] = true
 		}
@@ -225,20 +243,29 @@ func (g *Group) checkAlone(ctx context.Context) error {
 }
 
 // ReplaceState marks this replica's state for replacement by the group's; see MarkDamaged. The replica loses its vote
-// at once. A replica that is alone keeps its state and its vote, because it has no peer to fetch another state from.
+// at once, unless only its store is damaged. A replica that is alone keeps its state and its vote, because it has no
+// peer to fetch another state from.
 func (g *Group) ReplaceState(reason error) {
 	if g.isOnlyMember() {
 		g.log.Error("this replica's state is damaged, and there is no other copy", "reason", reason, "remedy",
 			ErrAlone)
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.irreparable = fmt.Errorf("%w; %w", reason, ErrAlone)
+		g.irreparable = fmt.Errorf("%w; restart this replica: it then says whether `fleetgate recover` can keep its "+
+			"state. If not, %w", reason, ErrAlone)
 		return
 	}
-	g.setUnfit(&g.damaged, fmt.Errorf("the state of this replica is replaced once the group has a majority without "+
-		"it: %w", reason))
-	if g.guard != nil { // nil while this replica is being opened
-		g.guard.member.Store(false)
+	g.marking.Lock()
+	defer g.marking.Unlock()
+	switch {
+	case !ofStoreAlone(reason):
+		g.setUnfit(&g.damaged, fmt.Errorf("the state of this replica is replaced once the group has a majority "+
+			"without it: %w", reason))
+		if g.guard != nil { // nil while this replica is being opened
+			g.guard.member.Store(false)
+		}
+	case g.damage() == nil:
+		g.setUnfit(&g.damaged, fmt.Errorf("the store of this replica is replaced by that of another: %w", reason))
 	}
 	if err := MarkDamaged(g.cfg.Dir, reason); err != nil {
 		g.log.Error("cannot mark the state as damaged", "err", err)
@@ -278,9 +305,11 @@ func (g *Group) damage() error {
 // errStartAgain stops a replica whose state is replaced at its next start.
 var errStartAgain = errors.New("this replica restarts to fetch its state from the group")
 
-// checkReplaceable returns errStartAgain if this replica's state is damaged and the group can do without it.
+// checkReplaceable returns errStartAgain if this replica's state is damaged and its next start can replace it.
 func (g *Group) checkReplaceable(answers []hello) error {
-	if reason := g.damage(); reason != nil && dispensable(g.cfg.Pod, answers) {
+	leader, _ := g.Leader()
+	g.examineRunning(leader != "")
+	if reason := g.damage(); reason != nil && (dispensable(g.cfg.Pod, answers) || len(g.hello().lenders(answers)) > 0) {
 		return fmt.Errorf("%w: %w", errStartAgain, reason)
 	}
 	return nil

@@ -129,8 +129,7 @@ func TestStateThatCannotBeOpenedIsReplaced(t *testing.T) {
 	if err := AwaitReplacement(within(t, time.Minute), victim.cfg, err); err != nil {
 		t.Fatal(err)
 	}
-	victim.setAside()
-	victim.start()
+	victim.restart()
 	if !victim.has("before") {
 		t.Error("it lacks what was committed")
 	}

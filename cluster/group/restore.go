@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -73,7 +72,7 @@ func CheckRestore(ctx context.Context, c Config) error {
 
 func checkEmpty(answers []hello) error {
 	for _, h := range answers {
-		if last := max(h.Applied, h.Last.Index); last > 0 {
+		if last := max(h.Applied, h.Last.Index); last > 0 || h.Damage != nil {
 			return fmt.Errorf("%w: %s has the state of group %s, up to index %d", ErrHasState, peer.PodOf(h.ID),
 				h.ClusterID, last)
 		}
@@ -106,26 +105,26 @@ func Restore(ctx context.Context, c Config) error {
 		return errors.Join(fmt.Errorf("%w; the request is dropped, and the next start continues without the backup",
 			err), os.RemoveAll(restoreDir(c.StoreDir)))
 	}
-	if err := adopt(c, dir); err != nil {
+	if err := adopt(c, dir, restoreDir(c.StoreDir), nextGeneration(nil)); err != nil {
 		return fmt.Errorf("restoring a backup: %w", err)
 	}
+	c.Logger.Warn("a backup is restored with this replica as the only voter; the others join it")
 	return nil
 }
 
 // restoredTerm is the term of a restored store. No replica has an earlier log to compare it with.
 const restoredTerm = 1
 
-// adopt makes the requested store that of this replica. The store moves last: after a crash, the next start repeats
-// everything.
-func adopt(c Config, dir *directory) error {
+// adopt makes the store in directory from that of this replica, as the only voter of a generation. The store moves
+// last: after a crash, the next start repeats everything.
+func adopt(c Config, dir *directory, from string, generation uint64) error {
 	incarnation, err := dir.incarnation()
 	if err != nil {
 		return err
 	}
-	db, err := store.Open(restoreDir(c.StoreDir), store.Options{Logger: c.Logger})
+	db, err := store.Open(from, store.Options{Logger: c.Logger})
 	if errors.Is(err, store.ErrCorrupt) {
-		return fmt.Errorf("its copy in %s is damaged: empty the data directory, and restore the backup again",
-			restoreDir(c.StoreDir))
+		return fmt.Errorf("its copy in %s is damaged: remove that directory, and try again", from)
 	}
 	if err != nil {
 		return err
@@ -141,10 +140,8 @@ func adopt(c Config, dir *directory) error {
 	}
 	if err := errors.Join(writeJSON(dir.file(receivedFile), []received{{Index: index, Term: restoredTerm}}),
 		dir.save(membership{Version: formatVersion, Pod: c.Pod, ClusterID: group, Joined: true,
-			Generation: uint64(time.Now().UnixMilli())}), os.RemoveAll(c.StoreDir)); err != nil {
+			Generation: generation}), os.RemoveAll(c.StoreDir)); err != nil {
 		return err
 	}
-	c.Logger.Warn("a backup is restored with this replica as the only voter; the others join it", "group", group,
-		"index", index)
-	return atomicfile.Rename(restoreDir(c.StoreDir), c.StoreDir)
+	return atomicfile.Rename(from, c.StoreDir)
 }

@@ -59,7 +59,15 @@ func TestDamageOfARunningReplicaIsRepaired(t *testing.T) {
 			bad := followers(ns, leader(t, ns...))[0]
 			old := bad.id
 			overwrite(t, filepath.Join(bad.dir, file), change[0], change[1])
-			awaitRepair(t, ns, bad, old)
+			if !strings.HasPrefix(file, "store/") {
+				awaitRepair(t, ns, bad, old)
+				return
+			}
+			before := bad.Group
+			restarted(t, ns, "a restart", func() bool { return bad.Group != before && ready(ns...)() })
+			if !bad.has("precious") {
+				t.Error("the record is lost")
+			}
 		})
 	}
 }

@@ -28,6 +28,9 @@ const (
 	incoming = "incoming" // received from a leader, and not restored yet
 )
 
+// spoolPrefix begins the names of the copies that are sent to other replicas.
+const spoolPrefix = "snapshot.out-"
+
 // received identifies a snapshot that a leader sent. It keeps the term, because the log that held it is emptied.
 type received struct {
 	Index, Term uint64
@@ -53,8 +56,8 @@ func (s *snapshots) meta(index uint64) (*raft.SnapshotMeta, error) {
 	}
 	c, ok := s.machine.configAt(index)
 	if !ok {
-		return nil, fmt.Errorf("%w: the store has applied index %d but lacks the group's configuration: empty the "+
-			"data directory; the replica then rejoins the group", ErrDamaged, index)
+		return nil, fmt.Errorf("%w: the store has applied index %d but lacks the group's configuration: %s",
+			ErrDamaged, index, rejoinAdvice)
 	}
 	return &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, ID: current, Index: index, Term: term,
 		Configuration: raft.Configuration{Servers: c.Servers}, ConfigurationIndex: c.Index}, nil
@@ -70,8 +73,8 @@ func (s *snapshots) term(index uint64) (uint64, error) {
 	if term, ok := s.dir.receivedTerm(index); ok {
 		return term, nil
 	}
-	return 0, fmt.Errorf("%w: neither the log nor a snapshot has the term of index %d (%v): empty the data "+
-		"directory; the replica then rejoins the group", ErrDamaged, index, logErr)
+	return 0, fmt.Errorf("%w: neither the log nor a snapshot has the term of index %d (%v): %s", ErrDamaged, index,
+		logErr, rejoinAdvice)
 }
 
 // received returns the last snapshots that leaders sent, oldest first.
@@ -106,7 +109,7 @@ func (s *snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		}
 		return &raft.SnapshotMeta{ID: incoming, Size: info.Size()}, &spool{f}, nil
 	}
-	f, err := os.CreateTemp(s.dir.path, "snapshot.out-*")
+	f, err := os.CreateTemp(s.dir.path, spoolPrefix+"*")
 	if err != nil {
 		return nil, nil, fmt.Errorf("spooling a snapshot: %w", err)
 	}

@@ -12,6 +12,9 @@
 // there is one leader, every replica is a voter and reaches all others, and all have the same state. In a fifth of the
 // histories, timeouts may back off, and time limits are four times as long.
 //
+// One fault damages two of three replicas while the third is behind. The group heals by itself, or by the recovery
+// that it advises, and loses no committed entry.
+//
 // TestNonVoterHistories adds replicas that want no vote, or change their minds. At rest, each has what it wants.
 //
 // TestShardHistories adds the shard table and the compilers of every replica, while the objects of a member cluster

@@ -139,6 +139,7 @@ var registerFaults = []fault{
 	{"flip a bit in the log of", 2, func(w *world, r *rand.Rand) string {
 		return w.damage(r, func(a *replica) bool { return a.disk.flipInLog(r) })
 	}},
+	{"damage two replicas, while the third is behind:", 1, damageTwo},
 	scaling,
 	{"add voters, and then need the vote of a replica that was away:", 1, addVotersUnseen},
 	{"swap the volumes of", 1, swapVolumes},

@@ -202,6 +202,7 @@ func (r *replica) open() (err error) {
 	if err != nil {
 		return err
 	}
+	r.w.era.Load().catchUp(p.db)
 	config.Store = &machine{Store: p.db, disk: r.disk, era: r.w.era.Load(), w: r.w, pod: r.pod, old: p.old}
 	p.closed = func() {}
 	if r.w.opened != nil {

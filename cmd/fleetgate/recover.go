@@ -101,6 +101,14 @@ func describeRecovery(p group.Recovery) string {
 				"instead: that is not possible afterwards.\n",
 			p.Pod)
 	}
+	if p.LosesHistory {
+		b.WriteString("Its history of changes is damaged, and is dropped. Rollbacks that are in force stay.\n")
+	}
+	if len(p.Ahead) > 0 {
+		fmt.Fprintf(&b, "The logs of these replicas go further, but their stores are damaged: %s.\n"+
+			"Changes that only they have are lost. Routes are compiled again from the member clusters.\n",
+			strings.Join(p.Ahead, ", "))
+	}
 	if len(p.Members) > 0 {
 		fmt.Fprintf(&b, "These replicas discard their own state and join it: %s.\n", strings.Join(p.Members, ", "))
 	}

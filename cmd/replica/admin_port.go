@@ -22,6 +22,7 @@ func (r *replica) serveAdmin(at net.Listener) (port *admin.Server, stop func(), 
 		return nil, nil, err
 	}
 	port = admin.NewServer(users, r.log)
+	port.Obstacle = r.membership.Obstacle
 	server := &http.Server{Handler: port, TLSConfig: secure, ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: slog.NewLogLogger(r.log.Handler(), slog.LevelDebug)}

@@ -17,10 +17,14 @@ import (
 // delay, a proxy that starts could become ready here without the unreadable part of its configuration.
 const salvageDelay = 5 * time.Second
 
-// awaitState waits until this replica's damaged store can be replaced by the group's state. That may take as long as
-// other replicas are down, so after salvageDelay it serves proxies from the readable part.
+// awaitState waits until this replica's damaged store can be replaced. That may take as long as other replicas are
+// down, or until an operator recovers the group, so after salvageDelay it serves proxies from the readable part.
 func (r *replica) awaitState(ctx context.Context, config group.Config, damage error) error {
-	first, cancel := context.WithTimeout(ctx, salvageDelay)
+	delay := salvageDelay
+	if len(config.Peers) <= 1 { // No other replica serves its proxies.
+		delay = 0
+	}
+	first, cancel := context.WithTimeout(ctx, delay)
 	defer cancel()
 	waited := group.AwaitReplacement(first, config, damage)
 	if !errors.Is(waited, context.DeadlineExceeded) && !errors.Is(waited, group.ErrAlone) {

@@ -201,6 +201,9 @@ func (r *replica) groupConfig() group.Config {
 		Recovery:   r.cfg.howToRecover,
 		NoVote:     r.cfg.hasNoVote(),
 	}
+	if r.membership != nil {
+		cfg.Waiting = r.membership.SetObstacle
+	}
 	if r.keys != nil {
 		cfg.Keys = r.keys.Fingerprints
 	}

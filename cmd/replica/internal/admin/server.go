@@ -15,6 +15,9 @@ import (
 
 // Server is the handler of the admin port.
 type Server struct {
+	// Obstacle returns what keeps the replica from opening its state, or nil. It may be nil.
+	Obstacle func() error
+
 	users     Users
 	log       *slog.Logger
 	protected http.Handler
@@ -76,9 +79,17 @@ func (s *Server) route(w http.ResponseWriter, req *http.Request) {
 	case req.URL.Path == "/livez":
 		Alive(w, req)
 	default:
-		http.Error(w, "this replica is opening its state, or waiting for the group's because its own is damaged: "+
-			"see its log", http.StatusServiceUnavailable)
+		http.Error(w, s.whyClosed(), http.StatusServiceUnavailable)
 	}
+}
+
+func (s *Server) whyClosed() string {
+	if s.Obstacle != nil {
+		if err := s.Obstacle(); err != nil {
+			return "this replica cannot start: " + err.Error()
+		}
+	}
+	return "this replica is opening its state, or waiting for the group's because its own is damaged: see its log"
 }
 
 // Alive answers a liveness probe.

@@ -23,7 +23,7 @@ func (m *Membership) Watch(db *store.Store, c group.Config, sole bool) (_ *stand
 	if err != nil {
 		return nil, nil, err
 	}
-	source := &standing.Member{Store: db, Lookout: lookout, Obstacle: m.lastObstacle, Group: m.Group}
+	source := &standing.Member{Store: db, Lookout: lookout, Obstacle: m.Obstacle, Group: m.Group}
 	return &standing.Monitor{Log: c.Logger, Source: source, Sole: sole}, lookout.Close, nil
 }
 
@@ -31,7 +31,7 @@ func (m *Membership) Watch(db *store.Store, c group.Config, sole bool) (_ *stand
 func (m *Membership) Open(ctx context.Context, c group.Config) (*group.Group, error) {
 	g, err := group.Open(ctx, c)
 	for errors.Is(err, syscall.ENOSPC) && ctx.Err() == nil { // Proxies are served meanwhile.
-		m.obstacle.Store(new(fmt.Errorf("the volume of its data directory is full: %w", err)))
+		m.SetObstacle(fmt.Errorf("the volume of its data directory is full: %w", err))
 		c.Logger.Error("this replica does not take part in the group until the volume of --data-dir has free space",
 			"err", err)
 		loop.Pause(ctx, 5*time.Second)
@@ -40,12 +40,23 @@ func (m *Membership) Open(ctx context.Context, c group.Config) (*group.Group, er
 	return g, err
 }
 
-// lastObstacle returns why the last attempt to open the group has failed, or nil.
-func (m *Membership) lastObstacle() error {
+// SetObstacle records what keeps this replica from opening the group, or with nil that nothing does.
+func (m *Membership) SetObstacle(err error) { m.obstacle.Store(&err) }
+
+// Obstacle returns what keeps this replica from opening the group, or nil.
+func (m *Membership) Obstacle() error {
 	if err := m.obstacle.Load(); err != nil {
 		return *err
 	}
 	return nil
+}
+
+// notJoined returns errNotJoined with its cause, if that is known.
+func (m *Membership) notJoined() error {
+	if err := m.Obstacle(); err != nil {
+		return fmt.Errorf("%w: %w", errNotJoined, err)
+	}
+	return errNotJoined
 }
 
 // Unready returns why this replica is not ready, or nil. A replica that is behind the others does not count in their
@@ -53,7 +64,7 @@ func (m *Membership) lastObstacle() error {
 func (m *Membership) Unready() error {
 	g := m.Group()
 	if g == nil {
-		return errNotJoined
+		return m.notJoined()
 	}
 	if err := g.Ready(); err != nil {
 		return err
@@ -81,7 +92,7 @@ func (m *Membership) Readyz(w http.ResponseWriter, _ *http.Request) {
 
 // NoLeader explains why no change can be accepted.
 func (m *Membership) NoLeader() string {
-	why := errNotJoined
+	why := m.notJoined()
 	if g := m.Group(); g != nil {
 		why = cmp.Or(g.Trouble(), group.ErrNoLeader)
 	}

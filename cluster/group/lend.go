@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	wal "github.com/hashicorp/raft-wal"
+
+	"github.com/fleetgate/fleetgate/cluster/atomicfile"
+	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
+	"github.com/fleetgate/fleetgate/cluster/store"
+)
+
+// A vote rests on the term and the log, not on the store, which holds nothing but committed entries. So a replica whose
+// store alone is damaged takes that of any other member, and applies its own log from there on. This needs no leader,
+// and the other member may be behind. Earlier releases refuse the calls, and do not say that they lend.
+
+const (
+	callLend     = "group/lend"
+	callLendPart = "group/lend-part"
+)
+
+const (
+	partSize = 4 << 20          // bytes
+	loanTime = 10 * time.Minute // how long a copy may take
+)
+
+// loan is a copy of a store that waits to be fetched.
+type loan struct {
+	Name string   `json:"name"` // of its file
+	Size int64    `json:"size"`
+	At   position `json:"at"`
+	From int64    `json:"from,omitempty"` // in a request for a part: its offset
+}
+
+// lends reports whether another replica may continue with this one's store.
+func (g *Group) lends() bool { return g.Unfit() == nil && g.Irreparable() == nil }
+
+// handleLend makes a copy of the store.
+func (g *Group) handleLend(context.Context, string, []byte) ([]byte, error) {
+	if !g.lends() {
+		return nil, errUnfit
+	}
+	meta, copied, err := g.snapshots.Open(current)
+	if err != nil {
+		return nil, err
+	}
+	file := copied.(*spool).File
+	time.AfterFunc(loanTime, func() { _ = os.Remove(file.Name()) }) // Its borrower may have died.
+	if err := file.Close(); err != nil {
+		return nil, err
+	}
+	return json.Marshal(loan{Name: filepath.Base(file.Name()), Size: meta.Size, At: position{meta.Term, meta.Index}})
+}
+
+// handleLendPart returns a part of a copy, and removes the copy after its last part.
+func (g *Group) handleLendPart(_ context.Context, _ string, body []byte) ([]byte, error) {
+	var l loan
+	if err := json.Unmarshal(body, &l); err != nil {
+		return nil, fmt.Errorf("decoding the request for a part of the store: %w", err)
+	}
+	if !strings.HasPrefix(l.Name, spoolPrefix) || l.Name != filepath.Base(l.Name) {
+		return nil, fmt.Errorf("%q is no copy of the store", l.Name)
+	}
+	f, err := os.Open(g.dir.file(l.Name))
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	part, err := io.ReadAll(io.NewSectionReader(f, l.From, partSize))
+	if err == nil && l.From+int64(len(part)) >= l.Size {
+		err = os.Remove(f.Name())
+	}
+	return part, err
+}
+
+// borrowed reads a loan.
+type borrowed struct {
+	loan
+	call func(name string, body []byte) ([]byte, error)
+	part []byte
+}
+
+func (b *borrowed) Read(p []byte) (int, error) {
+	if len(b.part) == 0 && b.From < b.Size {
+		request, err := json.Marshal(b.loan)
+		if err == nil {
+			b.part, err = b.call(callLendPart, request)
+		}
+		if err != nil {
+			return 0, err
+		}
+		b.From += int64(len(b.part))
+	}
+	if len(b.part) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(p, b.part)
+	b.part = b.part[n:]
+	return n, nil
+}
+
+// replaceStore replaces a damaged store by that of another replica, and reports whether it did.
+func (c Config) replaceStore(ctx context.Context, d *directory, self hello, answers []hello) bool {
+	for _, from := range self.lenders(answers) {
+		err := c.borrow(ctx, d, from, self.Damage.Needs)
+		if err == nil {
+			c.Logger.Warn("this replica's damaged store was replaced by a copy, and it keeps its log", "from", from.ID)
+			return true
+		}
+		c.Logger.Warn("cannot fetch the store of another replica", "from", from.ID, "err", err)
+	}
+	return false
+}
+
+// borrow puts the store of a replica in the place of this one's. The mark goes last, so a crash repeats everything.
+func (c Config) borrow(ctx context.Context, d *directory, from hello, needs uint64) error {
+	fetched := c.StoreDir + ".fetched"
+	defer func() { _ = os.RemoveAll(fetched) }()
+	at, err := c.fetch(ctx, from, fetched)
+	if err != nil {
+		return err
+	}
+	if at.Index < needs {
+		return fmt.Errorf("its store ends at index %d, and the log needs %d", at.Index, needs)
+	}
+	c.withLog(d, func(logs *wal.WAL) { err = raiseTerm(logs, at.Term) })
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(writeJSON(d.file(receivedFile), []received{{Index: at.Index, Term: at.Term}}),
+		os.MkdirAll(c.StoreDir, 0o700)); err != nil {
+		return err
+	}
+	err = atomicfile.Rename(filepath.Join(fetched, store.FileName), filepath.Join(c.StoreDir, store.FileName))
+	if err != nil {
+		return err
+	}
+	return os.Remove(d.file(storeMarkFile))
+}
+
+// fetch copies the store of a replica to a directory, and verifies it.
+func (c Config) fetch(ctx context.Context, from hello, to string) (position, error) {
+	ctx, cancel := context.WithTimeout(ctx, loanTime)
+	defer cancel()
+	client := c.client(membership{ClusterID: from.ClusterID, Generation: from.Generation}.name())
+	defer client.Disconnect()
+	b := &borrowed{call: func(name string, body []byte) ([]byte, error) {
+		return client.Call(ctx, peer.HostPort(from.Address), from.ID, name, body)
+	}}
+	answer, err := b.call(callLend, nil)
+	if err != nil {
+		return position{}, err
+	}
+	if err := errors.Join(json.Unmarshal(answer, &b.loan), os.RemoveAll(to)); err != nil {
+		return position{}, err
+	}
+	db, err := store.Open(to, store.Options{Logger: c.Logger})
+	if err != nil {
+		return position{}, err
+	}
+	return b.At, errors.Join(db.Restore(b), db.Close())
+}
+
+// raiseTerm makes sure that the term of a replica is not before that of its last entry.
+func raiseTerm(logs *wal.WAL, term uint64) error {
+	if logs == nil {
+		return errors.New("the log cannot be opened")
+	}
+	now, err := logs.GetUint64(keyCurrentTerm)
+	if err != nil || now >= term {
+		return err
+	}
+	return logs.SetUint64(keyCurrentTerm, term)
+}
