@@ -127,7 +127,9 @@ func diagnose(self hello, answers []hello, recovery func(pod string) string) dia
 
 // remedy tells an operator how to continue with the best copy of a group's state.
 func remedy(group string, all []hello, recovery func(pod string) string) string {
-	best := bestCopy(slices.DeleteFunc(slices.Clone(all), func(h hello) bool { return h.ClusterID != group }))
+	all = slices.DeleteFunc(slices.Clone(all), func(h hello) bool { return h.ClusterID != group })
+	slices.SortFunc(all, func(a, b hello) int { return cmp.Compare(a.ID, b.ID) }) // All replicas name the same one.
+	best := bestCopy(all)
 	if best.isDamaged() && best.keeps().Index == 0 {
 		return noUsableStore
 	}
