@@ -19,6 +19,8 @@ type EndpointUpdate struct {
 	// same content for this key, or newer content.
 	After   uint64 `json:"after"`
 	Payload []byte `json:"payload"`
+	// Marks says what the endpoints were compiled from. The next owner must reach them, like the shard's watermarks.
+	Marks record.Marks `json:"marks,omitempty"`
 }
 
 // Newer reports whether a is newer than b.

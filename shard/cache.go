@@ -16,28 +16,32 @@ import (
 // cache is the last known state of one member cluster. It feeds controllers that start; running controllers get the
 // same events.
 type cache struct {
-	proofs proofs
 	// objects changes only with mu held. It is never emptied: a compiler would take its Services for deleted.
 	objects translate.Objects
 
-	mu      sync.Mutex
-	counts  map[string]uint64 // number of objects that count as load, by namespace
-	copied  map[string]uint64 // copy of counts for weights
-	stale   int               // changes of counts since it was copied
-	synced  bool
-	recent  recent
-	unknown map[event.Ref]bool // objects that may exist, as in event.Event
-	subs    map[*Controller]bool
-	asks    map[event.Ref][]*Controller // objects that are read by name -> the controllers that request them
-	absent  map[event.Ref]bool          // requested objects that are known not to exist
-	denied  map[event.Ref]bool          // requested objects that may not be read
-	guards  int                         // number of AccessPolicies
+	mu         sync.Mutex
+	counts     map[string]uint64 // number of objects that count as load, by namespace
+	copied     map[string]uint64 // copy of counts for weights
+	stale      int               // changes of counts since it was copied
+	synced     bool
+	marks      record.Marks            // see extent
+	listed     map[record.Place]ticket // the same
+	tickets    ticket                  // the last that was given out
+	relistings map[record.Place]*relisting
+	recent     recent
+	unknown    map[event.Ref]bool // objects that may exist, as in event.Event
+	subs       map[*Controller]bool
+	asks       map[event.Ref][]*Controller // objects that are read by name -> the controllers that request them
+	absent     map[event.Ref]bool          // requested objects that are known not to exist
+	denied     map[event.Ref]bool          // requested objects that may not be read
+	guards     int                         // number of AccessPolicies
 }
 
 func newCache() *cache {
 	return &cache{counts: map[string]uint64{"": 1},
 		unknown: map[event.Ref]bool{}, subs: map[*Controller]bool{}, asks: map[event.Ref][]*Controller{},
-		absent: map[event.Ref]bool{}, denied: map[event.Ref]bool{}}
+		absent: map[event.Ref]bool{}, denied: map[event.Ref]bool{}, listed: map[record.Place]ticket{},
+		relistings: map[record.Place]*relisting{}}
 }
 
 // loadNamespace returns the namespace whose load an object counts towards; ok is false if it counts towards none.
@@ -77,9 +81,10 @@ func (c *cache) set(e event.Event) {
 }
 
 // observe applies events from a source, and passes them on to all controllers.
-func (c *cache) observe(events []event.Event, synced bool) {
+func (c *cache) observe(events []event.Event, synced bool, marks record.Marks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.marks = marks
 	before := c.synced
 	c.synced = c.synced || synced
 	if before {
@@ -107,8 +112,10 @@ func (c *cache) observe(events []event.Event, synced bool) {
 	}
 	for s := range c.subs {
 		// Most events concern only one shard: do not wake the controllers of the others.
-		if own := s.relevantEvents(events); len(own) > 0 || len(events) == 0 || c.synced != before {
-			s.deliver(own, c.synced)
+		if own := s.relevantEvents(events); len(own) > 0 || c.synced != before {
+			s.deliver(own)
+		} else if s.followsMarks.Load() {
+			s.signal()
 		}
 	}
 }
@@ -143,7 +150,7 @@ func (c *cache) updateRequests(s *Controller, added, dropped []event.Ref) (first
 		}
 	}
 	if len(known) > 0 {
-		s.deliver(known, c.synced)
+		s.deliver(known)
 	}
 	return first, last
 }
@@ -177,7 +184,7 @@ func (c *cache) join(s *Controller) {
 	}
 	c.subs[s] = true
 	s.turn.quiet.Store(!c.recent.changed(s.shard, now))
-	s.deliver(events, c.synced)
+	s.deliver(events)
 }
 
 // eventOf returns the event for a cached object; nil = the object was deleted.
@@ -189,6 +196,12 @@ func (c *cache) leave(s *Controller) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.subs, s)
+}
+
+func (c *cache) extent() extent {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return extent{c.synced, c.marks, c.listed}
 }
 
 func (c *cache) isSynced() bool {

@@ -46,11 +46,12 @@ type Controller struct {
 	log      *slog.Logger
 	count    func(routes int)
 	hears    func() bool // whether the changes of the cluster reach this session
-	paused   func() bool // see Config.Paused
-	ticket   ticket
+	manager  *Manager
+	ticket   ticket // of its epoch
 
-	current   atomic.Bool   // the first sweep of this controller is committed
-	committed atomic.Uint64 // index of its last proposal
+	followsMarks atomic.Bool   // it may be behind, so new marks must wake it
+	current      atomic.Bool   // the first sweep of this controller is committed, and its endpoints are not behind
+	committed    atomic.Uint64 // index of its last proposal
 
 	mu       sync.Mutex
 	queue    []event.Event
@@ -58,18 +59,18 @@ type Controller struct {
 	dirty    map[store.Key]bool // backends and secrets of this shard whose referrers may have changed
 	earlier  map[store.Key]bool // routes whose earlier contents may have changed
 	resync   bool               // check all references again, then sweep
-	synced   bool
 	draining bool               // the shard is to move to another session
 	drained  bool               // draining, and the last proposal has returned
 	held     Held               // deletions that an operator must release; Reason "" = none
+	waiting  waiting
 	released string             // ID of the deletions that an operator has released
 	tooLarge map[store.Key]bool // records that the log refused
 	wake     chan struct{}
 
 	level         int // the format level that the compiler writes
-	trust         trust
-	doubted       bool        // events have arrived after a sweep, and before trust was complete
-	postponed     []store.Key // records whose earlier contents must be read again once trust is complete
+	watermarks    watermarks
+	paused        bool
+	postponed     []store.Key // records whose earlier contents must be read again when nothing holds them any more
 	outdated      []outdatedRollback
 	seq           uint64
 	sending       sync.WaitGroup // proposals in flight
@@ -97,19 +98,20 @@ func newController(shard store.Shard, m *Manager) *Controller {
 	c := &Controller{
 		sweepReported: shard.Swept, revision: m.cfg.Revision, stamped: revision(shard.Compiler),
 		shard: shard, session: m.cfg.Session, db: m.cfg.Store, propose: m.cfg.Proposer, guard: m.cfg.Guard,
-		log:    m.cfg.Logger.With("shard", shard.ID, "cluster", shard.Cluster, "epoch", shard.Epoch),
-		count:  func(n int) { m.compiled.Add(uint64(n)) },
-		hears:  func() bool { return m.cfg.Hears == nil || m.cfg.Hears(shard.Cluster) },
-		paused: func() bool { return m.cfg.Paused != nil && m.cfg.Paused(shard.Cluster) },
-		dirty:  map[store.Key]bool{}, wake: make(chan struct{}, 1), resync: true,
+		log:     m.cfg.Logger.With("shard", shard.ID, "cluster", shard.Cluster, "epoch", shard.Epoch),
+		count:   func(n int) { m.compiled.Add(uint64(n)) },
+		hears:   func() bool { return m.cfg.Hears == nil || m.cfg.Hears(shard.Cluster) },
+		manager: m,
+		dirty:   map[store.Key]bool{}, wake: make(chan struct{}, 1), resync: true,
 		tooLarge: map[store.Key]bool{}, pending: newPending(), authors: map[event.Ref]string{},
 		fastPath: newFastPath(), turn: turn{all: m.turns}, placed: map[store.Key]bool{},
 		earlier: map[store.Key]bool{}, level: m.cfg.Store.Level(),
 	}
 	if m.cfg.SendEndpoints != nil {
 		c.fastPath.send = func(all []EndpointUpdate) {
+			marks := c.lender.extent().marks
 			for i := range all {
-				all[i].Epoch, all[i].After = shard.Epoch, c.seq
+				all[i].Epoch, all[i].After, all[i].Marks = shard.Epoch, c.seq, marksOf(all[i].Key, marks)
 			}
 			m.cfg.SendEndpoints(all)
 		}
@@ -159,13 +161,12 @@ func (c *Controller) isRelevant(id event.Ref) bool {
 }
 
 // deliver queues events; it never blocks.
-func (c *Controller) deliver(events []event.Event, synced bool) {
+func (c *Controller) deliver(events []event.Event) {
 	c.mu.Lock()
 	if len(c.queue) == 0 {
 		c.queued = time.Now()
 	}
 	c.queue = append(c.queue, events...)
-	c.synced = c.synced || synced
 	c.mu.Unlock()
 	c.signal()
 }
@@ -210,7 +211,7 @@ func (c *Controller) isDrained() bool {
 }
 
 // take empties the inbox.
-func (c *Controller) take() (events []event.Event, dirty map[store.Key]bool, resync, synced, draining bool) {
+func (c *Controller) take() (events []event.Event, dirty map[store.Key]bool, resync, draining bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.queue) > 0 && c.unproposed.IsZero() {
@@ -218,7 +219,7 @@ func (c *Controller) take() (events []event.Event, dirty map[store.Key]bool, res
 	}
 	events, dirty, resync = c.queue, c.dirty, c.resync
 	c.queue, c.dirty, c.resync = nil, map[store.Key]bool{}, false
-	return events, dirty, resync, c.synced, c.draining
+	return events, dirty, resync, c.draining
 }
 
 // run compiles events and proposes the results until ctx ends or a proposal is fenced. It keeps compiling while a
@@ -250,9 +251,7 @@ func (c *Controller) run(ctx context.Context) error {
 			}
 			c.done(c.sent.ops)
 			c.committed.Store(max(c.committed.Load(), res.index))
-			if c.sent.all {
-				c.current.Store(true)
-			}
+			c.current.Store(c.current.Load() || c.sent.all && c.sent.endpoints)
 			c.reconsider(ctx, res)
 			c.sweepReported = c.sweepReported || c.sent.swept
 			c.sent = proposal{}
@@ -277,19 +276,24 @@ func (c *Controller) stop(ctx context.Context) error {
 func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	c.turn.begin()
 	defer c.turn.end()
-	earned := c.earnedTrust() // before take, which then returns all events that the proof covers
-	events, dirty, resync, synced, draining := c.take()
-	c.raiseTrust(earned, len(events) > 0)
+	c.followsMarks.Store(true)
+	view := c.lender.extent() // before take, which then returns all events that the marks stand for
+	events, dirty, resync, draining := c.take()
 	if draining && c.sent.result == nil {
 		c.setDrained()
 	}
 	c.compile(events, dirty, resync)
 	c.followLevel()
+	if view.synced && c.compare(view, time.Now()) { // Nothing may remain of what was compiled from the older copy.
+		c.addOutput(c.compiler.Finish())
+		c.again = true
+	}
+	c.followPause()
 	if c.compiler.HasPending() {
 		c.signal()
 	}
 	c.again = c.again || resync || c.mustReconsider(len(events) > 0)
-	if synced && (!c.swept || c.again) && c.sent.result == nil {
+	if view.synced && (!c.swept || c.again) && c.sent.result == nil {
 		// A sweep compares with the store, which lacks the operations in flight.
 		c.addOutput(c.compiler.Finish())
 		if ctx.Err() != nil { // the compiler has stopped early, and lacks objects
@@ -307,15 +311,14 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	return c.write(ctx, draining)
 }
 
-// write sends endpoints ahead of the log, and proposes the next batch. Nothing else acts on a controller's view, and it
-// does so only as far as that view is trusted. Its results are those of work.
+// write sends endpoints ahead of the log, and proposes the next batch. Its results are those of work.
 func (c *Controller) write(ctx context.Context, draining bool) (next time.Duration, err error) {
-	if c.trust == trustNothing {
-		c.hurryProof()
-		return -1, nil
-	}
 	if err := c.compileEarlier(); err != nil {
 		return -1, err
+	}
+	if c.hasStrayed() {
+		c.signal()
+		return -1, nil
 	}
 	c.endOutdated(ctx)
 	now := time.Now()
@@ -323,10 +326,10 @@ func (c *Controller) write(ctx context.Context, draining bool) (next time.Durati
 		c.fastPath.sentAt = now // replicas take what is sent again as current
 		c.onDemand.progress = now
 	}
-	c.fastPath.publish(now, c.pending, c.known)
+	c.fastPath.publish(now, c.pending, func(k store.Key) bool { return !c.isBehind(k) && c.known(k) })
 	if c.sent.result == nil && !draining {
 		ops, all := c.batch(now)
-		if all || len(ops) == 0 {
+		if (all || len(ops) == 0) && len(c.watermarks.behind) == 0 {
 			ops = append(c.placeholders(now, ops), ops...)
 		}
 		c.sent = c.send(ctx, ops, all)
@@ -336,7 +339,8 @@ func (c *Controller) write(ctx context.Context, draining bool) (next time.Durati
 		if all {
 			clear(c.authors)
 		}
-		if all && c.sent.result == nil {
+		c.sent.endpoints = c.watermarks.knowsEndpoints()
+		if all && c.sent.endpoints && c.sent.result == nil {
 			c.current.Store(true)
 		}
 	}
@@ -344,8 +348,8 @@ func (c *Controller) write(ctx context.Context, draining bool) (next time.Durati
 	if len(c.onDemand.held) > 0 {
 		next = min(next, answerPatience/10)
 	}
-	if c.trust != trustAll {
-		next = min(next, resumePoll)
+	if c.paused || len(c.watermarks.behind) > 0 { // to list again, or to notice the end of the pause
+		next = min(next, time.Second)
 	}
 	return next, nil
 }
@@ -372,10 +376,11 @@ func (c *Controller) known(k store.Key) bool {
 
 // proposal is a batch in flight; changes that arrive in the meantime go into the next one.
 type proposal struct {
-	ops    []store.Op
-	swept  bool        // the batch completes the first sweep
-	all    bool        // the store has every record after the batch
-	result chan result // nil = nothing is in flight
+	ops       []store.Op
+	swept     bool        // the batch completes the first sweep
+	all       bool        // the store has every record after the batch
+	endpoints bool        // and none of its endpoints is behind
+	result    chan result // nil = nothing is in flight
 }
 
 // result is the outcome of a proposal.
@@ -615,7 +620,7 @@ func lostWithCRD(records []store.Key) string {
 // endpoints that the log committed less than resendEvery ago, are left out. all reports whether the store will have a
 // version of every record after this batch, as far as a sweep waits for them (placeholder.go).
 func (c *Controller) batch(now time.Time) (ops []store.Op, all bool) {
-	held := false
+	held := len(c.watermarks.behind) > 0 && !c.sweepReported
 	ops, left := c.pending.choose(func(op store.Op) bool {
 		if !c.mayWrite(op) {
 			held = held || !c.sweepReported || c.recompiling()
@@ -634,12 +639,14 @@ func (c *Controller) send(ctx context.Context, ops []store.Op, all bool) proposa
 	if len(ops) == 0 && !swept && !(all && c.recompiling()) {
 		return proposal{}
 	}
+	marks := c.changedMarks()
+	c.watermarks.proposed(marks)
 	c.seq++
 	cmd := store.Command{Put: &store.PutCommand{Proposer: c.session, Shard: c.shard.ID, Epoch: c.shard.Epoch, Seq: c.seq,
-		Ops: ops, Swept: swept, Time: time.Now().Unix(), By: c.authorsOf(ops)}}
+		Ops: ops, Swept: swept, Time: time.Now().Unix(), By: c.authorsOf(ops), Marks: marks}}
 	c.stamp(cmd.Put, all)
 	c.addTimes(cmd.Put, time.Now())
-	p := proposal{ops, swept, all, make(chan result, 1)}
+	p := proposal{ops: ops, swept: swept, all: all, result: make(chan result, 1)}
 	c.sending.Go(func() { p.result <- c.put(ctx, cmd) })
 	return p
 }

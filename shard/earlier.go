@@ -68,6 +68,12 @@ func (c *cache) referable(namespace string) (events []event.Event, synced bool) 
 	return events, c.synced
 }
 
+// referable is cache.referable, but known is false if this session may have missed changes.
+func (m *Manager) referable(k store.Key) (events []event.Event, known bool) {
+	events, synced := m.cacheOf(k.Cluster).referable(k.Namespace)
+	return events, synced && (m.cfg.Hears == nil || m.cfg.Hears(k.Cluster)) && !m.IsUnproven(k.Cluster)
+}
+
 // hasEarlier reports whether a record has an earlier content that can become outdated.
 func hasEarlier(r *store.Record) bool {
 	kinds := []record.Kind{record.KindRoute, record.KindGateway, record.KindListenerSet}
@@ -109,7 +115,7 @@ func (c *Controller) compileEarlier() error {
 	marked := c.earlier
 	c.earlier = map[store.Key]bool{}
 	c.mu.Unlock()
-	if c.trust == trustAll {
+	if !c.paused && len(c.watermarks.behind) == 0 {
 		for _, k := range c.postponed {
 			marked[k] = true
 		}
@@ -120,17 +126,18 @@ func (c *Controller) compileEarlier() error {
 		if err != nil {
 			return err
 		}
-		if c.trust != trustAll {
+		held := c.isBehind(k) || c.paused && !c.beganInPause(r)
+		if held || c.paused {
 			c.postponed = append(c.postponed, k)
 		}
-		if !c.mayResolve(r) {
+		if held {
 			continue
 		}
 		var rollback, previous *store.Content
 		if r != nil {
 			rollback, previous = c.db.Earlier(r)
 		}
-		if c.trust != trustAll || !crossesNamespaces(k, previous) ||
+		if c.paused || !crossesNamespaces(k, previous) ||
 			k.Kind != record.KindRoute && c.level < format.EarlierListeners {
 			previous = nil
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Silence is how long a session may be silent before its shards move. Even if the next owner fails as soon as it has
@@ -50,6 +51,8 @@ type Heartbeat struct {
 	Reads   []string          // member clusters that it has read completely and whose changes reach it
 	Lost    []string          `json:",omitempty"` // those of which it knows that it may miss changes
 	Idle    []string          `json:",omitempty"` // those that it need not read, and does not
+	// Marks says how far its copies of the clusters in Reads have come. It may leave out those that this leader has.
+	Marks map[string]record.Marks `json:",omitempty"`
 	// NoVote means that its replica has caught up, and is meant to own shards without a vote.
 	NoVote bool `json:",omitempty"`
 
@@ -108,6 +111,8 @@ type Leader struct {
 	sampled      time.Time                    // when rates was read; used by Run only
 	lastHandOver time.Time                    // last attempt to hand over leadership; used by Run only
 
+	lags lags
+
 	mu       sync.Mutex
 	loads    map[uint64]float64 // see Loads
 	crews    map[string]crew    // only Run and Begin write it
@@ -141,7 +146,8 @@ func (l *Leader) Beat(b Heartbeat) {
 		l.departed[b.Session] = true
 		delete(l.seen, b.Session)
 	} else {
-		b.Heard = l.Now()
+		l.lags.take(b)
+		b.Heard, b.Marks = l.Now(), nil
 		l.seen[b.Session] = b
 	}
 	if (!known || b.Leaving || len(b.Drained) > 0 || !b.sameShards(last)) && l.wake != nil {
@@ -171,7 +177,7 @@ func (l *Leader) Last() map[string]Heartbeat {
 	out := make(map[string]Heartbeat, len(l.seen))
 	for s, b := range l.seen {
 		b.Grace = grace
-		out[s] = b
+		out[s] = l.lags.explain(b, l.Now())
 	}
 	return out
 }
@@ -306,7 +312,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	v := View{Version: version, Shards: shards, Weights: l.Weights(), Changes: l.sampleRates(),
 		Drained: map[uint64]uint64{}, Stopped: stoppedShards(version, shards, live), Vacated: l.vacated(live)}
 	v.Epoch = l.Store.Epoch()
-	v.Troubled, v.Unread = l.recentlyTroubled(shards, v.Stopped), l.unread.update(live, l.Now())
+	v.Troubled, v.Unread = l.recentlyTroubled(shards, v.Stopped), l.unread.update(live, l.lags.update(live, l.Now()), l.Now())
 	v.Sick = l.sick.update(live, l.Store.Applied())
 	l.avoidUnresponsive(&v, live)
 	avoidOlderCompilers(&v, live)

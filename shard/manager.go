@@ -18,6 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Config configures a Manager.
@@ -43,10 +44,15 @@ type Config struct {
 	// Hears reports whether changes of a member cluster currently reach this session; nil = they always do.
 	Hears func(cluster string) bool
 	// CatchUp returns nil once the source of a member cluster has delivered every change that the cluster had when
-	// CatchUp was called (member.Prover). nil = what Observe gets is always current.
+	// CatchUp was called (member.Prover). It is called for sources without marks, and urgent is nil. nil = what Observe
+	// gets is always current.
 	CatchUp func(ctx context.Context, cluster string, urgent <-chan struct{}) error
-	// Paused reports whether events of a member cluster, other than those of endpoints, are withheld between its source
-	// and Observe; nil = they never are.
+	// Relist is CatchUp for one place of a source with marks (member.Marking); nil = only marks count.
+	Relist func(ctx context.Context, cluster string, place record.Place) error
+	// SentAhead returns the endpoints of a shard that earlier owners have sent ahead of the log, and that are still
+	// served; nil = there are none.
+	SentAhead func(store.Shard) []EndpointUpdate
+	// Paused reports whether a member cluster is paused, so that only its endpoints may change; nil = none is.
 	Paused func(cluster string) bool
 	// SendEndpoints sends endpoints ahead of the log, without blocking; nil = endpoints travel only through the log.
 	SendEndpoints func([]EndpointUpdate)
@@ -67,7 +73,9 @@ type Manager struct {
 	table   uint64 // version of the shard table that running follows
 	rates   changeRates
 
-	proving sync.WaitGroup
+	ending  []*running      // canceled, and perhaps not ended yet
+	life    context.Context // of Run
+	listing sync.WaitGroup
 	turns   *turns
 	asking  sync.Mutex // held while a source is told of requests, so that it sees changes in order
 }
@@ -92,7 +100,7 @@ func (m *Manager) Failures() uint64 { return m.failures.Load() }
 // Heartbeat returns what the leader needs to know about this session's shards.
 func (m *Manager) Heartbeat() Heartbeat {
 	b := Heartbeat{Session: m.cfg.Session, Taken: time.Now(), Applied: m.cfg.Store.Applied(), Drained: m.Drained(),
-		Running: map[uint64]uint64{}, Compiler: m.cfg.Revision}
+		Running: map[uint64]uint64{}, Compiler: m.cfg.Revision, Marks: map[string]record.Marks{}}
 	_, shards := m.cfg.Store.Table()
 	for _, shard := range shards {
 		if shard.Owner == m.cfg.Session {
@@ -102,11 +110,14 @@ func (m *Manager) Heartbeat() Heartbeat {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range slices.Sorted(maps.Keys(m.caches)) {
-		switch synced := m.caches[c].isSynced(); {
-		case m.cfg.Hears != nil && !m.cfg.Hears(c), synced && m.caches[c].proofs.overdue(b.Taken) != nil:
+		switch view := m.caches[c].extent(); {
+		case m.cfg.Hears != nil && !m.cfg.Hears(c), m.caches[c].failure() != nil:
 			b.Lost = append(b.Lost, c)
-		case synced:
+		case view.synced:
 			b.Reads = append(b.Reads, c)
+			if view.marks != nil {
+				b.Marks[c] = view.marks
+			}
 		}
 	}
 	b.Table = m.table
@@ -119,7 +130,7 @@ func (m *Manager) Heartbeat() Heartbeat {
 }
 
 // Problems returns the shards that this session owns but does not compile, the objects whose changes the log refused,
-// and the clusters of which it cannot prove that it is current.
+// and the clusters whose changes wait because its copy may be old.
 func (m *Manager) Problems() (out []Problem) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -131,7 +142,7 @@ func (m *Manager) Problems() (out []Problem) {
 				Message: fmt.Sprintf("changes in some namespaces are not compiled (shard %d): %s", id, r.stopped)})
 		}
 	}
-	return append(out, m.unproven()...)
+	return append(out, m.waits()...)
 }
 
 // Compiled returns the number of routes that this session has compiled.
@@ -139,7 +150,12 @@ func (m *Manager) Compiled() uint64 { return m.compiled.Load() }
 
 // Observe processes events from a member cluster; synced means that every kind has been listed.
 func (m *Manager) Observe(cluster string, events []event.Event, synced bool) {
-	m.cacheOf(cluster).observe(events, synced)
+	m.ObserveMarked(cluster, events, synced, nil)
+}
+
+// ObserveMarked is Observe for a source with marks (member.Marking).
+func (m *Manager) ObserveMarked(cluster string, events []event.Event, synced bool, marks record.Marks) {
+	m.cacheOf(cluster).observe(events, synced, marks)
 }
 
 // requestFunc returns the function with which a controller requests objects by name, or nil if the source of its
@@ -246,7 +262,7 @@ func (m *Manager) ForgetUnowned(cluster string) bool {
 
 func (m *Manager) forget(cluster string) {
 	if c := m.caches[cluster]; c != nil {
-		c.proofs.forget()
+		c.stopListing()
 	}
 	delete(m.caches, cluster)
 }
@@ -255,11 +271,12 @@ func (m *Manager) forget(cluster string) {
 func (m *Manager) Run(ctx context.Context) {
 	events, cancel := m.cfg.Store.Subscribe()
 	defer cancel()
-	defer m.proving.Wait()
+	defer m.listing.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer m.stopAll()
 	m.mu.Lock()
+	m.life = ctx
 	clear(m.running) // a Run that has panicked has stopped them
 	m.mu.Unlock()
 	m.reconcile(ctx)
@@ -274,6 +291,9 @@ func (m *Manager) Run(ctx context.Context) {
 			if e.Reset || e.LevelRaised { // a higher level may allow what a controller has not written so far
 				m.restartSweeps()
 			}
+			if e.ClustersMoved {
+				m.wakeAll()
+			}
 			m.notifyReferrers(e)
 			m.notifyEarlier(e)
 			m.rates.observe(time.Now(), e.Changes)
@@ -287,6 +307,15 @@ func (m *Manager) restartSweeps() {
 	defer m.mu.Unlock()
 	for _, r := range m.running {
 		r.ctl.restartSweep()
+	}
+}
+
+// wakeAll lets the controllers notice that a pause has begun or ended.
+func (m *Manager) wakeAll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range m.running {
+		r.ctl.signal()
 	}
 }
 
@@ -333,34 +362,49 @@ func (m *Manager) reconcile(ctx context.Context) {
 		case !ok || want.Epoch != r.shard.Epoch:
 			r.cancel()
 			delete(m.running, id)
+			m.ending = append(m.ending, r)
 		case want.Next != "":
 			r.shard.Next = want.Next
 			r.ctl.drain()
 		}
 	}
-	tickets := map[string]ticket{} // one proof serves all shards of a cluster that move together
+	m.ending = slices.DeleteFunc(m.ending, (*running).hasEnded)
+	var started []*running
 	for id, r := range mine {
-		if m.running[id] != nil {
-			continue
+		if m.running[id] == nil {
+			m.running[id] = &running{shard: r, done: make(chan struct{}), ctl: newController(r, m)}
+			m.running[id].ctl.ticket = m.cacheLocked(r.Cluster).nextTicket()
+			started = append(started, m.running[id])
 		}
-		if _, ok := tickets[r.Cluster]; !ok {
-			tickets[r.Cluster] = m.requestProof(ctx, r.Cluster)
-		}
-		m.running[id] = m.start(ctx, r, tickets[r.Cluster])
+	}
+	for _, r := range started { // Only now, so that one list serves all of them.
+		m.start(ctx, r)
 	}
 }
 
-// start starts a controller for a shard. The caller holds mu.
-func (m *Manager) start(ctx context.Context, shard store.Shard, proof ticket) *running {
-	ctx, cancel := context.WithCancel(ctx)
-	r := &running{shard: shard, cancel: cancel, done: make(chan struct{}), ctl: newController(shard, m)}
-	r.ctl.ticket = proof
-	c := m.cacheLocked(shard.Cluster)
+func (r *running) hasEnded() bool {
+	select {
+	case <-r.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// start runs the controller of a shard, once those of its cluster's earlier epochs have dropped their requests. It thus
+// gets no Secret that was read before another owner wrote a newer one. The caller holds mu.
+func (m *Manager) start(ctx context.Context, r *running) {
+	ctx, r.cancel = context.WithCancel(ctx)
+	c, ending, cluster := m.cacheLocked(r.shard.Cluster), slices.Clone(m.ending), r.shard.Cluster
 	go func() {
 		defer close(r.done)
+		for _, before := range ending {
+			if before.shard.Cluster == cluster {
+				<-before.done
+			}
+		}
 		m.keepRunning(ctx, r, c)
 	}()
-	return r
 }
 
 // After a failure, the next controller of a shard starts after retryPause, which doubles with each further failure. In
@@ -421,7 +465,7 @@ func (m *Manager) failed(r *running, err error) {
 // machine ignores numbers that it has already seen under this epoch.
 func (m *Manager) restart(r *running, before *Controller) *Controller {
 	next := newController(r.shard, m)
-	next.seq, next.ticket, next.trust = before.seq, before.ticket, before.trust
+	next.seq, next.ticket = before.seq, before.ticket
 	next.fastPath.seq, next.fastPath.sent = before.fastPath.seq, before.fastPath.sent
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -434,7 +478,8 @@ func (m *Manager) restart(r *running, before *Controller) *Controller {
 
 func (m *Manager) stopAll() {
 	m.mu.Lock()
-	all := make([]*running, 0, len(m.running))
+	all := m.ending
+	m.ending = nil
 	for _, r := range m.running {
 		all = append(all, r)
 	}

@@ -9,19 +9,21 @@ import (
 // session that can. A session that has just started may still be listing objects.
 const unreadFor = 10 * time.Second
 
-// lostFor replaces unreadFor for a session that knows that it misses changes. It is longer than the replicas differ in
-// noticing that an API server is gone, or back.
-const lostFor = 2 * time.Second
+// worseFor replaces unreadFor for a session that has lost the cluster, or lacks a change that another one has. It is
+// longer than busy replicas differ.
+const worseFor = 5 * time.Second
+
+const lostFor = worseFor
 
 // unreadClusters tracks which live sessions cannot read which member clusters.
 type unreadClusters struct {
-	since map[string]map[string]time.Time // session -> member cluster -> when it was first found unreadable
+	since map[string]map[string]time.Time // session -> member cluster -> since when it has been worse than another
 }
 
-// update takes the current heartbeats. It returns, by session, the clusters that the session has been unable to read
-// for unreadFor or lostFor, although another session reads them. If no session reads a cluster, its shards stay where
-// they are.
-func (r *unreadClusters) update(live map[string]Heartbeat, now time.Time) (unread map[string]map[string]bool) {
+// update takes the current heartbeats, and the result of lags.update. It returns, by session, the clusters for which
+// another session has been better for unreadFor or worseFor. If none is, the shards of a cluster stay where they are.
+func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]map[string]time.Time,
+	now time.Time) (unread map[string]map[string]bool) {
 	read := map[string]bool{}
 	for _, b := range live {
 		for _, c := range b.Reads {
@@ -32,6 +34,11 @@ func (r *unreadClusters) update(live map[string]Heartbeat, now time.Time) (unrea
 	unread = map[string]map[string]bool{}
 	for s, b := range live {
 		since[s], unread[s] = map[string]time.Time{}, map[string]bool{}
+		for c, at := range lagging[s] {
+			if now.Sub(at) >= worseFor {
+				since[s][c], unread[s][c] = at, true
+			}
+		}
 		for c := range read {
 			if slices.Contains(b.Reads, c) || slices.Contains(b.Idle, c) {
 				continue
@@ -41,7 +48,7 @@ func (r *unreadClusters) update(live map[string]Heartbeat, now time.Time) (unrea
 				at = now
 			}
 			since[s][c] = at
-			if now.Sub(at) >= unreadFor || now.Sub(at) >= lostFor && slices.Contains(b.Lost, c) {
+			if now.Sub(at) >= unreadFor || now.Sub(at) >= worseFor && slices.Contains(b.Lost, c) {
 				unread[s][c] = true
 			}
 		}

@@ -238,6 +238,11 @@ func compileCluster(v *view, k record.Key, policies []record.Attached) compiled 
 // does not fit into a record. While the Service's slices are still pending there is no record. An existing record then
 // stays, because the store does not delete a record that a route refers to.
 func compileEndpoints(v *view, k record.Key) compiled {
+	if v.c.keepBackends {
+		if out, ok := keptEndpoints(v, k); ok {
+			return out
+		}
+	}
 	switch in := backendObject(k); in.kind {
 	case kindXBackend:
 		return compileXEndpoints(v, k, in.name)

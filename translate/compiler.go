@@ -57,6 +57,8 @@ type Compiler struct {
 	recount  map[quota]int // quotas whose objects were added or removed, with their limits
 	exceeded map[quota]bool
 
+	keepBackends bool // see KeepBackends
+
 	before func(record.Key) // called before a unit is compiled: see Observe
 }
 

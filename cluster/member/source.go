@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Object and Event are what a Source delivers. Compact is the form in which it keeps an object, and Ref identifies one.
@@ -42,10 +43,19 @@ type Source interface {
 // Prover is a Source that can prove that its view is current. A view never goes back, unless the cluster itself does.
 type Prover interface {
 	// CatchUp returns nil once the sink of Run has received every change that the cluster had when CatchUp was called.
-	// It may take a slower way that costs less, until urgent is closed.
+	// It does not wait for urgent.
 	CatchUp(ctx context.Context, urgent <-chan struct{}) error
 	// Connected reports whether changes currently reach the Source. If they do not, Problems has the reason.
 	Connected() bool
+}
+
+// Marking is a Source whose view can be compared with that of another one, without a request to the cluster.
+type Marking interface {
+	// RunMarked is Run with the marks of the view that results from each call of sink. It also calls sink if only they
+	// have changed. Objects that are read by name have none: the answer to a request is as new as the request.
+	RunMarked(ctx context.Context, sink func(events []Event, synced bool, marks record.Marks)) error
+	// Relist is Prover.CatchUp for one place. It also returns nil if the sink knows that its objects are unknown.
+	Relist(ctx context.Context, place record.Place) error
 }
 
 // OnDemandSource is a Source that does not read all objects: it reads Secrets and ConfigMaps only when another object

@@ -65,6 +65,11 @@ var groupOutages = []outage{
 var sourceOutages = []outage{
 	{"cut off the member cluster from", func(f *fleets, a *replica) { f.uplinks[a.n].set(true, 0) }},
 	{"delay by 3 s the watches of", func(f *fleets, a *replica) { f.uplinks[a.n].set(false, 3*time.Second) }},
+	{"stall the watch of routes of", func(f *fleets, a *replica) {
+		if !f.identifies { // a directory has no watches
+			f.uplinks[a.n].stall("HTTPRoute")
+		}
+	}},
 	{"delay by 30 s the watches of", func(f *fleets, a *replica) { f.uplinks[a.n].set(false, 30*time.Second) }},
 }
 
@@ -78,7 +83,7 @@ func playLasting(ctx context.Context, w *world, c certificates) {
 	f, stop := newFleets(w, c)
 	defer stop()
 	l := &lasting{fleets: f}
-	f.identifies = w.seed%2 == 1
+	f.identifies = w.seed%3 == 1
 	w.run(ctx)
 	w.rest(ctx, f.unrest)
 	during, end := context.WithTimeout(ctx, lastingTime)

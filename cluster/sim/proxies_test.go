@@ -91,6 +91,12 @@ func newFleets(w *world, c certificates) (f *fleets, stop func()) {
 	f = &fleets{shards: newShards(w), certificates: c, uses: map[string][]*fleet.Resource{},
 		serving: make([]atomic.Pointer[cmdreplica.Serving], len(w.replicas))}
 	w.opened, f.sendEndpoints = f.serve, f.broadcast
+	f.sentAhead = func(p *process, of store.Shard) []shard.EndpointUpdate {
+		if s := f.serving[p.r.n].Load(); s != nil {
+			return s.SentAhead(of)
+		}
+		return nil
+	}
 	join := w.joined
 	w.joined = func(p *process) func() {
 		p.Handle("endpoints", func(_ context.Context, _ string, body []byte) ([]byte, error) {

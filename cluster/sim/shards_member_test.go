@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,6 +25,22 @@ type member struct {
 	times   []time.Time   // of the changes
 	changed chan struct{} // closed at the next change
 	version int
+
+	slow     atomic.Bool  // a fifth of all requests wait 5 to 15 s
+	broken   atomic.Bool  // unusedKind cannot be listed
+	requests atomic.Int64 // lists so far
+}
+
+// request waits until the API server answers a list of a kind, "" = of all that it can list. It reports false if ctx
+// ends first.
+func (m *member) request(ctx context.Context, kind string) bool {
+	if n := m.requests.Add(1); m.slow.Load() && n%5 == 0 {
+		sleep(ctx, time.Duration(5+n%11)*time.Second)
+	}
+	for kind == unusedKind && m.broken.Load() && ctx.Err() == nil {
+		sleep(ctx, time.Second)
+	}
+	return ctx.Err() == nil
 }
 
 // name identifies an object.

@@ -15,8 +15,8 @@ var seededShards = []seeded.Fault{
 		Right: "	p.replaceStopped()\n",
 		Wrong: ""},
 	{Name: "a shard stays with who cannot read its cluster", File: "shard/reach.go",
-		Right: "unread[s][c] = true",
-		Wrong: "_ = c"},
+		Right: "	r.since = since\n",
+		Wrong: "	r.since, unread = since, nil\n"},
 	{Name: "a dead session keeps its shards", File: "shard/leader.go",
 		Right: "now.Sub(b.Heard) < Silence+b.Grace",
 		Wrong: "now.Sub(b.Heard) < 100*Silence"},
@@ -24,8 +24,8 @@ var seededShards = []seeded.Fault{
 		Right: "return covered && swept, covered && complete",
 		Wrong: "return true, true"},
 	{Name: "what was not read yet counts as deleted", File: "shard/controller.go",
-		Right: "if synced && (!c.swept || c.again)",
-		Wrong: "if (synced || true) && (!c.swept || c.again)"},
+		Right: "if view.synced && (!c.swept || c.again)",
+		Wrong: "if (view.synced || true) && (!c.swept || c.again)"},
 }
 
 // seededServing are defects of serving proxies.
@@ -46,9 +46,12 @@ var seededServing = []seeded.Fault{
 
 // seededLasting are defects that trust a replica although it is behind.
 var seededLasting = []seeded.Fault{
-	{Name: "a new owner writes without a proof", File: "shard/proof.go",
-		Right: "if m.cfg.CatchUp == nil {",
-		Wrong: "if m.cfg.CatchUp == nil || true {"},
+	{Name: "a new owner ignores the watermarks", File: "shard/pause.go",
+		Right: "case c.isBehind(op.Key):",
+		Wrong: "case false:"},
+	{Name: "an owner that lags keeps its shards", File: "shard/reach.go",
+		Right: "since[s][c], unread[s][c] = at, true",
+		Wrong: "since[s][c] = at"},
 	{Name: "proxies stay with a replica that is behind", File: "xds/handover.go",
 		Right: "s.handover.sendsOn(",
 		Wrong: "false && s.handover.sendsOn("},

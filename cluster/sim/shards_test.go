@@ -35,8 +35,9 @@ type shards struct {
 	uplinks  []uplink                  // by replica
 	// sendEndpoints, if set, receives the endpoints that run ahead of the log.
 	sendEndpoints func(*process, []shard.EndpointUpdate)
+	sentAhead     func(*process, store.Shard) []shard.EndpointUpdate // see shard.Config.SentAhead
 	timeline      timeline
-	// identifies makes changes wait until their replica has applied the log, as those of a directory do.
+	// identifies makes the cluster a directory: it has no marks, and changes wait until their replica has applied the log.
 	identifies bool
 
 	mu     sync.Mutex
@@ -68,6 +69,7 @@ func newShards(w *world) *shards {
 	r := rand.New(rand.NewPCG(w.seed, 3))
 	s := &shards{world: w, rand: r, cluster: newMember(r), sessions: make([]atomic.Pointer[session], len(w.replicas)),
 		uplinks: make([]uplink, len(w.replicas))}
+	s.sentAhead = func(*process, store.Shard) []shard.EndpointUpdate { return nil }
 	w.joined, w.accepted = s.join, s.accept
 	w.kinds = append(slices.Clone(faults), s.faults()...)
 	return s
@@ -109,7 +111,7 @@ func (s *shards) join(p *process) (leave func()) {
 	ctx, stop := context.WithCancel(s.ctx)
 	log := s.log.With("on", p.r.pod)
 	n := &session{process: p, timeline: &s.timeline}
-	view := &source{uplink: &s.uplinks[p.r.n], cluster: s.cluster}
+	view := newSource(&s.uplinks[p.r.n], s.cluster, s.identifies)
 	n.manager = shard.NewManager(shard.Config{Session: fmt.Sprintf("%s@%d", p.ID(), time.Now().UnixNano()),
 		Store: p.db, Proposer: n, Logger: log, Revision: p.revision(),
 		Guard: shard.Guard{Share: 0.5, Min: 10}, Corrupt: p.ReplaceState,
@@ -120,7 +122,9 @@ func (s *shards) join(p *process) (leave func()) {
 			}
 		},
 		Translate: compiler(n.last),
-		Hears:     func(string) bool { return view.seemsWell() }, CatchUp: view.catchUp})
+		Hears:     func(string) bool { return view.seemsWell() }, CatchUp: view.catchUp, Relist: view.relist,
+		SentAhead: func(of store.Shard) []shard.EndpointUpdate { return s.sentAhead(p, of) },
+		Paused:    func(name string) bool { entry, _ := p.db.Cluster(name); return entry.Paused }})
 	n.leader = &shard.Leader{Store: p.db, Proposer: p.Group, Weights: n.manager.Weights, Logger: log, Now: time.Now,
 		Expect: func() int { return len(p.Members()) }, ChangeRates: n.manager.ChangeRates, Voters: p.Voters,
 		Timeout: p.Timeout}
@@ -141,11 +145,11 @@ func (s *shards) join(p *process) (leave func()) {
 	})
 	r := rand.New(rand.NewPCG(s.seed, uint64(1000+p.r.rand.IntN(1000))))
 	work.Go(func() {
-		view.follow(ctx, r, func(events []event.Event, synced bool) {
+		view.follow(ctx, r, func(events []event.Event, synced bool, marks record.Marks) {
 			for last := s.era.Load().newest(); s.identifies && p.db.Applied() < last && ctx.Err() == nil; {
 				sleep(ctx, 100*time.Millisecond)
 			}
-			n.manager.Observe(cluster, events, synced)
+			n.manager.ObserveMarked(cluster, events, synced, marks)
 		})
 	})
 	p.OnLeadership(func(ctx context.Context) {
@@ -255,6 +259,12 @@ func (s *shards) faults() []fault {
 			s.uplinks[a.n].set(false, lag)
 			w.later(r, func() { s.uplinks[a.n].set(false, 0) })
 			return fmt.Sprint(a.pod, " by ", lag.Round(time.Millisecond))
+		}},
+		{"stall the watch of one kind of", 3, func(w *world, r *rand.Rand) string {
+			a, kind := w.pick(r), []string{"Service", "EndpointSlice", "HTTPRoute"}[r.IntN(3)]
+			s.uplinks[a.n].stall(kind)
+			w.later(r, func() { s.uplinks[a.n].stall("") })
+			return a.pod + ": " + kind
 		}},
 		{"compilers fail on", 2, func(w *world, r *rand.Rand) string {
 			a := w.pick(r)

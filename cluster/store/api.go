@@ -169,6 +169,8 @@ type PutCommand struct {
 	// microseconds; 0 = unknown. They are for metrics, and are not stored.
 	Received int64 `cbor:",omitempty" level:"5"`
 	Proposed int64 `cbor:",omitempty" level:"5"`
+	// Marks replace those of their places in the shard's watermarks; see Store.Watermarks.
+	Marks record.Marks `cbor:",omitempty" level:"10"`
 }
 
 // TableCommand replaces shards by compare-and-set on the version of the table.

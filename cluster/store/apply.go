@@ -3,6 +3,7 @@ package store
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -202,7 +203,7 @@ func (st *step) put(p *PutCommand) (Result, error) {
 		return Result{Code: code, Message: why}, nil
 	}
 	st.event.Put = p
-	last := seqValue{p.Epoch, p.Seq}
+	last := seqValue{p.Epoch, p.Seq, withMarks(st.m.lastSeq[p.Shard].Marks, p.Marks)}
 	st.m.lastSeq[p.Shard] = last
 	if err := st.write(bucketSeqs, seqKey(p.Shard), last); err != nil {
 		return Result{}, err
@@ -375,7 +376,8 @@ func (st *step) table(c *TableCommand) (Result, error) {
 	if why := overlap(next); why != "" {
 		return Result{Code: CodeConflict, Message: why, Table: st.m.version}, nil
 	}
-	if err := st.writeShards(next); err != nil {
+	marks := st.m.inheritedMarks(c.Shards)
+	if err := errors.Join(st.writeShards(next), st.writeMarks(marks)); err != nil {
 		return Result{}, err
 	}
 	st.m.shards, st.m.epoch = next, highest

@@ -55,7 +55,10 @@ type metaValue struct {
 	ClusterID    string
 }
 
-type seqValue struct{ Epoch, Seq uint64 }
+type seqValue struct {
+	Epoch, Seq uint64
+	Marks      record.Marks `cbor:",omitempty" level:"10"` // see Store.Watermarks
+}
 
 type identityValue struct {
 	Key   identityKey

@@ -26,10 +26,6 @@ func (r *replica) liveState(ctx context.Context, cluster string) (live planner.L
 		r.registry.Visit(ctx, cluster)
 		live.Objects, live.Unknown, read = s.Manager.Live(cluster)
 	}
-	if !read && r.registry.IsPaused(cluster) {
-		return live, planner.Errorf(http.StatusServiceUnavailable, "cluster %q is paused, and this replica has not "+
-			"read it: resume the cluster, or ask a replica that read it before the pause, with --server", cluster)
-	}
 	if !read || !r.registry.IsFollowing(cluster) || !r.pipe.IsComplete(cluster) {
 		return live, planner.Errorf(http.StatusServiceUnavailable,
 			"this replica does not have the present objects of a cluster %q: see fleetgate status", cluster)

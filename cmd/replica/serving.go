@@ -31,6 +31,7 @@ type pipeline interface {
 	Await(ctx context.Context, index uint64) error
 	AnswerAsOwner(shards []store.Shard, index uint64) ([]byte, error)
 	TakeUncommitted(all []shard.EndpointUpdate)
+	SentAhead(of store.Shard) []shard.EndpointUpdate
 
 	Class(k record.Key) (assemble.ClassStatus, bool)
 	Export(k record.Key) (assemble.ExportStatus, bool)

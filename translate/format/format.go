@@ -130,6 +130,8 @@ const (
 	UnloggedQueries = 10
 	// ReportedHeaders names the headers that a reporting login would set.
 	ReportedHeaders = 10
+	// Watermarks lets a write say what it was compiled from, so that the next owner of its shard need not list.
+	Watermarks = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

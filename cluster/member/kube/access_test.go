@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/deploy"
 	"github.com/fleetgate/fleetgate/loadtest/apiserver"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 const (
@@ -136,7 +137,7 @@ func TestRoutesWaitForAccessPolicies(t *testing.T) {
 			}
 			var got []string
 			r := &runner{Source: src, ctx: t.Context(), announced: true, followed: map[place]*follower{},
-				crowded: map[*follower]bool{}, sink: func(events []member.Event, _ bool) {
+				crowded: map[*follower]bool{}, sink: func(events []member.Event, _ bool, _ record.Marks) {
 					for _, e := range events {
 						got = append(got, e.Kind+"/"+e.Name)
 					}

@@ -12,38 +12,52 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
 
-// discover determines which kinds are served, at intervals and immediately after CRDs have changed. It also checks
-// which cluster answers, because a watch does not notice if the cluster was replaced by another one or restored from a
-// backup: it does not fail, but waits until that cluster reaches the watch's resourceVersion.
+// discover determines which kinds are served, after CRDs have changed or requests have failed, and at intervals. More
+// often it checks which cluster answers, because a watch does not notice if the cluster was replaced by another one or
+// restored from a backup: it does not fail, but waits until that cluster reaches the watch's resourceVersion.
 func (r *runner) discover() {
-	before := ""
+	before, due := "", time.Now()
 	for {
-		served, err := r.api.served(r.ctx)
-		if r.ctx.Err() != nil {
-			return
+		d, wait := delta{served: map[*kind]string{}, began: time.Now()}, untilTick(identifyEvery)
+		if !d.began.Before(due) || r.fails(kindCRD) {
+			var err error
+			if d.served, err = r.api.served(r.ctx); r.ctx.Err() != nil {
+				return
+			}
+			// Once the kinds are known, a slow answer is no fault: the probe says whether changes arrive.
+			if before == "" || !errors.Is(err, context.DeadlineExceeded) {
+				r.note(noteDiscovery, err)
+			}
+			if due = d.began.Add(rediscover); err != nil {
+				due, wait = d.began, reconfirm
+			}
 		}
-		r.note(noteDiscovery, err)
 		id, revision, _ := kubeclient.Identity(r.ctx, r.api.metadata) // if this fails, list checks the identity again
-		restored := id == r.id && kubeclient.IsOlder(revision, before)
+		d.id, d.restored = id, id == r.id && kubeclient.IsOlder(revision, before)
 		if id == r.id {
 			before = revision
 		}
-		r.inbox.put(delta{served: served, id: id, restored: restored}, r.ctx.Done())
-		wait := rediscover
-		if err != nil {
-			wait = reconfirm
-		}
+		r.inbox.put(d, r.ctx.Done())
 		select {
 		case <-r.ctx.Done():
 			return
 		case <-r.nudge:
+			due = d.began
 		case <-time.After(wait):
 		}
 	}
+}
+
+// fails reports whether an operation has a problem.
+func (s *Source) fails(what string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.problems[what] != ""
 }
 
 func (s *Source) rediscover() {
@@ -69,7 +83,6 @@ func (r *runner) serve(served map[*kind]string) {
 			r.follow(k, version)
 		}
 	}
-	r.discoveredAll = r.discoveredAll || len(served) == len(discovered)
 }
 
 // serveNamed applies the discovered version of a kind that is read by name, "" = not served. It stops the followers
@@ -199,8 +212,10 @@ func choose(k *kind, resources map[schema.GroupVersion]*metav1.APIResourceList, 
 func (a *api) defined(ctx context.Context, k *kind) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, kubeclient.RequestTimeout)
 	defer cancel()
-	crd, err := a.metadata.Resource(schema.GroupVersionResource{Group: crdGroup, Version: "v1",
-		Resource: "customresourcedefinitions"}).Get(ctx, k.definition(), metav1.GetOptions{})
+	crd, err := hedge.Do(ctx, func(ctx context.Context) (*metav1.PartialObjectMetadata, error) {
+		return a.metadata.Resource(schema.GroupVersionResource{Group: crdGroup, Version: "v1",
+			Resource: "customresourcedefinitions"}).Get(ctx, k.definition(), metav1.GetOptions{})
+	}, nil)
 	switch {
 	case apierrors.IsNotFound(err):
 		return false, nil

@@ -26,6 +26,7 @@ type delta struct {
 	revision string // resourceVersion of the change or the list
 
 	served   map[*kind]string // result of discovery
+	began    time.Time        // of discovery
 	id       types.UID        // of the cluster that answered, "" = unknown
 	restored bool             // the cluster has gone back to an earlier state
 	failed   error            // error of a request; nil if result is set and it succeeded
@@ -50,11 +51,10 @@ type follower struct {
 	denied  bool // an event has reported that its objects may not be read; only the loop uses it
 
 	// Only the loop uses these.
-	failures int   // of requests, since it last worked
-	awaited  bool  // it was started for events that wait for its list
-	failure  error // of the last request that failed, since it last delivered something
-	started  time.Time
-	revision string // resourceVersion up to which its changes were processed, "" = none
+	failures int       // of requests, since it last worked
+	awaited  bool      // it was started for events that wait for its list
+	started  time.Time // for a member of an index: when it was requested
+	revision string    // resourceVersion up to which its changes were processed, "" = none
 
 	reading
 

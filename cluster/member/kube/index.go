@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
+	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 )
@@ -38,6 +39,8 @@ type index struct {
 
 	ready     bool      // the first list has arrived or failed
 	revision  string    // resourceVersion of the last list or event, "" = none
+	floor     string    // resourceVersion of the newest consistent read
+	floorAt   time.Time // when that began
 	forbidden time.Time // since when the watch is forbidden, zero = it is not
 	refused   bool      // the index has no members: its watch is forbidden or exceeds the budget
 	retry     time.Time
@@ -45,10 +48,10 @@ type index struct {
 
 // reading is the state of an object that is read when its index says so. Only the loop uses it.
 type reading struct {
-	via    *index // nil = the object has a watch of its own
-	due    bool   // the object must be read, or read again
-	active bool   // a request is in flight
-	floor  string // the answer to that request is not older than this resourceVersion
+	via        *index    // nil = the object has a watch of its own
+	due        bool      // the object must be read, or read again
+	active     bool      // a request is in flight
+	consistent time.Time // when it began, if it is a consistent read
 }
 
 // indexOf returns the index that serves a requested object, and starts it if necessary. It returns nil if the object
@@ -120,6 +123,7 @@ func (r *runner) handleIndex(x *index, d delta) {
 		return
 	case d.whole:
 		r.listIndex(x, d.objects)
+		x.raiseFloor(d.revision, x.watch.started)
 	case d.changed != nil:
 		r.compareVersion(x, keyOf(d.changed), d.changed.GetResourceVersion())
 	case d.lost != nil:
@@ -221,11 +225,11 @@ func (r *runner) startReads(x *index) {
 		if !r.current(f) {
 			continue
 		}
-		changed, revision := f.synced, x.revision
-		if revision != "" && kubeclient.IsOlder(revision, f.revision) { // another API server has answered the last read
-			revision = f.revision
+		changed, revision := f.synced, x.floorFor(f)
+		f.due, f.active, f.consistent = false, true, time.Time{}
+		if revision == "" {
+			f.consistent = time.Now()
 		}
-		f.due, f.active, f.floor = false, true, revision
 		r.reads++
 		r.running.Go(func() {
 			err := contain.Call(r.log, "reading an object by name", func() error {
@@ -242,11 +246,36 @@ func (r *runner) startReads(x *index) {
 	}
 }
 
+// floorFor returns the resourceVersion that the next read of a member must reach, "" = the newest. The watch of the
+// index may lag, and the shard's last owner may have read a later version. So the answer must be as new as the request.
+func (x *index) floorFor(f *follower) (revision string) {
+	if x.floor == "" || x.floorAt.Before(f.started) {
+		return ""
+	}
+	revision = x.floor
+	for _, other := range []string{x.revision, f.revision} {
+		if kubeclient.IsOlder(revision, other) {
+			revision = other
+		}
+	}
+	return revision
+}
+
+// raiseFloor takes the result of a consistent read. Thousands of requests that came before it need none of their own.
+func (x *index) raiseFloor(revision string, began time.Time) {
+	if revision != "" && began.After(x.floorAt) {
+		x.floor, x.floorAt = revision, began
+	}
+}
+
 // finishRead processes the end of a read, and queues the next one if it has failed or may be outdated.
 func (r *runner) finishRead(f *follower, err error) {
 	r.reads--
 	again := f.due || err != nil
 	f.due, f.active = false, false
+	if err == nil {
+		f.via.raiseFloor(f.revision, f.consistent)
+	}
 	if again && r.current(f) {
 		f.via.markDue(f)
 	}
@@ -260,9 +289,19 @@ func (f *follower) readOnce(ctx context.Context, a *api, revision string, change
 	defer cancel()
 	defer func() { _ = f.arriving.Release() }()
 	client := a.listWatch(f.arriving, f.kind, f.version, f.only.Namespace, f.only.Name, func(error) {})
-	list, err := client.ListWithContext(ctx, metav1.ListOptions{ResourceVersion: revision})
-	if apierrors.IsTimeout(err) { // the cache of this API server has not reached the revision
-		list, err = client.ListWithContext(ctx, metav1.ListOptions{})
+	read := func(ctx context.Context) (runtime.Object, error) {
+		list, err := client.ListWithContext(ctx, metav1.ListOptions{ResourceVersion: revision})
+		if apierrors.IsTimeout(err) { // the cache of this API server has not reached the revision
+			return client.ListWithContext(ctx, metav1.ListOptions{})
+		}
+		return list, err
+	}
+	var list runtime.Object
+	var err error
+	if changed {
+		list, err = hedge.Do(ctx, read, func(runtime.Object) { _ = f.arriving.Release() })
+	} else { // A new owner reads thousands, which must not multiply on a slow server.
+		list, err = read(ctx)
 	}
 	d := delta{whole: true, size: f.arriving.Size()}
 	if err == nil {

@@ -22,6 +22,9 @@ type kept struct {
 	gone map[key]doubt
 
 	budget *kubeclient.Budget // of the cluster
+
+	tallies map[string]*tally // by place.namespace
+	narrow  bool              // see setNarrow
 }
 
 // doubt is the reason why a deletion is not delivered.
@@ -37,7 +40,8 @@ const (
 )
 
 func newKept(b *kubeclient.Budget) *kept {
-	return &kept{objects: map[key]*member.Compact{}, gone: map[key]doubt{}, budget: b}
+	return &kept{objects: map[key]*member.Compact{}, gone: map[key]doubt{}, budget: b,
+		tallies: map[string]*tally{}}
 }
 
 // upsert stores an object and reports whether it differs from the version that was delivered. If the cluster's budget
@@ -64,6 +68,8 @@ func (k *kept) take(o member.Object, listed bool) (changed bool, err error) {
 	}
 	delete(k.gone, id)
 	k.store(o, size)
+	t := k.tallyOf(id)
+	t.newest = max(t.newest, revisionOf(o.GetResourceVersion()))
 	return true, nil
 }
 
@@ -84,7 +90,17 @@ func unreadableOf(o *member.Compact) string { return member.Event{Packed: o}.Unr
 func (k *kept) store(o member.Object, size int) {
 	packed := event.Pack(o)
 	packed.Size = size
-	k.objects[keyOf(o)] = packed
+	id := keyOf(o)
+	k.subtract(id)
+	k.objects[id] = packed
+	k.tallyOf(id).sum += hashOf(id, packed.ResourceVersion)
+}
+
+// subtract takes the kept version of an object, if there is one, out of the sum of its place.
+func (k *kept) subtract(id key) {
+	if o := k.objects[id]; o != nil {
+		k.tallyOf(id).sum -= hashOf(id, o.ResourceVersion)
+	}
 }
 
 // sizeOf returns what is charged to the budget for an object, 0 = it is not kept.
@@ -98,6 +114,7 @@ func (k *kept) sizeOf(id key) int {
 // drop removes an object, and frees its share of the budget.
 func (k *kept) drop(id key) {
 	_ = k.budget.Exchange(k.sizeOf(id), 0) // A release cannot fail.
+	k.subtract(id)
 	delete(k.objects, id)
 	delete(k.gone, id)
 }

@@ -37,6 +37,7 @@ func (r *runner) dropUnscoped() {
 		for _, id := range gone {
 			r.kept[k].drop(id)
 		}
+		r.kept[k].setNarrow(r.places(k)[0].namespace != "")
 		r.mu.Unlock()
 		r.emitDeleted(k, gone)
 	}

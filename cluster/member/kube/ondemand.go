@@ -1,6 +1,9 @@
 package kube
 
 import (
+	"slices"
+	"time"
+
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -88,6 +91,10 @@ func (r *runner) followWanted() {
 		r.kept[kindOf(ref.Kind)].drop(key{ref.Namespace, ref.Name})
 	}
 	r.mu.Unlock()
+	if len(unwanted) > 0 { // What was read before a request does not answer it.
+		r.events = slices.DeleteFunc(r.events, func(e member.Event) bool { return unwanted[e.Ref()] })
+	}
+	r.requested = time.Now()
 	for ref := range unwanted {
 		if f := r.single[ref]; f != nil {
 			f.stop()
@@ -118,7 +125,7 @@ func (r *runner) followSingle(ref member.Ref) {
 		return
 	}
 	f := &follower{kind: k, version: version, only: &ref, out: r.inbox, arriving: r.budget.Reserve(),
-		ended: r.ctx.Done()}
+		ended: r.ctx.Done(), started: r.requested}
 	r.single[ref] = f
 	if x := r.indexOf(k, ref.Namespace); x != nil {
 		x.add(f)

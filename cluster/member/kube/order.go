@@ -3,26 +3,18 @@
 package kube
 
 import (
-	"cmp"
-
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 )
 
 // advance records how far a follower has come, and reports whether its delta is to be processed. One that would move
-// the view back is not: the view may be ahead of a watch, because of a proof or of an object that was read by name.
+// the view back is not: the view may be ahead of a watch, because of an object that was read by name.
 func (r *runner) advance(d delta) bool {
 	f := d.from
 	switch {
-	case d.result:
-		f.failure = cmp.Or(d.failed, f.failure)
-		return true
-	case d.revision == "":
+	case d.result, d.revision == "":
 		return true
 	case !kubeclient.IsOlder(d.revision, f.revision):
-		f.revision, f.failure = d.revision, nil
-		if d.whole {
-			delete(r.failing, f.what())
-		}
+		f.revision = d.revision
 		return d.whole || !r.overtaken(d)
 	case d.whole: // the list was slow, or etcd was restored: a list that begins now is right in both cases
 		r.restart(f)

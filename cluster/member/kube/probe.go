@@ -3,54 +3,67 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/metadata"
 
+	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A watch whose packets are dropped, or whose API server has lost touch with etcd, looks like that of a quiet cluster.
-// So a Source keeps starting a watch of one object, which takes the same way and must deliver it at once.
-//
-// The watch of a single kind can stand still too, for example with the API server's cache of that kind. So the Source
-// also proves that it is current for one kind after the other, which restarts such a watch.
-
+// The marks of other replicas show what it misses, but there may be none, and Secrets have none. So a Source now and
+// then starts a watch of one object, which takes the same way and must deliver it at once.
 const (
-	probeEvery   = time.Second
-	probeGap     = 250 * time.Millisecond // pause after a probe that Heard has asked for
-	probeTimeout = 4 * time.Second
-	auditEvery   = 2 * time.Second
-	auditTimeout = 30 * time.Second // enough to list a kind again
+	probeEvery = 10 * time.Second
+	probeGap   = 250 * time.Millisecond // pause after each probe
+	lateAfter  = 5 * time.Second        // for which no attempt of a probe has been answered
+	auditEvery = time.Minute
 )
 
 var errLagging = errors.New("the API server does not deliver changes in time")
 
+// untilTick returns the time until the clock shows a multiple of an interval. Replicas that check a cluster at the same
+// time notice its faults together, so none of them seems better than the others.
+func untilTick(interval time.Duration) time.Duration {
+	return time.Until(time.Now().Add(interval).Truncate(interval))
+}
+
 // probe notes whether watches are current, until ctx ends.
 func (r *runner) probe(ctx context.Context) {
-	for gap := time.Duration(0); pause(ctx, gap); {
+	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem}
+	if slices.Contains(r.only, "Service") { // an edge replica may not watch Namespaces
+		f = &follower{kind: kindOf("Service"), version: "v1",
+			only: &member.Ref{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}}
+	}
+	for {
+		began, next := time.Now(), untilTick(probeEvery)
+		switch err := r.probeOnce(ctx, f, noteWatches); {
+		case err == nil || apierrors.IsForbidden(err): // but no error that a proxy may send
+			r.hearing.record(began)
+		case errors.Is(err, errLagging):
+			next = reconfirm
+		case r.Connected():
+			r.rediscover() // which reports all other faults of the API server
+		}
+		if !pause(ctx, probeGap) {
+			return
+		}
 		select {
 		case <-ctx.Done():
-			return
 		case <-r.hearing.asked:
-			gap = probeGap
-		case <-time.After(probeEvery - gap):
-			gap = 0
-		}
-		began := time.Now()
-		answered, err := r.probeOnce(ctx)
-		if ctx.Err() == nil {
-			r.note(noteWatches, err)
-		}
-		if answered {
-			r.hearing.record(began)
+		case <-time.After(time.Until(began.Add(next))):
 		}
 	}
 }
@@ -77,8 +90,8 @@ func (h *hearing) get() (time.Time, <-chan struct{}) {
 	return h.last, h.changed
 }
 
-// Heard returns the last time at which changes are known to have reached the Source; Connected needs seconds to notice
-// that they do not. It probes at once, and waits until that time is after the call, or ctx ends.
+// Heard returns the last time at which changes are known to have reached the Source; Connected needs up to 15 s to
+// notice that they do not. It probes at once, and waits until that time is after the call, or ctx ends.
 func (s *Source) Heard(ctx context.Context) time.Time {
 	called := time.Now()
 	select {
@@ -108,47 +121,74 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// audit checks the kinds in turn, until ctx ends. It stays with one that does not catch up.
+// audit probes the kinds that are read by name, until ctx ends. An API server has a cache for each kind, which can
+// stand still alone. The objects of such a kind are listed instead.
 func (r *runner) audit(ctx context.Context) {
-	for i := 0; pause(ctx, auditEvery); {
-		r.mu.Lock()
-		synced := r.synced
-		r.mu.Unlock()
-		if !synced {
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, auditTimeout)
-		late := r.catchUp(limited, kinds[i].name, nil) != nil
-		cancel()
-		if !late {
-			r.note(noteAudit, nil)
-			i = (i + 1) % len(kinds)
-		} else if ctx.Err() == nil && r.Connected() {
-			r.note(noteAudit, fmt.Errorf("%s: %w", kinds[i].name, errLagging))
+	for pause(ctx, untilTick(auditEvery)) {
+		for _, k := range kinds {
+			if f := r.sampleOf(k); f == nil {
+				r.note("watches of "+k.name, nil)
+			} else if errors.Is(r.probeOnce(ctx, f, "watches of "+k.name), errLagging) {
+				limited, cancel := context.WithTimeout(ctx, auditEvery)
+				_ = r.Relist(limited, record.Place(k.name)) // its followers report their failures
+				cancel()
+			}
 		}
 	}
 }
 
-// probeOnce returns errLagging if a new watch does not deliver the newest state in time. The followers report all other
-// errors. A lack of rights counts as an answer, but no error that a proxy may send.
-func (r *runner) probeOnce(ctx context.Context) (answered bool, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+// sampleOf returns what to probe of a kind: one of its objects that are read by name, or nil if there is none.
+func (r *runner) sampleOf(k *kind) *follower {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id := range r.kept[k].objects {
+		if !k.byName {
+			break
+		}
+		return &follower{kind: k, version: cmp.Or(r.versions[k], k.versions[0]),
+			only: &member.Ref{Namespace: id.namespace, Name: id.name}}
+	}
+	return nil
+}
+
+// probeOnce starts a watch, and notes under a subject whether it delivers the newest state in time. It returns
+// errLagging if it has not by the end.
+func (r *runner) probeOnce(ctx context.Context, f *follower, subject string) error {
+	limited, cancel := context.WithTimeout(ctx, 2*kubeclient.RequestTimeout)
 	defer cancel()
-	f := &follower{kind: kindOf(kindNamespace), version: "v1", in: metav1.NamespaceSystem}
-	if slices.Contains(r.only, "Service") { // an edge replica may not watch Namespaces
-		f = &follower{kind: kindOf("Service"), version: "v1",
-			only: &member.Ref{Namespace: metav1.NamespaceDefault, Name: "kubernetes"}}
+	noted := make(chan struct{})
+	late := time.AfterFunc(lateAfter, func() { r.note(subject, errLagging); close(noted) })
+	_, err := hedge.Do(limited, func(ctx context.Context) (none struct{}, _ error) {
+		// A streamed list begins only when the API server's cache has caught up with etcd.
+		err := r.api.firstEvent(ctx, f, metav1.ListOptions{SendInitialEvents: new(true), AllowWatchBookmarks: true,
+			ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan})
+		if err != nil && !apierrors.IsTimeout(err) && ctx.Err() == nil { // the server cannot stream lists
+			err = r.api.firstEvent(ctx, f, metav1.ListOptions{})
+		}
+		return none, err
+	}, nil)
+	if !late.Stop() {
+		<-noted
 	}
-	// A streamed list begins only when the API server's cache has caught up with etcd.
-	err := r.api.firstEvent(ctx, f, metav1.ListOptions{SendInitialEvents: new(true), AllowWatchBookmarks: true,
-		ResourceVersionMatch: metav1.ResourceVersionMatchNotOlderThan})
-	if err != nil && !apierrors.IsTimeout(err) { // the server cannot stream lists
-		err = r.api.firstEvent(ctx, f, metav1.ListOptions{})
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil && (limited.Err() != nil || apierrors.IsTimeout(err)):
+		r.note(subject, errLagging)
+		return errLagging
 	}
-	if err != nil && (ctx.Err() != nil || apierrors.IsTimeout(err)) {
-		return false, errLagging
+	r.note(subject, nil)
+	return err
+}
+
+// metadataOf returns the client and the options for a request of the metadata of a follower's objects.
+func (a *api) metadataOf(f *follower, o metav1.ListOptions) (metadata.ResourceInterface, metav1.ListOptions) {
+	namespace, name := f.selects()
+	if name != "" {
+		o.FieldSelector = "metadata.name=" + name
 	}
-	return err == nil || apierrors.IsForbidden(err), nil
+	resource := schema.GroupVersionResource{Group: f.kind.group, Version: f.version, Resource: f.kind.resource}
+	return a.metadata.Resource(resource).Namespace(namespace), o
 }
 
 // firstEvent starts a watch, and waits for its first event.
@@ -159,18 +199,11 @@ func (a *api) firstEvent(ctx context.Context, f *follower, o metav1.ListOptions)
 		return err
 	}
 	defer w.Stop()
-	_, err = nextEvent(w)
-	return err
-}
-
-// nextEvent returns the next event of a watch, or why it has ended.
-func nextEvent(w watch.Interface) (watch.Event, error) {
-	e, open := <-w.ResultChan()
-	switch {
+	switch e, open := <-w.ResultChan(); {
 	case !open:
-		return e, errors.New("the watch has ended")
+		return errors.New("the watch has ended")
 	case e.Type == watch.Error:
-		return e, apierrors.FromObject(e.Object)
+		return apierrors.FromObject(e.Object)
 	}
-	return e, nil
+	return nil
 }

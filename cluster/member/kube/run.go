@@ -14,11 +14,13 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Intervals of Run.
 const (
-	rediscover = 30 * time.Second // interval of discovery, for changes that no CRD announces
+	identifyEvery = 30 * time.Second // interval at which the identity of the cluster is checked
+	rediscover    = 5 * time.Minute  // interval of discovery while the watch of CRDs works, for built-in kinds
 	// Interval at which unconfirmed deletions, and the identity of a wrong cluster, are checked again.
 	reconfirm = time.Second
 )
@@ -26,35 +28,46 @@ const (
 // runner is the state of one Run. Only the loop changes it.
 type runner struct {
 	*Source
-	ctx           context.Context
-	sink          func([]member.Event, bool)
-	running       sync.WaitGroup
-	id            types.UID // of the cluster
-	followed      map[place]*follower
-	single        map[member.Ref]*follower
-	indexes       map[place]*index
-	reads         int  // in flight, of members of indexes
-	sameCluster   bool // the identity was checked since the loop last emptied the inbox
-	discoveredAll bool // discovery has succeeded for every kind at least once
-	wrongCluster  bool // all followers are stopped until the known cluster answers
-	events        []member.Event
-	fresh         []member.Object // routes in events that are new or have a new generation
-	announced     bool            // sink was called with synced = true
+	ctx          context.Context
+	sink         func([]member.Event, bool, record.Marks)
+	running      sync.WaitGroup
+	id           types.UID // of the cluster
+	followed     map[place]*follower
+	single       map[member.Ref]*follower
+	indexes      map[place]*index
+	reads        int       // in flight, of members of indexes
+	requested    time.Time // when followWanted last took the requests
+	sameCluster  bool      // the identity was checked since the loop last emptied the inbox
+	discovered   time.Time // when the last discovery began that has succeeded for every kind
+	wrongCluster bool      // all followers are stopped until the known cluster answers
+	events       []member.Event
+	fresh        []member.Object // routes in events that are new or have a new generation
+	announced    bool            // sink was called with synced = true
 
-	crowded  map[*follower]bool   // followers whose objects did not fit into the budget
-	relisted time.Time            // time of their last relist
-	flooding map[*follower]bool   // followers whose changes are delayed
-	failing  map[string]time.Time // by follower.what: when a proof first found that it cannot be listed
+	crowded  map[*follower]bool // followers whose objects did not fit into the budget
+	relisted time.Time          // time of their last relist
+	flooding map[*follower]bool // followers whose changes are delayed
 
 	redefined redefinitions
 }
 
 // Run implements member.Source.
 func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synced bool)) error {
+	announced := false
+	return s.RunMarked(ctx, func(events []member.Event, synced bool, _ record.Marks) {
+		if len(events) > 0 || synced != announced {
+			announced = synced
+			sink(events, synced)
+		}
+	})
+}
+
+// RunMarked implements member.Marking.
+func (s *Source) RunMarked(ctx context.Context, sink func([]member.Event, bool, record.Marks)) error {
 	ctx, stop := context.WithCancel(ctx)
 	r := &runner{Source: s, ctx: ctx, sink: sink, followed: map[place]*follower{},
 		single: map[member.Ref]*follower{}, indexes: map[place]*index{},
-		crowded: map[*follower]bool{}, flooding: map[*follower]bool{}, failing: map[string]time.Time{}}
+		crowded: map[*follower]bool{}, flooding: map[*follower]bool{}}
 	r.events = s.postponed
 	defer func() { s.postponed = r.events }()
 	defer r.running.Wait()
@@ -89,10 +102,9 @@ func (s *Source) Run(ctx context.Context, sink func(events []member.Event, synce
 }
 
 // recheck returns a channel that fires when the loop must run without a new event: to check the identity of the cluster
-// or unconfirmed deletions again, to find a watch that holds up a proof, or to relist objects that did not fit into the
-// budget or whose CRD has changed.
+// or unconfirmed deletions again, or to relist objects that did not fit into the budget or whose CRD has changed.
 func (r *runner) recheck() <-chan time.Time {
-	if r.wrongCluster || len(r.openProofs()) > 0 || len(r.redefined.due) > 0 {
+	if r.wrongCluster || len(r.redefined.due) > 0 {
 		return time.After(reconfirm)
 	}
 	for _, k := range kinds {
@@ -142,6 +154,9 @@ func (r *runner) waitAndProcess() {
 			r.disconnect(kubeclient.WrongCluster(d.id, r.id))
 		case d.served != nil:
 			r.serve(d.served)
+			if len(d.served) == len(discovered) {
+				r.discovered = d.began
+			}
 			if d.restored {
 				r.disconnect(kubeclient.ErrRestored) // reconnect relists everything
 			}
@@ -170,7 +185,7 @@ func (r *runner) waitAndProcess() {
 	r.confirm()
 	r.fetchMissingBackends()
 	r.deliver()
-	r.prove(time.Now())
+	r.answerRelistings()
 }
 
 // current reports whether a follower is still in use. Deltas of a stopped follower are stale.
@@ -262,7 +277,10 @@ func (r *runner) list(d delta) {
 	var changed []member.Object
 	var err error
 	held := func(lost, known int) bool { return k.guarded && suspicious(lost, known) }
-	r.locked(func() { changed, err = r.kept[k].replace(objects, d.from.covers, held) })
+	r.locked(func() {
+		r.kept[k].tallyIn(d.from.in).newest = 0
+		changed, err = r.kept[k].replace(objects, d.from.covers, held)
+	})
 	r.recordCrowded(d.from, err)
 	for _, o := range changed {
 		r.emit(k, o, "")
@@ -333,19 +351,20 @@ func (r *runner) deliver() {
 	later := r.checkAccess()
 	defer func() { r.events = later }()
 	synced := r.complete() && (r.announced || len(later) == 0)
-	if len(r.events) == 0 && (!synced || r.announced) {
+	if moved := r.mark(later); len(r.events) == 0 && (!synced || r.announced && !moved) {
 		return
 	}
 	r.events = newest(r.events)
 	slices.SortStableFunc(r.events, func(a, b member.Event) int { return rank[a.Kind] - rank[b.Kind] })
 	r.mu.Lock()
 	r.synced = synced
+	r.events = slices.DeleteFunc(r.events, func(e member.Event) bool { return r.unwanted[e.Ref()] })
 	for i, e := range r.events {
 		r.events[i].Packed = r.packed(e)
 	}
 	r.mu.Unlock()
 	r.noteUnreadable(r.events)
-	r.sink(r.events, synced)
+	r.sink(r.events, synced, r.marks)
 	r.announced = synced
 }
 
@@ -384,7 +403,7 @@ func (r *runner) complete() bool {
 	if r.announced {
 		return true
 	}
-	if !r.discoveredAll {
+	if r.discovered.IsZero() {
 		return false
 	}
 	for _, f := range r.followed {

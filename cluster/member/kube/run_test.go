@@ -25,16 +25,15 @@ func TestOneAPIServer(t *testing.T) {
 		apiserver.Part{Name: "BackendBeforeItsRoute", Run: backendBeforeItsRoute},
 		apiserver.Part{Name: "CatchesUp", Run: catchesUp},
 		apiserver.Part{Name: "NeverGoesBack", Run: neverGoesBack},
-		apiserver.Part{Name: "ReplaysChanges", Run: replaysChanges},
+		apiserver.Part{Name: "MarksCompareCopies", Run: marksCompareCopies},
+		apiserver.Part{Name: "RequestOutrunsItsIndex", Run: requestOutrunsItsIndex},
 		apiserver.Part{Name: "NoticesSilence", Run: noticesSilence},
-		apiserver.Part{Name: "RestartsSilentWatch", Run: restartsSilentWatch},
 		apiserver.Part{Name: "Tells", Run: tells},
 		apiserver.Part{Name: "ServiceExports", Run: serviceExports},
 		apiserver.Part{Name: "EarlierRights", Run: earlierRights},
 		apiserver.Part{Name: "UnreadableAccess", Run: unreadableAccess},
 		apiserver.Part{Name: "ScopeChanges", Run: scopeChanges},
 		apiserver.Part{Name: "RightsSuffice", Run: rightsSuffice},
-		apiserver.Part{Name: "TimesProofs", Run: func(t *testing.T, s *apiserver.Server) { timeProofs(t, s, 10) }},
 	)
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/scope"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Source delivers the objects of one API server as a stream of events. It implements member.Source, and all interfaces
@@ -45,6 +46,7 @@ type Source struct {
 	unknown    map[*kind]bool      // kinds that were reported as unknown
 	answered   map[member.Ref]bool // requested objects of which a version, or the absence, was delivered
 	postponed  []member.Event      // not delivered by the last Run
+	marks      record.Marks        // of what was delivered
 	accessLost bool                // the CRD of AccessPolicies was missing, and they have not been listed since
 
 	mu       sync.Mutex // guards the fields below; only the loop writes versions, missing, hidden and synced
@@ -59,13 +61,14 @@ type Source struct {
 	problems    map[string]string        // what failed -> explanation
 	ownStatuses map[member.Ref]ownStatus // not written, because the cluster is read-only
 	unreadable  map[member.Ref]string    // why objects have stand-ins; only the loop writes it
-	proofs      []*proof                 // calls of CatchUp that may still wait
+	relistings  []*relisting             // calls of Relist that may still wait
 	recorder    events.EventRecorder     // nil = not running
 }
 
 var (
 	_ member.Source         = (*Source)(nil)
 	_ member.Prover         = (*Source)(nil)
+	_ member.Marking        = (*Source)(nil)
 	_ member.OnDemandSource = (*Source)(nil)
 	_ member.Requester      = (*Source)(nil)
 	_ member.DeletionHolder = (*Source)(nil)
@@ -118,7 +121,7 @@ func (s *Source) Forget() {
 	}
 	s.unknown, s.answered, s.postponed, s.accessLost = map[*kind]bool{}, map[member.Ref]bool{}, nil, false
 	s.versions, s.missing, s.hidden, s.synced = map[*kind]string{}, map[*kind]bool{}, map[string]bool{}, false
-	s.expected, s.problems = nil, map[string]string{}
+	s.expected, s.problems, s.marks = nil, map[string]string{}, nil
 	s.ownStatuses, s.unreadable = map[member.Ref]ownStatus{}, map[member.Ref]string{}
 }
 
@@ -171,8 +174,7 @@ func isUnreachable(problem string) bool { return strings.HasSuffix(problem, reac
 func (s *Source) Connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.problems[noteCluster] == "" && s.problems[noteDiscovery] == "" && s.problems[noteWatches] == "" &&
-		s.problems[noteAudit] == ""
+	return s.problems[noteCluster] == "" && s.problems[noteDiscovery] == "" && s.problems[noteWatches] == ""
 }
 
 // kindProblems returns the kinds that the cluster does not serve although it should. The caller holds mu.
@@ -203,7 +205,6 @@ const (
 	noteCluster   = "the cluster"
 	noteDiscovery = "discovery"
 	noteWatches   = "watches"
-	noteAudit     = "the watch of one kind"
 )
 
 // note records the outcome of an operation, and logs when it changes.

@@ -86,7 +86,6 @@ func (r *Registry) unload(c *Cluster) bool {
 	}
 	c.demand.idle.Store(true)
 	c.Source.(*kube.Source).Forget()
-	c.valve.forget()
 	c.failure.Store(nil)
 	r.Log.Info("other replicas read a member cluster, and this one does not", "cluster", c.Name)
 	return true

@@ -113,24 +113,37 @@ func (r *Registry) Heard(ctx context.Context, cluster string) time.Time {
 
 // CatchUp implements shard.Config.CatchUp.
 func (r *Registry) CatchUp(ctx context.Context, cluster string, urgent <-chan struct{}) error {
-	c := r.Get(cluster)
+	return withSource(ctx, r.Get(cluster), func(ctx context.Context, s member.Prover) error {
+		return s.CatchUp(ctx, urgent)
+	})
+}
+
+// Relist implements shard.Config.Relist.
+func (r *Registry) Relist(ctx context.Context, cluster string, place record.Place) error {
+	return withSource(ctx, r.Get(cluster), func(ctx context.Context, s member.Marking) error {
+		return s.Relist(ctx, place)
+	})
+}
+
+// withSource calls f with the source of a cluster, and with a context that also ends when the cluster leaves.
+func withSource[S any](ctx context.Context, c *Cluster, f func(context.Context, S) error) error {
 	if c == nil {
 		return errors.New("this replica does not have that member cluster")
 	}
-	s, ok := c.Source.(member.Prover)
+	s, ok := c.Source.(S)
 	if !ok {
 		return errors.New("its source cannot tell whether it is current")
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.life, cancel)()
-	return s.CatchUp(ctx, urgent)
+	return f(ctx, s)
 }
 
 // IsPaused implements shard.Config.Paused.
 func (r *Registry) IsPaused(cluster string) bool {
-	c := r.Get(cluster)
-	return c != nil && c.valve.closed.Load()
+	entry, _ := r.Store.Cluster(cluster)
+	return entry.Paused
 }
 
 // restartDelay is the delay before a failed source is restarted.
@@ -207,10 +220,14 @@ func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 		s.Expect(r.served(cluster))
 	}
 	pruned := !isDirectory // only directory objects get their identities from the group
-	err := c.Source.Run(ctx, func(events []event.Event, synced bool) {
+	err := run(ctx, c.Source, func(events []event.Event, synced bool, marks record.Marks) {
 		c.failure.Store(nil)
 		c.demand.events.Add(uint64(len(events)))
-		c.valve.pass(events, synced)
+		if c.deliver != nil {
+			c.deliver(events, synced)
+		} else {
+			r.manager.ObserveMarked(cluster, events, synced, marks)
+		}
 		r.Observed()
 		if !isDirectory {
 			r.TouchStatus(recordsOf(cluster, events)) // another client may have changed the status
@@ -224,4 +241,12 @@ func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 		return nil
 	}
 	return err
+}
+
+// run runs a source, with its marks if it has any.
+func run(ctx context.Context, source member.Source, sink func([]event.Event, bool, record.Marks)) error {
+	if s, ok := source.(member.Marking); ok {
+		return s.RunMarked(ctx, sink)
+	}
+	return source.Run(ctx, func(events []event.Event, synced bool) { sink(events, synced, nil) })
 }

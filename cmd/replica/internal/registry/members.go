@@ -24,8 +24,8 @@ type Cluster struct {
 	ClusterConfig
 	authority      []byte // PEM certificate of the CA of the cluster's edge replicas, nil = it has none
 	Source         member.Source
-	Infrastructure *provision.Client // nil = Fleetgate runs nothing there: it is a directory of manifests, or only read
-	valve          *valve
+	Infrastructure *provision.Client                       // nil = Fleetgate runs nothing there: it is a directory of manifests, or only read
+	deliver        func(events []event.Event, synced bool) // see DeliverTo
 	demand         *demand
 
 	// the cluster's registration, nil = the cluster is in the configuration of this replica
@@ -48,8 +48,7 @@ type Cluster struct {
 
 func (r *Registry) newMember(c ClusterConfig) *Cluster {
 	life, leave := context.WithCancel(context.Background())
-	return &Cluster{ClusterConfig: c, renewed: make(chan struct{}, 1), life: life, leave: leave, demand: &demand{},
-		valve: &valve{deliver: func(events []event.Event, synced bool) { r.manager.Observe(c.Name, events, synced) }}}
+	return &Cluster{ClusterConfig: c, renewed: make(chan struct{}, 1), life: life, leave: leave, demand: &demand{}}
 }
 
 // members holds the member clusters that this replica reads: those of its configuration, and those that are registered.
@@ -159,7 +158,7 @@ func (m *members) Each(ctx context.Context, run func(context.Context, *Cluster))
 
 // DeliverTo passes the events of the cluster to a function, in place of the shard manager. It must be called before
 // the cluster is followed.
-func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.valve.deliver = f }
+func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.deliver = f }
 
 // Registered reports whether the cluster is registered, as opposed to being in the configuration of this replica.
 func (c *Cluster) Registered() bool { return c.registration.Load() != nil }

@@ -237,11 +237,7 @@ func (r *Registry) Pause(ctx context.Context, cluster string, on bool) error {
 		entry.Name, entry.UID = cluster, directoryUID+cluster
 	}
 	entry.Paused = on
-	if err := r.storeCluster(ctx, entry); err != nil {
-		return err
-	}
-	r.openRegistered() // so that this replica applies no change after it has answered
-	return nil
+	return r.storeCluster(ctx, entry)
 }
 
 // Renew replaces the token of a registered cluster with a new one, which it requests with the old one.

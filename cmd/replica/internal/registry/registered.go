@@ -65,18 +65,11 @@ func (r *Registry) openRegistered() {
 			r.change(c, entry)
 		}
 	}
-	for _, c := range r.List() {
-		if c.registration.Load() == nil { // it is in this replica's configuration, which takes precedence
-			entry, _ := r.Store.Cluster(c.Name)
-			c.valve.pause(entry.Paused)
-		}
-	}
 }
 
 func (r *Registry) openOne(entry store.Cluster) {
 	c := r.newRegistered(entry)
 	c.registration.Store(&entry)
-	c.valve.pause(entry.Paused)
 	if err := r.connect(c, r.connectionOf(entry)); err != nil {
 		r.Log.Error("cannot open a member cluster", "cluster", entry.Name, "err", err)
 		return
@@ -103,7 +96,7 @@ func (r *Registry) change(c *Cluster, entry store.Cluster) {
 	if rescoped || config.XDS != c.XDS || config.Certificates != c.Certificates ||
 		!bytes.Equal(authorityOf(entry), c.authority) || !slices.Equal(config.Addresses, c.Addresses) {
 		next := r.newRegistered(entry)
-		next.Source, next.Infrastructure, next.valve, next.renewed = c.Source, c.Infrastructure, c.valve, c.renewed
+		next.Source, next.Infrastructure, next.renewed = c.Source, c.Infrastructure, c.renewed
 		next.demand = c.demand
 		next.registration.Store(&entry)
 		r.members.remove(c)
@@ -116,7 +109,6 @@ func (r *Registry) change(c *Cluster, entry store.Cluster) {
 		r.members.add(next)
 	}
 	c.registration.Store(&entry)
-	c.valve.pause(entry.Paused)
 	loop.Notify(c.renewed)
 }
 

@@ -51,6 +51,16 @@ func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 	}
 }
 
+// SentAhead implements shard.Config.SentAhead.
+func (p *Pipeline) SentAhead(of store.Shard) (out []shard.EndpointUpdate) {
+	for k, a := range p.uncommittedNow() {
+		if a.Epoch < of.Epoch && of.Covers(k) {
+			out = append(out, a.EndpointUpdate)
+		}
+	}
+	return out
+}
+
 // serveEndpoints passes the resources for the payload of an endpoints record to serve, and reports whether it was
 // usable. The caller holds mu.
 func (p *Pipeline) serveEndpoints(k store.Key, payload []byte, serve func(string, []resource.Resource)) bool {

@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // heartbeatCall delivers a heartbeat to the leader.
@@ -25,7 +26,7 @@ const lastVacatingRevision = 4
 // SendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
 // state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
 func (s *Session) SendHeartbeats(ctx context.Context) {
-	registered := false
+	registered, told := false, toldMarks{}
 	state := lastKnown[shard.Heartbeat]{read: s.heartbeat, log: s.Log}
 	for {
 		if !registered || !s.listed() {
@@ -35,7 +36,11 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 			s.former.set(id, s.Group.Quiet())
 		}
 		elected := s.Group.LeaderChanges()
-		s.sendHeartbeat(ctx, s.withTrouble(state.get(heartbeatTimeout)))
+		b := s.withTrouble(state.get(heartbeatTimeout))
+		told.send(s.Group.Term(), b.Marks, func(changed map[string]record.Marks) bool {
+			b.Marks = changed
+			return s.sendHeartbeat(ctx, b)
+		})
 		s.Registry.Review()
 		select {
 		case <-ctx.Done():
@@ -76,7 +81,7 @@ func (s *Session) withTrouble(b shard.Heartbeat) shard.Heartbeat {
 	return b
 }
 
-func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) {
+func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) (delivered bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	orders, err := heartbeatCall.AskLeader(ctx, s.Group, b)
@@ -87,6 +92,7 @@ func (s *Session) sendHeartbeat(ctx context.Context, b shard.Heartbeat) {
 	} else if !orders.Unchanged {
 		s.orders.Store(&duty{clusters: orders.Read})
 	}
+	return err == nil
 }
 
 func (s *Session) takeHeartbeat(_ context.Context, b shard.Heartbeat) (*shard.Orders, error) {

@@ -68,7 +68,7 @@ func New(g *group.Group, p Parts) *Session {
 		Session: s.ID, Store: p.Store, Proposer: g, Logger: p.Log, Guard: shard.Guard{Share: 0.5, Min: 10},
 		Request: p.Registry.Request, SlicesFollow: p.Registry.SlicesFollow, Hears: p.Registry.IsFollowing,
 		Addresses: p.Registry.ConfiguredAddresses, CatchUp: p.Registry.CatchUp, Paused: p.Registry.IsPaused,
-		Translate: s.Translate})
+		Relist: p.Registry.Relist, SentAhead: p.Pipeline.SentAhead, Translate: s.Translate})
 	s.Versions = &converge.Versions{Store: p.Store, Pipeline: p.Pipeline, Acks: p.Acks, Group: g, Shards: s.Manager,
 		Log: p.Log}
 	s.Leader = &shard.Leader{Store: p.Store, Proposer: g, Weights: s.Manager.Weights, Logger: p.Log, Now: time.Now,

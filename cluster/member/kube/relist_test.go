@@ -8,13 +8,17 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/loadtest/apiserver"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // dam holds back what watches deliver, while all other requests work.
@@ -27,6 +31,13 @@ type dam struct {
 
 // followThroughDam runs a source whose watches can be held back. It fails the test if a list may be outdated.
 func followThroughDam(t *testing.T, s *apiserver.Server) (*Source, *apiserver.View, *dam) {
+	config, d := newDam(t, s)
+	src, v := follow(t, config)
+	v.Synced()
+	return src, v, d
+}
+
+func newDam(t *testing.T, s *apiserver.Server) (*rest.Config, *dam) {
 	d, proxy := &dam{}, s.Proxy(t, 1)
 	proxy.Set(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		query := r.URL.Query()
@@ -41,9 +52,7 @@ func followThroughDam(t *testing.T, s *apiserver.Server) (*Source, *apiserver.Vi
 		}
 		next.ServeHTTP(w, r)
 	})
-	src, v := follow(t, proxy.Config)
-	v.Synced()
-	return src, v, d
+	return proxy.Config, d
 }
 
 // hold holds back the watches that have begun, and a number of further ones, until release is called.
@@ -78,7 +87,7 @@ func (w dammed) Write(b []byte) (int, error) {
 }
 
 func catchUp(s *apiserver.Server, src *Source) {
-	s.WaitFor("a proof", func() bool {
+	s.WaitFor("the lists", func() bool {
 		ctx, cancel := context.WithTimeout(s.T.Context(), apiserver.Patience)
 		defer cancel()
 		return src.CatchUp(ctx, nil) == nil
@@ -87,7 +96,7 @@ func catchUp(s *apiserver.Server, src *Source) {
 
 func routePath(name string) string { return apiserver.GatewayPath("default", "httproutes", name) }
 
-// catchesUp checks that a proof returns only after changes that no watch has delivered: of a whole kind, of an object
+// catchesUp checks that CatchUp returns only after changes that no watch has delivered: of a whole kind, of an object
 // with a watch of its own, and of one that shares a watch.
 func catchesUp(t *testing.T, s *apiserver.Server) {
 	const mapPath = "/api/v1/namespaces/default/configmaps/m"
@@ -122,7 +131,7 @@ func catchesUp(t *testing.T, s *apiserver.Server) {
 	}
 }
 
-// neverGoesBack checks that a late watch does not bring back an object that was gone at the time of a proof.
+// neverGoesBack checks that a late watch does not bring back an object that was gone at the time of a list.
 func neverGoesBack(t *testing.T, s *apiserver.Server) {
 	src, v, dam := followThroughDam(t, s)
 	release := dam.hold(0)
@@ -138,33 +147,86 @@ func neverGoesBack(t *testing.T, s *apiserver.Server) {
 	v.Mu.Lock()
 	defer v.Mu.Unlock()
 	if _, delivered := v.Last["HTTPRoute default/brief"]; delivered {
-		t.Error("a route was delivered after a proof that it is gone")
+		t.Error("a route was delivered after a list which showed that it is gone")
 	}
 }
 
-// replaysChanges checks the evidence about a kind with too many objects to list.
-func replaysChanges(t *testing.T, s *apiserver.Server) {
-	src, v := follow(t, s.Config(apiserver.AdminToken))
-	v.Synced()
-	routes := &follower{kind: kindOf("HTTPRoute"), version: "v1"}
-	before := src.api.listVersions(t.Context(), routes, 1)
+// marked is a source whose marks are kept.
+type marked struct {
+	*Source
+	marks atomic.Pointer[record.Marks]
+}
+
+func (m *marked) Run(ctx context.Context, sink func([]member.Event, bool)) error {
+	return m.RunMarked(ctx, func(events []member.Event, synced bool, marks record.Marks) {
+		m.marks.Store(&marks)
+		sink(events, synced)
+	})
+}
+
+func (m *marked) covers(other *marked, place record.Place) bool {
+	return (*m.marks.Load())[place].Covers((*other.marks.Load())[place])
+}
+
+func followMarked(t *testing.T, c *rest.Config) *marked {
+	src, err := New(kubeclient.Cluster{Name: "c", Connect: c, Replica: "test"}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &marked{Source: src}
+	apiserver.Watch(t, m).Synced()
+	return m
+}
+
+// marksCompareCopies checks that a copy covers another one exactly if it lacks none of its changes, also a deletion
+// that only a list has shown.
+func marksCompareCopies(t *testing.T, s *apiserver.Server) {
 	s.Apply(routePath("a"), route("a", "a.example.com"))
 	s.Apply(routePath("b"), route("b", "a.example.com"))
+	config, dam := newDam(t, s)
+	early := followMarked(t, config)
 	s.Apply(secretPath("other"), secret("other"))
-	some, all := src.api.listVersions(t.Context(), routes, 1), src.api.listVersions(t.Context(), routes, 0)
-	last := all.objects[key{"default", "b"}]
-	if some.err != nil || some.objects != nil || last == "" || reaches(last, some.revision) {
-		t.Fatalf("a part of the routes is %+v, and all are %+v", some, all)
-	}
-	for _, from := range []string{before.revision, last} {
-		var e *evidence
-		s.WaitFor("a bookmark", func() bool {
-			e = src.api.replay(t.Context(), routes, from, some.revision, nil)
-			return e != nil
-		})
-		if e.lastChange != last {
-			t.Errorf("from %s, the last change is %s, want %s", from, e.lastChange, last)
+	late := followMarked(t, s.Config(apiserver.AdminToken))
+	for _, place := range []record.Place{"HTTPRoute", "Service", "Gateway"} {
+		if (*early.marks.Load())[place].Reaches((*late.marks.Load())[place]) || !early.covers(late, place) {
+			t.Errorf("%s: equal copies have the marks %v and %v", place, *early.marks.Load(), *late.marks.Load())
 		}
+	}
+	release := dam.hold(0)
+	s.Remove(routePath("a"))
+	listed := followMarked(t, s.Config(apiserver.AdminToken))
+	if early.covers(listed, "HTTPRoute") || !early.covers(listed, "Service") || !listed.covers(early, "HTTPRoute") {
+		t.Errorf("after a deletion, the marks are %v and %v", *early.marks.Load(), *listed.marks.Load())
+	}
+	release()
+	s.WaitFor("the deletion", func() bool { return early.covers(listed, "HTTPRoute") })
+
+	dam.hold(0)
+	s.Apply(routePath("b"), route("b", "b.example.com"))
+	listed = followMarked(t, s.Config(apiserver.AdminToken))
+	if err := early.Relist(t.Context(), "HTTPRoute"); err != nil || !early.covers(listed, "HTTPRoute") {
+		t.Errorf("after a list (%v), the marks are %v and %v", err, *early.marks.Load(), *listed.marks.Load())
+	}
+}
+
+// requestOutrunsItsIndex checks that a new request gets the newest version, although the watch that it shares lags.
+func requestOutrunsItsIndex(t *testing.T, s *apiserver.Server) {
+	proxy := s.Proxy(t, 1)
+	var floor atomic.Value
+	proxy.Set(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.URL.Query().Get("fieldSelector") == "metadata.name=late" {
+			floor.Store(r.URL.Query().Get("resourceVersion"))
+		}
+		next.ServeHTTP(w, r)
+	})
+	src, v := follow(t, proxy.Config)
+	refs := secretRefs(manyRequests + 1)
+	src.Request(refs, nil)
+	awaitAnswers(v, refs)
+	src.Request([]member.Ref{{Kind: "Secret", Namespace: "default", Name: "late"}}, nil)
+	v.Until("the answer", func() bool { return v.Gone("Secret default/late") })
+	if floor.Load() != "" {
+		t.Errorf("a cache that has reached %v could have answered", floor.Load())
 	}
 }
 
@@ -172,21 +234,12 @@ func replaysChanges(t *testing.T, s *apiserver.Server) {
 func noticesSilence(t *testing.T, s *apiserver.Server) {
 	src, _, dam := followThroughDam(t, s)
 	release := dam.hold(1 << 20)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	src.Heard(ended) // The next probe begins at once.
 	s.WaitFor("a problem", func() bool {
 		return !src.Connected() && strings.Contains(fmt.Sprint(src.Problems()), errLagging.Error())
 	})
 	release()
 	s.WaitFor("its end", src.Connected)
-}
-
-// restartsSilentWatch checks that a source finds a watch that stands still, although new ones work.
-func restartsSilentWatch(t *testing.T, s *apiserver.Server) {
-	const path = "/api/v1/namespaces/default" // an audit comes to Namespaces early
-	_, v, dam := followThroughDam(t, s)
-	dam.hold(0)
-	if err := s.Do("PATCH", path, "application/merge-patch+json", `{"metadata":{"labels":{"seen":"yes"}}}`,
-		nil); err != nil {
-		t.Fatal(err)
-	}
-	v.Until("the label", func() bool { return v.Last["Namespace /default"].Object.GetLabels()["seen"] == "yes" })
 }

@@ -1,0 +1,127 @@
+package kube
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Every list is a consistent read. So a place is current once a follower that started later has listed it.
+
+// relisting is one call of Relist.
+type relisting struct {
+	place record.Place // "" = all
+	began time.Time
+	done  chan struct{} // has a value once the sink has the lists
+	asked bool          // discovery was started for it; only the loop uses it
+}
+
+// CatchUp implements member.Prover. It lists everything again.
+func (s *Source) CatchUp(ctx context.Context, _ <-chan struct{}) error { return s.Relist(ctx, "") }
+
+// Relist implements member.Marking.
+func (s *Source) Relist(ctx context.Context, place record.Place) error {
+	q := &relisting{place: place, began: time.Now(), done: make(chan struct{}, 1)}
+	s.mu.Lock()
+	s.relistings = append(s.relistings, q)
+	s.mu.Unlock()
+	defer func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.relistings = slices.DeleteFunc(s.relistings, func(other *relisting) bool { return other == q })
+	}()
+	s.inbox.signal()
+	select {
+	case <-q.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// answerRelistings restarts the followers that the calls of Relist need, and ends those whose lists the sink has. The
+// loop calls it after it has delivered its events.
+func (r *runner) answerRelistings() {
+	if !r.announced || r.wrongCluster {
+		return
+	}
+	r.mu.Lock()
+	open := slices.Clone(r.relistings)
+	r.mu.Unlock()
+	for _, q := range open {
+		if r.hasRelisted(q) {
+			select {
+			case q.done <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
+
+func (r *runner) hasRelisted(q *relisting) bool {
+	done, followed := true, false
+	for _, f := range r.watchers() {
+		if q.place != "" && q.place != (place{f.kind, f.in}).name() &&
+			(!f.kind.byName || q.place != record.Place(f.kind.name)) {
+			continue
+		}
+		switch followed = true; {
+		case r.isReported(f):
+		case f.started.Before(q.began):
+			r.restart(f)
+			done = false
+		case !r.isDelivered(f):
+			done = false
+		}
+	}
+	name, namespace := q.place.Split()
+	if k := kindOf(name); followed || k == nil || !k.custom || !slices.Contains(r.places(k), place{k, namespace}) {
+		return done
+	}
+	if !q.asked { // Another replica may have seen its CRD.
+		q.asked = true
+		r.rediscover()
+	}
+	return r.discovered.After(q.began)
+}
+
+// watchers returns the followers that have a watch.
+func (r *runner) watchers() (out []*follower) {
+	for _, f := range r.followed {
+		out = append(out, f)
+	}
+	for _, f := range r.single {
+		if f.via == nil {
+			out = append(out, f)
+		}
+	}
+	for _, x := range r.indexes {
+		if x.watch != nil && !x.refused {
+			out = append(out, x.watch)
+		}
+	}
+	return out
+}
+
+// isReported reports whether the sink knows that the objects of a follower are unknown, and so concludes nothing.
+func (r *runner) isReported(f *follower) bool {
+	if f.kind == access && r.hidden[f.in] {
+		return !r.keeps(f) // those that were read earlier may be outdated
+	}
+	return f.denied
+}
+
+// isDelivered reports whether the sink has all that the list of a follower has shown.
+func (r *runner) isDelivered(f *follower) bool {
+	if f.feeds == nil {
+		return f.synced && !r.lacksChanges(f.kind, r.events)
+	}
+	for _, m := range f.feeds.members {
+		if (m.due || m.active) && !m.denied {
+			return false
+		}
+	}
+	return f.revision != ""
+}

@@ -1,0 +1,79 @@
+package translate
+
+import (
+	"slices"
+
+	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// KeepBackends says whether the committed backends stay in use, whatever their Services and policies say now. Their
+// endpoints then follow only the pods. It needs Config.Committed.
+func (c *Compiler) KeepBackends(keep bool) Output {
+	if keep == c.keepBackends || c.cfg.Committed == nil {
+		return Output{}
+	}
+	c.keepBackends = keep
+	dirty := map[record.Key]struct{}{}
+	for k := range c.results {
+		if k.Kind == record.KindEndpoints {
+			dirty[k] = struct{}{}
+		}
+	}
+	return c.compileAll(dirty)
+}
+
+// keptEndpoints is compileEndpoints for a backend that is kept. ok is false if there are no committed endpoints.
+func keptEndpoints(v *view, k record.Key) (_ compiled, ok bool) {
+	var stored record.Endpoints
+	if payload := v.c.cfg.Committed(k); payload == nil || record.Unmarshal(payload, &stored) != nil {
+		return compiled{}, false
+	}
+	switch in := backendObject(k); in.kind {
+	case kindImport:
+		return compiled{}, false
+	case kindXBackend:
+		if f := fact[xbackendFact](v, kindXBackend, in.namespace, in.name); f != nil && !f.external() {
+			return compiled{}, false
+		}
+		return compiled{value: stored}, true
+	}
+	found := v.slices(k.Namespace, serviceOfKey(k))
+	port, _, exists := findPort(v, k)
+	if !exists {
+		port, exists = portBehind(stored, found)
+	}
+	if !exists || len(found) == 0 && v.slicesFollow(k.Namespace, serviceOfKey(k)) {
+		return compiled{value: stored}, true
+	}
+	pods := v.usableEndpoints(k, fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)), found, port)
+	if pods.Problem == nil {
+		pods.ClusterIP = stored.ClusterIP
+	}
+	return compiled{value: pods}, true
+}
+
+// portBehind returns the port under which slices have the target port of stored endpoints.
+func portBehind(stored record.Endpoints, all []*sliceFact) (_ servicePort, ok bool) {
+	var assignment endpointv3.ClusterLoadAssignment
+	if proto.Unmarshal(stored.Bytes, &assignment) != nil {
+		return servicePort{}, false
+	}
+	var targets []int32
+	for _, group := range assignment.GetEndpoints() {
+		for _, e := range group.GetLbEndpoints() {
+			//nolint:gosec // The number is that of a port.
+			targets = append(targets, int32(e.GetEndpoint().GetAddress().GetSocketAddress().GetPortValue()))
+		}
+	}
+	for _, s := range all {
+		for _, p := range s.ports {
+			if slices.Contains(targets, p.port) {
+				return servicePort{name: p.name, protocol: p.protocol}, true
+			}
+		}
+	}
+	return servicePort{}, false
+}
