@@ -13,12 +13,12 @@ import (
 // lags compares the marks of the sessions that read a cluster. A cluster that is slow for all of them makes none lag.
 type lags struct {
 	mu sync.Mutex
-	of map[string]*reader // by replica
+	of map[string]*reported // by replica
 }
 
-// reader is what the leader knows of the copies of one session. It outlasts a term, as the session's memory of what it
-// has reported does.
-type reader struct {
+// reported is what the leader knows of the copies of one session. It outlasts a term, like the memory of what the
+// session has sent.
+type reported struct {
 	session string
 	marks   map[string]record.Marks // by cluster
 	lacks   map[string]lack         // by cluster
@@ -36,9 +36,9 @@ func (l *lags) take(b Heartbeat) {
 	defer l.mu.Unlock()
 	r := l.of[ReplicaOf(b.Session)]
 	if r == nil || r.session != b.Session {
-		r = &reader{session: b.Session, marks: map[string]record.Marks{}}
+		r = &reported{session: b.Session, marks: map[string]record.Marks{}}
 		if l.of == nil {
-			l.of = map[string]*reader{}
+			l.of = map[string]*reported{}
 		}
 		l.of[ReplicaOf(b.Session)] = r
 	}

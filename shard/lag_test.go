@@ -45,8 +45,8 @@ func TestOnlyASessionThatLacksAChangeLags(t *testing.T) {
 			now = now.Add(time.Second)
 			unread := worse.update(live, l.update(live, now), now)
 			problems := l.explain(live["a@1"], now).Report.Problems
-			if said := len(problems) > 0 && strings.Contains(problems[0].Object, "Service"); said != unread["a@1"]["c"] ||
-				unread["b@1"]["c"] {
+			said := len(problems) > 0 && strings.Contains(problems[0].Object, "Service")
+			if said != unread["a@1"]["c"] || unread["b@1"]["c"] {
 				t.Fatalf("%s: %v are worse, and the problems are %v", name, unread, problems)
 			}
 			lagged = lagged || unread["a@1"]["c"]

@@ -312,7 +312,8 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	v := View{Version: version, Shards: shards, Weights: l.Weights(), Changes: l.sampleRates(),
 		Drained: map[uint64]uint64{}, Stopped: stoppedShards(version, shards, live), Vacated: l.vacated(live)}
 	v.Epoch = l.Store.Epoch()
-	v.Troubled, v.Unread = l.recentlyTroubled(shards, v.Stopped), l.unread.update(live, l.lags.update(live, l.Now()), l.Now())
+	v.Troubled = l.recentlyTroubled(shards, v.Stopped)
+	v.Unread = l.unread.update(live, l.lags.update(live, l.Now()), l.Now())
 	v.Sick = l.sick.update(live, l.Store.Applied())
 	l.avoidUnresponsive(&v, live)
 	avoidOlderCompilers(&v, live)

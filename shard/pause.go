@@ -19,7 +19,7 @@ func (c *Controller) followPause() {
 }
 
 // mayWrite is the one place that decides whether an operation may leave the controller. During a pause, these do:
-// endpoints, the content of a rollback that began meanwhile, and the missing records that it refers to.
+// endpoints, and what a rollback lacks that began meanwhile: the records that it refers to, and its AccessPolicies.
 func (c *Controller) mayWrite(op store.Op) bool {
 	switch {
 	case c.isBehind(op.Key):
@@ -31,8 +31,7 @@ func (c *Controller) mayWrite(op store.Op) bool {
 	case op.Key.Kind == record.KindEarlier:
 		k, _ := op.Key.Replaces()
 		r, err := c.db.Get(k)
-		return err == nil && c.beganInPause(r) &&
-			(r.Absent || record.AccessIn(op.Content.Payload) == record.AccessIn(r.Cur.Payload))
+		return err == nil && c.beganInPause(r) && protects(op.Content, r)
 	case c.known(op.Key):
 		return isEndpoints(op)
 	}
@@ -43,4 +42,12 @@ func (c *Controller) mayWrite(op store.Op) bool {
 func (c *Controller) beganInPause(r *store.Record) bool {
 	entry, _ := c.db.Cluster(c.shard.Cluster)
 	return r != nil && r.Rollback != nil && r.Rollback.At > entry.Modified
+}
+
+// protects reports whether a content gives a rollback the AccessPolicies of its route. One whose policies need Secrets
+// begins without them, and admits nobody.
+func protects(content *store.Content, r *store.Record) bool {
+	access := record.AccessIn(content.Payload)
+	return access != "" && access != record.AccessIn(r.Rollback.Content.Payload) &&
+		(r.Absent || access == record.AccessIn(r.Cur.Payload))
 }

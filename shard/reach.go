@@ -13,8 +13,6 @@ const unreadFor = 10 * time.Second
 // longer than busy replicas differ.
 const worseFor = 5 * time.Second
 
-const lostFor = worseFor
-
 // unreadClusters tracks which live sessions cannot read which member clusters.
 type unreadClusters struct {
 	since map[string]map[string]time.Time // session -> member cluster -> since when it has been worse than another

@@ -25,7 +25,7 @@ func TestShardsLeaveSickSessions(t *testing.T) {
 			func(*Heartbeat) {}, 9 * time.Second},
 		"repeats a heartbeat": {func(b *Heartbeat) { b.Applied, b.Taken = 0, time.Unix(1, 0) },
 			func(*Heartbeat) {}, -1},
-		"lost the cluster":    {lost, func(*Heartbeat) {}, lostFor},
+		"lost the cluster":    {lost, func(*Heartbeat) {}, worseFor},
 		"all lost it":         {lost, lost, -1},
 		"all are unfit":       {unfit, unfit, -1},
 		"the other is slower": {unfit, func(b *Heartbeat) { b.Heard = b.Heard.Add(-overdue - 1) }, 0},

@@ -85,7 +85,9 @@ func TestLostShardIsNotSwept(t *testing.T) {
 		}
 	}
 	c := newController(shard, m)
-	c.deliver(backend("10.0.0.1"), true)
+	c.lender = m.cacheOf("c")
+	c.lender.join(c)
+	m.Observe("c", backend("10.0.0.1"), true)
 	ctx, lose := context.WithCancel(t.Context())
 	lose()
 	if err := c.run(ctx); err == nil {

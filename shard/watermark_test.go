@@ -84,7 +84,9 @@ func newTakeover(t *testing.T, written, seen record.Marks) *takeover {
 			return ctx.Err()
 		}
 	}
-	config.CatchUp = func(ctx context.Context, _ string, _ <-chan struct{}) error { return config.Relist(ctx, "", whole) }
+	config.CatchUp = func(ctx context.Context, _ string, _ <-chan struct{}) error {
+		return config.Relist(ctx, "", whole)
+	}
 	o.manager = NewManager(config)
 	old := backend("10.0.0.1")
 	o.manager.ObserveMarked("c", []event.Event{old[0], old[2]}, true, seen)
@@ -215,7 +217,8 @@ func TestAnEqualCopyNeedsNoListAndMayNotStray(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newTakeover(t, marksAt(20, 20), marksAt(10, 10))
 		equal := marksAt(15, 15)
-		equal["EndpointSlice"], equal["HTTPRoute"] = record.Mark{Revision: 15, Sum: 20}, record.Mark{Revision: 15, Sum: 20}
+		equal["HTTPRoute"] = record.Mark{Revision: 15, Sum: 20}
+		equal["EndpointSlice"] = equal["HTTPRoute"]
 		o.manager.ObserveMarked("c", backend("10.0.0.2"), true, equal)
 		time.Sleep(2 * worseFor)
 		if shards, _ := o.manager.Current(); len(shards) != 2 || o.calls.Load() > 0 {

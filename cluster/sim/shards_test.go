@@ -37,7 +37,8 @@ type shards struct {
 	sendEndpoints func(*process, []shard.EndpointUpdate)
 	sentAhead     func(*process, store.Shard) []shard.EndpointUpdate // see shard.Config.SentAhead
 	timeline      timeline
-	// identifies makes the cluster a directory: it has no marks, and changes wait until their replica has applied the log.
+	// identifies makes the cluster a directory: it has no marks, and changes wait until their replica has applied
+	// the log.
 	identifies bool
 
 	mu     sync.Mutex

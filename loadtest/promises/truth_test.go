@@ -111,6 +111,9 @@ func (w *truth) step(c *modelCluster, m *modelRoute) string {
 	case n < 14 && c.read[toggled] == c.written[toggled]:
 		c.toggle(toggled)
 		return fmt.Sprintf("toggle %s: %t", toggled, c.written[toggled])
+	case m.back == "" && c.read[m.before] != c.written[m.before]:
+		// A rollback in a pause uses the Services and grants of the cluster, and nothing shows when those were read.
+		return "nothing"
 	}
 	return w.rollBack(c, m)
 }

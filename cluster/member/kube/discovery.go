@@ -21,7 +21,7 @@ import (
 // often it checks which cluster answers, because a watch does not notice if the cluster was replaced by another one or
 // restored from a backup: it does not fail, but waits until that cluster reaches the watch's resourceVersion.
 func (r *runner) discover() {
-	before, due := "", time.Now()
+	before, due, nudged := "", time.Now(), false
 	for {
 		d, wait := delta{served: map[*kind]string{}, began: time.Now()}, untilTick(identifyEvery)
 		if !d.began.Before(due) || r.fails(kindCRD) {
@@ -35,6 +35,10 @@ func (r *runner) discover() {
 			}
 			if due = d.began.Add(rediscover); err != nil {
 				due, wait = d.began, reconfirm
+			} else if r.disagrees(d.served) { // An API server announces a CRD before it serves the kind.
+				if due = d.began; nudged {
+					wait = reconfirm
+				}
 			}
 		}
 		id, revision, _ := kubeclient.Identity(r.ctx, r.api.metadata) // if this fails, list checks the identity again
@@ -47,10 +51,24 @@ func (r *runner) discover() {
 		case <-r.ctx.Done():
 			return
 		case <-r.nudge:
-			due = d.began
+			due, nudged = d.began, true
 		case <-time.After(wait):
+			nudged = false
 		}
 	}
+}
+
+// disagrees reports whether discovery and the CRDs disagree about a kind.
+func (s *Source) disagrees(served map[*kind]string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for k, version := range served {
+		defined := s.kept[kindOf(kindCRD)].objects[key{name: k.definition()}] != nil
+		if k.custom && defined != (version != "") {
+			return true
+		}
+	}
+	return false
 }
 
 // fails reports whether an operation has a problem.

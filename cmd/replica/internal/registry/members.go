@@ -24,8 +24,8 @@ type Cluster struct {
 	ClusterConfig
 	authority      []byte // PEM certificate of the CA of the cluster's edge replicas, nil = it has none
 	Source         member.Source
-	Infrastructure *provision.Client                       // nil = Fleetgate runs nothing there: it is a directory of manifests, or only read
-	deliver        func(events []event.Event, synced bool) // see DeliverTo
+	Infrastructure *provision.Client         // nil = Fleetgate runs nothing there: it is a directory, or only read
+	deliver        func([]event.Event, bool) // see DeliverTo
 	demand         *demand
 
 	// the cluster's registration, nil = the cluster is in the configuration of this replica
