@@ -32,6 +32,10 @@
 // between. Each change of a route reaches the log and every Envoy within 15 seconds. A new Envoy that first tries the
 // sick replica starts within that time, and with no older route than another Envoy already had.
 //
+// TestProgressHistories has four member clusters, and three or nine replicas. One cluster is slow, paused, cut off or
+// cannot list a kind, also while replicas restart or are upgraded. Its changes still reach the log in time. It causes
+// no election, and no move of a shard or list of another cluster.
+//
 // TestLevelHistories upgrades the replicas one by one, takes that back, and tries to raise the format level at any
 // time. No replica of the previous release ever gets an entry with a field that it does not know.
 //

@@ -128,7 +128,7 @@ func (m *member) putService(ns string) {
 func (m *member) putEndpoints(ns string) {
 	n, port, protocol := m.next(), int32(8080), corev1.ProtocolTCP
 	m.set(object("EndpointSlice", ns,
-		&discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{
+		&discoveryv1.EndpointSlice{ObjectMeta: metav1.ObjectMeta{Generation: int64(n), Labels: map[string]string{
 			discoveryv1.LabelServiceName: "x"}},
 			AddressType: discoveryv1.AddressTypeIPv4,
 			Ports:       []discoveryv1.EndpointPort{{Port: &port, Protocol: &protocol}},

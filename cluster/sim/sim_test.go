@@ -56,7 +56,7 @@ func issue(t *testing.T) {
 		}
 		// Each certificate is also trusted directly. So a handshake need not verify the CA's signature, which would
 		// take a tenth of all CPU time.
-		var pairs [7][2]string
+		var pairs [9][2]string
 		var trusted []byte
 		for n := range pairs {
 			pod := fmt.Sprintf("fleetgate-%d", n)
