@@ -42,6 +42,7 @@ type OwnEndpoints struct {
 	served   map[record.Key]bool // endpoints that differ from those of the store, or did
 	disputed map[record.Key]bool // the group has sent other endpoints after the last change that this replica saw
 	yielded  map[record.Key]bool // the group's endpoints are served, until this replica hears again
+	news     bool                // endpoints were disputed since the last call of yield
 	seq      uint64
 }
 
@@ -162,7 +163,7 @@ func (o *OwnEndpoints) compare(changes []store.Change, news bool) {
 	o.compiler.UpdateReferenced(needed)
 	for k, exists := range needed {
 		if delete(o.disputed, k); news && exists && o.synced && o.compared {
-			o.disputed[k] = true
+			o.disputed[k], o.news = true, true
 		}
 	}
 	o.serve(slices.Collect(maps.Keys(needed)))
@@ -176,6 +177,12 @@ func (o *OwnEndpoints) yield() {
 	deaf := o.isDeaf()
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.news && len(o.disputed) > 0 && o.Heard != nil { // The source then checks its watches at once.
+		ended, cancel := context.WithCancel(context.Background())
+		cancel()
+		o.Heard(ended)
+	}
+	o.news = false
 	keys := o.disputed
 	if !deaf {
 		keys, o.yielded = o.yielded, map[record.Key]bool{}
