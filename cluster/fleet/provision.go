@@ -70,7 +70,7 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// Provisioner reconciles the fleets of one member cluster. It only runs on the leader.
+// Provisioner reconciles the fleets of one member cluster. It runs only on that cluster's writer.
 type Provisioner struct {
 	Config
 	*workqueue.Queue

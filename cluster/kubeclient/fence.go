@@ -10,7 +10,7 @@ import (
 type fenceKey struct{}
 
 // WithFence returns a context whose requests, except reads, are sent only after fence has returned nil. API servers
-// know nothing of Raft's terms: a leader that was paused or cut off would otherwise undo its successor's work.
+// know nothing of Raft's terms: a writer that was paused or cut off would otherwise undo its successor's work.
 func WithFence(ctx context.Context, fence func(context.Context) error) context.Context {
 	return context.WithValue(ctx, fenceKey{}, fence)
 }

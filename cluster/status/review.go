@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A review compares the statuses of many objects that have not changed with what they should be. A new leader reviews
+// A review compares the statuses of many objects that have not changed with what they should be. A new writer reviews
 // all objects, which takes a minute of CPU time for 100,000, just when the shards of its predecessor are compiled
 // again. Reviews therefore run in the background, one object at a time, and what they find is written after changes.
 

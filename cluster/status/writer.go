@@ -62,8 +62,8 @@ type StateReader interface {
 	Source(cluster string) member.Source
 }
 
-// Writer writes statuses while Run is running, which it is only on the leader. Each member cluster has its own lane, so
-// that a slow API server does not delay the status of other clusters.
+// Writer writes statuses while Run or RunCluster is running. Each member cluster has its own lane, so that a slow API
+// server does not delay the status of other clusters.
 type Writer struct {
 	State       StateReader
 	Controllers []string
@@ -158,12 +158,7 @@ func (w *Writer) Run(ctx context.Context) {
 		for cluster, l := range w.lanes {
 			if !running[cluster] {
 				running[cluster] = true
-				wg.Go(func() {
-					contain.Keep(ctx, w.Logger, "writing statuses", func(ctx context.Context) { w.run(ctx, l) })
-				})
-				wg.Go(func() {
-					contain.Keep(ctx, w.Logger, "reviewing statuses", func(ctx context.Context) { w.runReviews(ctx, l) })
-				})
+				w.start(ctx, l, &wg)
 			}
 		}
 		w.mu.Unlock()
@@ -173,6 +168,27 @@ func (w *Writer) Run(ctx context.Context) {
 		case <-w.opened:
 		}
 	}
+}
+
+// RunCluster writes the statuses of one member cluster until ctx ends, in place of Run. It then drops the cluster's
+// marks, because its next writer checks every object.
+func (w *Writer) RunCluster(ctx context.Context, cluster string) {
+	var wg sync.WaitGroup
+	w.mu.Lock()
+	w.start(ctx, w.laneOf(cluster), &wg)
+	w.mu.Unlock()
+	wg.Wait()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.lanes, cluster)
+}
+
+// start starts the tasks of a lane.
+func (w *Writer) start(ctx context.Context, l *lane, wg *sync.WaitGroup) {
+	wg.Go(func() { contain.Keep(ctx, w.Logger, "writing statuses", func(ctx context.Context) { w.run(ctx, l) }) })
+	wg.Go(func() {
+		contain.Keep(ctx, w.Logger, "reviewing statuses", func(ctx context.Context) { w.runReviews(ctx, l) })
+	})
 }
 
 // run processes the queued objects of one lane until ctx ends.

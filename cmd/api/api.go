@@ -291,6 +291,9 @@ type MemberCluster struct {
 	// part of it has not been compiled since the group was created; until then its proxies keep their configuration
 	Incomplete bool             `json:"incomplete"`
 	Replicas   []ClusterReplica `json:"replicas,omitempty"`
+	// Writer is the replica that writes its statuses and runs its fleets; "" = unknown. If that is not the leader, the
+	// leader's entry in Replicas says that the cluster is not being read exactly if the writer's does.
+	Writer string `json:"writer,omitempty"`
 	// live replicas that do not have it configured, while others do
 	MissingOn  []string `json:"missingOn,omitempty"`
 	Namespaces []string `json:"namespaces,omitempty"`

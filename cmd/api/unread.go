@@ -6,7 +6,7 @@ import (
 )
 
 // Unread returns why changes in a member cluster do not take effect, "" = they do. What the leader reports counts,
-// since it compares statuses with the objects that it has read.
+// since it speaks for the replica that compares statuses with the objects: see MemberCluster.Writer.
 func (v *View) Unread(c MemberCluster) string {
 	readers := c.Readers()
 	i := slices.IndexFunc(readers, func(r ClusterReplica) bool { return r.Replica == v.Leader })

@@ -75,6 +75,7 @@ func (r *replica) makeAdmin() {
 func (r *replica) makeOperator() {
 	r.operator = &operate.Operator{Store: r.db, Pipeline: r.pipe, Registry: r.registry, Membership: r.membership,
 		TouchFleet: r.statuses.TouchFleet}
+	r.operator.Planner.Live, r.operator.Planner.Elsewhere = r.liveState, r.operator.PlanElsewhere
 	r.restorer = &operate.Restorer{AtHome: r.cfg.atHome(), Key: r.keys.Key, Config: r.groupConfig,
 		Marker: r.cfg.marker, Request: DataDir(r.cfg.DataDir).RequestRestore, Log: r.log}
 }

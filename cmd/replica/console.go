@@ -47,8 +47,14 @@ func (r *replica) consoleEndpoints() []admin.Endpoint {
 
 // surveySource returns what the survey reads of this replica.
 func (r *replica) surveySource() survey.Source {
+	written := func(cluster string) member.Source {
+		if !r.statuses.Writes(cluster) {
+			return nil
+		}
+		return r.registry.Source(cluster)
+	}
 	return survey.Source{State: r.pipe.Assembled, Record: r.db.Get, Due: r.pipe.Due, Log: r.log, Open: r.keys.Key.Open,
-		Leads: r.statuses.Leading, Cluster: func(name string) member.Source { return r.registry.Source(name) },
+		Leads: r.statuses.Leading, Writes: func() bool { return len(r.statuses.Written()) > 0 }, Cluster: written,
 		View: func(ctx context.Context, q api.Query) (api.View, error) { return r.views.Read(ctx, q) }}
 }
 

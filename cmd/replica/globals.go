@@ -1,6 +1,9 @@
 package replica
 
-import "github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
+import (
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/globals"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
 
 // globalsOf returns the controller of a replica's global policies, once its statuses are attached.
 func globalsOf(r *replica) *globals.Controller {
@@ -10,8 +13,12 @@ func globalsOf(r *replica) *globals.Controller {
 		}
 		return globals.Home{Cluster: r.registry.HomeCluster(), Namespace: r.cfg.installedIn()}
 	}
+	touch := func(keys []record.Key) {
+		r.statuses.Touch(keys)
+		r.writers.Forward(keys, nil)
+	}
 	return &globals.Controller{Store: r.db, Pipeline: r.pipe, Home: home, Order: r.cfg.RolloutOrder,
-		Converged: r.statuses.State.Converged, Reports: r.statuses.Acks.All, Touch: r.statuses.Touch, Log: r.log}
+		Converged: r.statuses.State.Converged, Reports: r.statuses.Acks.All, Touch: touch, Log: r.log}
 }
 
 func setGlobalPoliciesFrom(c *Config, v []string) error {

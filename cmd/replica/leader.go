@@ -10,15 +10,16 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/fleets"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/keys"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/writers"
 )
 
 // lead runs the leader's tasks until ctx is done, which is when this replica loses leadership.
-func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Rotator) {
+func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Rotator, envoys *fleets.Manager) {
 	r.log.Info("leading the group")
 	s.BeginTerm() // The status writer asks which sessions are live, so this comes first.
-	r.statuses.BeginTerm(s.Group.Term())
-	ctx = s.Fence(ctx)
-	progress, envoys := r.statuses.State.Progress, r.fleetManager(s)
+	term, progress := s.Group.Term(), r.statuses.State.Progress
+	r.statuses.BeginTerm(term)
+	ctx = writers.FenceLeader(ctx, s.Group, term)
 	policies := r.statuses.State.Globals.NewTerm(s.Group.Propose, envoys.HasReports)
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
@@ -26,12 +27,16 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	run("watching the progress of replicas", func(ctx context.Context) { progress.Watch(ctx, s.Leader) })
 	run("rolling global policies out", policies.Run)
 	run("maintaining pins and rollbacks", r.onceAssembled(s.Versions.Maintain))
-	run("writing statuses", r.onceAssembled(func(ctx context.Context) { r.statuses.Write(ctx, s.Leader) }))
-	run("provisioning fleets", r.onceAssembled(func(ctx context.Context) {
-		r.keys.WithFleetBundle(ctx, envoys.Provision)
+	run("collecting the reports of replicas", func(ctx context.Context) { r.statuses.CollectReports(ctx, s.Leader) })
+	run("directing the writers", func(ctx context.Context) { r.writers.Lead(ctx, term, leaderParts(r, s)) })
+	run("timing changes", r.onceAssembled(func(ctx context.Context) {
+		if r.statuses.AwaitReports(ctx) {
+			r.statuses.Tracker.Run(ctx)
+		}
 	}))
+	run("rolling Envoys out", envoys.LeadRollout)
 	run("publishing hostnames", r.onceAssembled(func(ctx context.Context) {
-		if progress.AwaitReports(ctx, s.Leader) {
+		if r.statuses.AwaitReports(ctx) {
 			r.dns.Lead(ctx, r.dnsClient)
 		}
 	}))
@@ -40,7 +45,6 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	}))
 	run("rotating keys", r.onceAssembled(rotator.Lead))
 	run("following certificates", r.followCertificates)
-	run("selecting the pods of XBackends", r.onceAssembled(envoys.SelectPods))
 	run("holding the installation", r.onceAssembled(r.uninstall.Lead))
 	run("leading member clusters", r.onceAssembled(r.registry.Lead))
 	run("removing former members", s.RemoveNonMembers)
@@ -49,12 +53,10 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	r.log.Info("no longer leading")
 }
 
-func (r *replica) fleetManager(s *session.Session) *fleets.Manager {
-	return &fleets.Manager{Image: r.cfg.FleetImage, PullSecrets: r.cfg.ProxyPullSecrets,
-		RolloutOrder: r.cfg.RolloutOrder, ControllerNames: r.cfg.ControllerNames, Store: r.db, Pipeline: r.pipe,
-		Registry: r.registry, Objects: s.Manager, Statuses: r.statuses, Propose: s.Group.Propose, Log: r.log,
-		Reports:    r.membership.Reports,
-		HasReports: func() bool { return r.statuses.State.Progress.HasReports(s.Leader) }}
+func leaderParts(r *replica, s *session.Session) writers.LeaderParts {
+	return writers.LeaderParts{Session: s.ID, Group: s.Group, Named: s.Leader.Writers, Applied: r.db.Applied,
+		AwaitReports: r.statuses.AwaitReports, Subscribe: r.statuses.State.Progress.Subscribe, Verdicts: r.dns.Verdicts,
+		News: r.statuses.NoteObserved}
 }
 
 func (r *replica) dnsClient() (dns.Client, error) {
@@ -66,7 +68,7 @@ func (r *replica) dnsClient() (dns.Client, error) {
 }
 
 // onceAssembled returns a task that begins when all that is in the store has been assembled. Until then, a new leader
-// would write older statuses and fleets than its predecessor.
+// would act on an older state than its predecessor.
 func (r *replica) onceAssembled(task func(context.Context)) func(context.Context) {
 	return func(ctx context.Context) {
 		if r.pipe.Await(ctx, r.db.Applied()) == nil {

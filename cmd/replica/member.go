@@ -114,8 +114,10 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	}
 	s, rotator := session.New(g, r.sessionParts()), keys.NewRotator(r.keys, g, r.feed)
 	r.registry.Join(g, s.Manager, r.pipe)
-	r.registry.Needed = s.Needed
-	r.handle(g, s, rotator)
+	writer := newWriter(r, s)
+	envoys := fleetManager(r, s, writer)
+	r.registry.Needed, r.registry.Relay, r.registry.Writes = s.Needed, s.Relay, writer.Writes
+	r.handle(g, s, rotator, envoys)
 	run("recording the actions of operators", r.journal.Run)
 	run("following the shard table", loop.Infallible(s.Manager.Run))
 	run("broadcasting endpoints", s.Broadcaster.Run)
@@ -123,15 +125,17 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	run("spreading proxies", func(ctx context.Context) error { return r.pipe.Spread(ctx, g) })
 	run("checking for deleted pods", r.pods.Run)
 	run("sending heartbeats", loop.Infallible(s.SendHeartbeats))
+	run("reporting the weights of namespaces", loop.Infallible(s.SendWeights))
 	run("reporting proxies", loop.Infallible(func(ctx context.Context) { r.statuses.Acks.Send(ctx, s.ID, g) }))
 	run("following the registrations of member clusters", r.registry.FollowRegistrations)
 	run("following member clusters", loop.Infallible(func(ctx context.Context) {
 		r.registry.Each(ctx, r.registry.FollowWhileNeeded)
 	}))
+	r.write(run, writer, envoys)
 	if voter := r.cfg.voter(); voter.Cluster != "" {
 		run("serving the Envoys of this cluster", func(ctx context.Context) error { return voter.ServeOwnCluster(ctx, s) })
 	}
-	g.OnLeadership(func(ctx context.Context) { r.lead(ctx, s, rotator) })
+	g.OnLeadership(func(ctx context.Context) { r.lead(ctx, s, rotator, envoys) })
 	r.membership.Join(s)
 	r.log.Info("replica is up", "session", s.ID, "xds", r.cfg.XDSListen, "admin", r.cfg.AdminListen)
 	return nil
@@ -157,8 +161,8 @@ func (r *replica) openGroup(ctx context.Context) (g *group.Group, err error) {
 	return g, nil
 }
 
-// handle registers the handlers for calls of other replicas. All but the session's wait until all clusters are loaded.
-func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) {
+// handle registers the handlers for calls of other replicas. Most wait until all clusters are loaded.
+func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator, envoys *fleets.Manager) {
 	g := s.Group
 	registrar := &remote.Registrar{Image: r.cfg.FleetImage, ProxyCA: r.cfg.ProxyCA, Reach: r.cfg.reach(),
 		InstalledIn: r.cfg.installedIn(), VoterSettings: r.cfg.voterSettings(os.LookupEnv), Store: r.db,
@@ -166,6 +170,11 @@ func (r *replica) handle(m call.Mux, s *session.Session, rotator *keys.Rotator) 
 	calls := &operate.Calls{Group: g, Store: r.db, Registry: r.registry, Registrar: registrar, Release: s.Release,
 		Format: func() api.Format { return *r.view.Group().Format }, Log: r.log}
 	s.Handle(m)
+	r.writers.Handle(m)
+	r.registry.Handle(m)
+	envoys.Handle(m)
+	r.view.Handle(m)
+	holdCall.Handle(m, func(ctx context.Context, _ call.Empty) (bool, error) { return r.uninstall.MayHold(ctx) })
 	m = loadedMux{m, r.pipe}
 	r.statuses.Handle(m)
 	registrar.Handle(m)

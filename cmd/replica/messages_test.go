@@ -28,7 +28,7 @@ func (h *handled) HandleAction(name string, _ group.Handler) { h.actions = appen
 // Replicas of the previous release call these names. An action also has a dry run.
 func TestCallsOfReleasesAreAnswered(t *testing.T) {
 	var h handled
-	newReplica(Config{}, slog.Default()).handle(&h, &session.Session{}, &keys.Rotator{})
+	newReplica(Config{}, slog.Default()).handle(&h, &session.Session{}, &keys.Rotator{}, nil)
 	for _, name := range []string{"beat", "current-endpoints", "edge", "endpoints", "fleet-indexes", "keys",
 		"list-keys", "liveness", "reports", "view"} {
 		if !slices.Contains(h.plain, name) {

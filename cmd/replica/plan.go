@@ -12,7 +12,8 @@ import (
 )
 
 func (r *replica) planEndpoint() admin.Endpoint {
-	handler := admin.Raw("application/json", planner.Handler(r.liveState)).Answering(plan.Result{})
+	serve := func(w http.ResponseWriter, req *http.Request) { r.operator.Planner.ServeHTTP(w, req) }
+	handler := admin.Raw("application/json", http.HandlerFunc(serve)).Answering(plan.Result{})
 	return admin.Endpoint{Route: "POST /v1/plan", Needs: admin.Operate, Serial: true,
 		About: "What a change would do, for [`fleetgate plan`](plan.md). It writes nothing, and is authorized as " +
 			"`GET /v1/explain`. The body is the change in JSON, followed by the requests of a log.",
@@ -20,10 +21,9 @@ func (r *replica) planEndpoint() admin.Endpoint {
 }
 
 // liveState returns what a plan for a member cluster starts from.
-func (r *replica) liveState(ctx context.Context, cluster string) (live planner.Live, err error) {
+func (r *replica) liveState(_ context.Context, cluster string) (live planner.Live, err error) {
 	s, source, read := r.membership.Session(), r.registry.Source(cluster), false
 	if s != nil && source != nil {
-		r.registry.Visit(ctx, cluster)
 		live.Objects, live.Unknown, read = s.Manager.Live(cluster)
 	}
 	if !read || !r.registry.IsFollowing(cluster) || !r.pipe.IsComplete(cluster) {

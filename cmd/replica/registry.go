@@ -5,7 +5,7 @@ import "github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 // openRegistry opens the member clusters.
 func (r *replica) openRegistry() (err error) {
 	r.registry, err = registry.Open(r.cfg.registry(), registry.Parts{Store: r.db, Key: r.keys.Key, Proxies: r.proxies,
-		Acks: r.statuses.Acks, Log: r.log, Installed: r.installed, Home: r.cfg.home, Hold: r.uninstall.MayHold,
+		Acks: r.statuses.Acks, Log: r.log, Installed: r.installed, Home: r.cfg.home, Hold: r.mayHold,
 		Reports: r.membership.Reports, Observed: r.statuses.NoteObserved, TouchStatus: r.statuses.Touch})
 	return err
 }

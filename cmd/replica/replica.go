@@ -1,13 +1,13 @@
 // Package replica implements `fleetgate serve`, one replica of the control plane. It only wires the parts below
 // cmd/replica/internal, which own their state and do not import it.
 //
-// Run opens the parts in order, and participate stops them. Three lists say what runs: participate has the tasks of
-// every replica, join those of a member of the group, and lead those of the leader. What differs in an edge replica is
-// its role.
+// Run opens the parts in order, and participate stops them. Four lists say what runs: participate has the tasks of
+// every replica, join those of a member of the group, write those of a cluster's writer, and lead those of the leader.
+// What differs in an edge replica is its role.
 //
 // Changes of member clusters arrive in package registry and are compiled by package shard. Package serving passes
 // committed records to the proxies. Package converge collects their ACKs, which package status writes back to the
-// member clusters on the leader. Package admin serves users and probes.
+// member clusters on their writers. Package admin serves users and probes.
 package replica
 
 import (
@@ -43,6 +43,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/survey"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/uninstall"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/view"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/writers"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
@@ -59,6 +60,7 @@ type replica struct {
 	metrics    *metrics.Metrics
 	statuses   *statuses.Keeper
 	dns        *dns.Publisher
+	writers    writers.Leader
 	survey     survey.Survey
 	departed   converge.Departed // departed holds the proxies whose pods were deleted.
 	ended      chan error        // ended receives the reason why the group stops this replica; see stopFor.
@@ -96,7 +98,7 @@ func newReplica(cfg Config, log *slog.Logger) *replica {
 	r := &replica{cfg: cfg, log: log, ended: make(chan error, 1), metrics: metrics.New()}
 	r.statuses = statuses.New(cfg.ControllerNames, r.metrics, log)
 	r.dns = dns.New(cfg.dns, r.statuses, log)
-	r.statuses.Amend = r.dns.AddConditions
+	r.statuses.Amend, r.dns.Forward = r.dns.AddConditions, r.writers.Forward
 	if cfg.EdgeOf != "" {
 		r.role = r.edgeRole()
 	} else {
@@ -310,7 +312,7 @@ func (r *replica) serveXDS(ctx context.Context, records []*store.Record) (stop f
 	r.pipe, r.xds = pipe, pipe.Server()
 	r.survey.Source = r.surveySource()
 	r.statuses.Attach(r.db, pipe, r.registry)
-	r.statuses.State.Globals = globalsOf(r)
+	r.statuses.State.Globals, r.statuses.State.Rollout = globalsOf(r), r.statuses.AskingLeader(r.membership)
 	lis, err := listen("xDS port", "--xds-listen", r.cfg.XDSListen)
 	if err != nil {
 		return nil, err

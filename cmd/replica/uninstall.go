@@ -1,9 +1,23 @@
 package replica
 
 import (
+	"context"
+
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/uninstall"
 )
+
+// holdCall asks the leader whether a writer may add a finalizer to a GatewayClass. The leader releases the installation
+// when no class has one, so it must know first.
+const holdCall call.Call[call.Empty, bool] = "may-hold"
+
+func (r *replica) mayHold(ctx context.Context) (bool, error) {
+	if g := r.membership.Group(); g != nil {
+		return holdCall.AskLeader(ctx, g, call.Empty{})
+	}
+	return r.uninstall.MayHold(ctx)
+}
 
 // openInstall finds the Kubernetes objects that this replica was installed with, if it runs as a Pod.
 func (r *replica) openInstall() error {

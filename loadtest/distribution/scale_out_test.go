@@ -97,6 +97,27 @@ func (w *watched) askIdleReplica(g *local.Group) {
 	}
 }
 
+// awaitAcknowledgements connects a proxy in each cluster, and waits until the leader finds all routes live.
+func (w *watched) awaitAcknowledgements(g *local.Group) {
+	var servers []string
+	for _, r := range running(g) {
+		servers = append(servers, r.XDS)
+	}
+	for i := range w.clusters {
+		f, err := (&installation{Group: g}).fleetOf(w.t.Context(), local.ClusterName(i), "proxy", 1, 0, servers...)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		defer f.Close()
+	}
+	began := time.Now()
+	w.change(g)
+	w.view(g, "live routes", api.Query{OmitLive: true}, func(v api.View) bool {
+		return v.LiveRoutes == len(w.clusters)*w.tenants && len(v.Routes) == 0
+	})
+	w.t.Logf("the routes of all clusters are live after %v", time.Since(began))
+}
+
 // TestMeasureScaleOut compares three replicas with more. Its times are only logged.
 func TestMeasureScaleOut(t *testing.T) {
 	if testing.Short() {
@@ -116,6 +137,7 @@ func TestMeasureScaleOut(t *testing.T) {
 		}
 		if n > 3 {
 			w.askIdleReplica(g)
+			w.awaitAcknowledgements(g)
 		}
 		if err := g.Stop(); err != nil {
 			t.Log(err) // One was killed.
@@ -125,7 +147,13 @@ func TestMeasureScaleOut(t *testing.T) {
 			b.owner, b.leader)
 		all = append(all, b)
 	}
-	if few, many := all[0], all[1]; many.watches > few.watches+2 || sum(many.objects) > sum(few.objects) {
-		t.Errorf("more replicas have more watches, or keep more objects in all: %+v against %+v", many, few)
+	few, many := all[0], all[1]
+	if many.watches > few.watches || sum(many.objects) >= sum(few.objects) {
+		t.Errorf("more replicas have more watches, or do not keep fewer objects in all: %+v against %+v", many, few)
+	}
+	share := slices.Max(many.objects) / slices.Min(few.objects)
+	t.Logf("a replica keeps at most %.0f %% of the objects that it keeps in a group of three", 100*share)
+	if share >= 1 || measuring() && share > 0.4 {
+		t.Error("some replica gains too little from the others")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -29,13 +30,15 @@ type watched struct {
 	t        *testing.T
 	clusters []any // as in the configuration of a replica
 	watches  []*atomic.Int64
+	tenants  int
+	settings map[string]any // further ones of the replicas
 	changes  int
 	rule     string // further fields of the next change
 	churned  atomic.Int64
 }
 
 func newWatched(t *testing.T, clusters, tenants int) *watched {
-	w := &watched{Server: apiserver.Start(t), t: t}
+	w := &watched{Server: apiserver.Start(t), t: t, tenants: tenants}
 	w.InstallCRDs()
 	class, gateway, _ := strings.Cut(gateway(""), "---\n")
 	w.Apply(apiserver.GatewayPath("", "gatewayclasses", "envoy"), class)
@@ -112,6 +115,7 @@ func (w *watched) start(program string, replicas int) *local.Group {
 		w.t.Fatal(err)
 	}
 	settings := map[string]any{"cluster": w.clusters}
+	maps.Copy(settings, w.settings)
 	if replicas > 3 {
 		settings["voters"] = 4 // The names begin with replica-1.
 	}
@@ -213,10 +217,14 @@ func sum(all []float64) (total float64) {
 	return total
 }
 
-// settle waits until each cluster is read by three replicas, and no shard moves. It returns the leader's view.
+// settle waits until each cluster has its readers, and no shard moves. It returns the leader's view.
 func (w *watched) settle(g *local.Group) api.View {
 	w.t.Helper()
-	return w.view(g, "three readers for each cluster", api.Query{Only: api.Gateways}, func(v api.View) bool {
+	readers := 3
+	if len(g.Replicas) > 3 {
+		readers = 2
+	}
+	return w.view(g, "the readers of each cluster", api.Query{Only: api.Gateways}, func(v api.View) bool {
 		owners := map[string]string{}
 		for _, s := range v.Shards {
 			if len(g.Replicas) > 3 && owners[s.Cluster] != "" && owners[s.Cluster] != s.Owner || s.Next != "" {
@@ -229,7 +237,7 @@ func (w *watched) settle(g *local.Group) api.View {
 		}
 		return len(v.Replicas) == len(g.Replicas) && !slices.ContainsFunc(v.Replicas, unsettled) &&
 			!slices.ContainsFunc(v.Clusters, func(c api.MemberCluster) bool {
-				return len(c.Readers()) != 3 || !c.Synced || len(c.MissingOn) > 0
+				return len(c.Readers()) != readers || !c.Synced || len(c.MissingOn) > 0
 			})
 	})
 }

@@ -29,17 +29,38 @@ func (s *State) Dependents(gateway record.Key) []record.Key {
 // NewestObjects returns the records of all objects that have a status, the one that changed last first. It may miss
 // objects that are created meanwhile.
 func (s *State) NewestObjects() []record.Key {
-	type object struct {
-		key   *record.Key
-		index uint64
-	}
-	var all []object
+	var all []changed
 	for e := range s.scan() {
 		if hasStatus(e.key.Kind) {
-			all = append(all, object{&e.key, e.cur.Index})
+			all = append(all, changed{&e.key, e.cur.Index})
 		}
 	}
-	slices.SortFunc(all, func(a, b object) int { return cmp.Compare(b.index, a.index) })
+	return newestFirst(all)
+}
+
+// NewestObjectsIn is NewestObjects for one member cluster.
+func (s *State) NewestObjectsIn(cluster string) []record.Key {
+	var all []changed
+	for keys := range slices.Chunk(s.ObjectsIn(cluster), 1024) { // A change must not wait for all of them.
+		s.mu.RLock()
+		for _, k := range keys {
+			if e := s.entries[k]; e != nil {
+				all = append(all, changed{&e.key, e.cur.Index})
+			}
+		}
+		s.mu.RUnlock()
+	}
+	return newestFirst(all)
+}
+
+// changed is an object with the index of its last change.
+type changed struct {
+	key   *record.Key
+	index uint64
+}
+
+func newestFirst(all []changed) []record.Key {
+	slices.SortFunc(all, func(a, b changed) int { return cmp.Compare(b.index, a.index) })
 	out := make([]record.Key, len(all))
 	for i, o := range all {
 		out[i] = *o.key

@@ -9,7 +9,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// RouteViews caches, on the leader, which routes are live. Clients that watch an installation keep asking for the
+// RouteViews caches, on a writer, which routes are live. Clients that watch an installation keep asking for the
 // routes that are not, and each time only the routes that were touched since the last request are examined.
 type RouteViews struct {
 	reading sync.Mutex               // guards the fields below; never held while mu is acquired by Touch

@@ -60,6 +60,9 @@ func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
 // Count notes that the object of the last key was put on the page.
 func (p *Page) Count() { p.left-- }
 
+// Last returns the position of the last key.
+func (p *Page) Last() api.Position { return p.last }
+
 // Continue returns the token of the next page, or "" on the last. The next page may have no items.
 func (p *Page) Continue() string {
 	if !p.more {

@@ -111,9 +111,8 @@ type acceptance struct {
 func (a *Acks) accepted(fleet string, k store.Key) (out acceptance) {
 	a.mu.Lock()
 	var indexes []uint64
-	since := a.now().Add(-presenceTimeout)
 	for _, r := range a.proxies[fleet] {
-		if !r.Connected || r.at.Before(since) {
+		if !r.connected() {
 			continue
 		}
 		index, rejected := r.Acked, r.Rejected

@@ -26,8 +26,9 @@ import (
 	"github.com/fleetgate/fleetgate/xds"
 )
 
-// presenceTimeout is how long a proxy of a fleet that is not provisioned counts after it was last seen.
-const presenceTimeout = time.Minute
+// goneAfter is the time after which a proxy that is not connected is gone. It then no longer counts, unless its fleet
+// lists it.
+const goneAfter = time.Minute
 
 // ReportsCall is the name of the call between replicas that carries a reportBatch.
 const ReportsCall = "reports"
@@ -72,20 +73,24 @@ type Hooks struct {
 	Crashed    func(xds.Report) // a proxy has reported crashes, which may be known already; it may be nil
 }
 
-// Acks holds the reports of proxies: on the leader those of all proxies, and on every replica those of its own streams.
+// Acks holds one record for each proxy: on the leader those of all, and on a writer those of its clusters. On every
+// replica, it also holds the reports of that replica's own streams.
 type Acks struct {
 	log   *slog.Logger
 	now   func() time.Time
 	hooks Hooks
 	self  string // this replica's id in the group
 
-	mu          sync.Mutex
-	lastRefresh time.Time                         // when refresh last ran
-	proxies     map[string]map[string]proxyReport // fleet -> proxy -> newest report
-	rejecting   map[string]bool                   // fleets with proxies that reject something
-	last        map[string]laggard                // by fleet; see reached
-	term        uint64                            // in which this replica leads
-	// when this process started; for presenceTimeout after that, unknown proxies may still reconnect
+	mu            sync.Mutex
+	lastRefresh   time.Time                         // when refresh last ran
+	proxies       map[string]map[string]proxyReport // fleet -> proxy -> newest report
+	rejecting     map[string]bool                   // fleets with proxies that reject something
+	last          map[string]laggard                // by fleet; see reached
+	term          uint64                            // in which this replica leads
+	addressed     uint64                            // the newest term in which a replica has taken this one for the leader
+	mirror        mirror
+	subscriptions map[string]*Subscription // by cluster
+	// when this process started; for goneAfter after that, unknown proxies may still reconnect
 	started time.Time
 	early   bool              // converged has returned Early
 	full    map[string]uint64 // the newest term in which a session has sent a full report
@@ -103,9 +108,11 @@ type laggard struct {
 	listed int // how many proxies the fleet lists
 }
 
+// proxyReport is the record of a proxy. Statuses, DNS, drains and rollouts all judge it by connected and gone.
 type proxyReport struct {
 	xds.Report
 	session string
+	silent  bool      // that session is not live, and so cannot report the end of the stream
 	at      time.Time // when it was last reported, or was connected to a live replica
 	// last reports of its other streams, by session: a stream that broke silently is still reported as connected after
 	// the proxy has moved to another replica
@@ -114,6 +121,12 @@ type proxyReport struct {
 	tainted uint64          // the highest index that it has ACKed while it rejected something
 	refused []xds.Rejection // what it rejected last
 }
+
+// connected reports whether a proxy has a stream to a live replica.
+func (p proxyReport) connected() bool { return p.Connected && !p.silent }
+
+// gone reports whether a proxy has not been heard for goneAfter.
+func (p proxyReport) gone(now time.Time) bool { return now.Sub(p.at) >= goneAfter }
 
 // with returns p updated by a session's report. The report of a stream that ended does not hide a live stream to
 // another replica.
@@ -139,9 +152,12 @@ func (p proxyReport) with(r xds.Report, session string, now time.Time) proxyRepo
 		return p
 	case !r.Connected:
 		r.Acked = max(r.Acked, p.Acked)
-		return proxyReport{r, session, now, p.others, p.clean, p.tainted, p.refused}.withoutStream()
 	}
-	return proxyReport{r, session, now, p.others, p.clean, p.tainted, p.refused}
+	p.Report, p.session, p.silent, p.at = r, session, false, now
+	if !r.Connected {
+		return p.withoutStream()
+	}
+	return p
 }
 
 // withoutStream returns p after its stream has ended: the report of another stream, if there is one.
@@ -176,7 +192,8 @@ func (p proxyReport) preferLive(live func(session string) bool) proxyReport {
 func NewAcks(log *slog.Logger, hooks Hooks) *Acks {
 	return &Acks{log: log, now: time.Now, hooks: hooks, started: time.Now(),
 		proxies: map[string]map[string]proxyReport{}, rejecting: map[string]bool{}, last: map[string]laggard{},
-		full: map[string]uint64{}, reporting: map[string]map[string]bool{},
+		full:      map[string]uint64{},
+		reporting: map[string]map[string]bool{}, subscriptions: map[string]*Subscription{},
 		wake: make(chan struct{}, 1), rejected: make(chan struct{}, 1)}
 }
 
@@ -274,18 +291,9 @@ func (a *Acks) HandleReports(_ context.Context, _ string, body []byte) ([]byte, 
 func (a *Acks) receive(b reportBatch) {
 	fleets := map[string]bool{} // true = its rejections have changed
 	a.mu.Lock()
+	a.addressed = max(a.addressed, b.Term)
 	for _, r := range b.Reports {
-		fleet := a.proxies[r.Fleet]
-		if fleet == nil {
-			fleet = map[string]proxyReport{}
-			a.proxies[r.Fleet] = fleet
-		}
-		before := fleet[r.Proxy]
-		fleet[r.Proxy] = before.with(r, b.Session, a.now())
-		fleets[r.Fleet] = fleets[r.Fleet] || !reflect.DeepEqual(before.Rejected, fleet[r.Proxy].Rejected)
-		if fleet[r.Proxy].Acked < a.last[r.Fleet].acked { // a new proxy, or a new stream
-			delete(a.last, r.Fleet)
-		}
+		fleets[r.Fleet] = a.set(a.proxies[r.Fleet][r.Proxy].with(r, b.Session, a.now())) || fleets[r.Fleet]
 		if len(r.Rejected) > 0 {
 			a.rejecting[r.Fleet] = true
 			loop.Notify(a.rejected)
@@ -313,6 +321,23 @@ func (a *Acks) receive(b reportBatch) {
 	}
 }
 
+// set stores the record of a proxy, and reports whether its rejections have changed. The caller holds mu.
+func (a *Acks) set(r proxyReport) (rejections bool) {
+	if a.proxies[r.Fleet] == nil {
+		a.proxies[r.Fleet] = map[string]proxyReport{}
+	}
+	before := a.proxies[r.Fleet][r.Proxy]
+	a.proxies[r.Fleet][r.Proxy] = r
+	if r.Acked < a.last[r.Fleet].acked { // a new proxy, or a new stream
+		delete(a.last, r.Fleet)
+	}
+	if len(r.Rejected) > 0 {
+		a.rejecting[r.Fleet] = true
+	}
+	a.publish(r.Fleet, r.Proxy)
+	return !reflect.DeepEqual(before.Rejected, r.Rejected)
+}
+
 // noteReported records the proxies that a session names while it sends a full report. The caller holds mu.
 func (a *Acks) noteReported(b reportBatch) {
 	named := a.reporting[b.Session]
@@ -337,26 +362,33 @@ func (a *Acks) dropUnreported(sender string, named map[string]bool) {
 			}
 			maps.DeleteFunc(r.others, func(session string, _ xds.Report) bool { return over(session) })
 			if r.Connected && over(r.session) {
-				fleet[proxy] = r.withoutStream()
+				a.set(r.withoutStream())
 			}
 		}
 	}
 }
 
 // refresh updates the last-seen time of proxies that are connected to live sessions. A replica that dies cannot report
-// the end of its streams, so its proxies stop counting after presenceTimeout, and refresh then wakes the status writer.
-// It also deletes absent proxies that no fleet lists, since a new pod always has a new name.
+// the end of its streams, so its proxies are gone after goneAfter, and refresh then wakes the status writer. It also
+// deletes those that no fleet lists, since a new pod always has a new name. Without live, it refreshes only the mirror.
 func (a *Acks) refresh(live func(session string) bool, listed func(fleet string) []string) {
 	a.mu.Lock()
+	if live == nil && len(a.mirror.clusters) == 0 {
+		a.mu.Unlock()
+		return
+	}
 	now, left := a.now(), false
 	for name, fleet := range a.proxies {
+		if live == nil && !a.mirror.clusters[clusterOf(name)] {
+			continue
+		}
 		for proxy, r := range fleet {
-			switch r = r.preferLive(live); {
-			case r.Connected && live(r.session):
+			switch r = a.withLiveness(r, live); {
+			case r.connected():
 				r.at = now
 				fleet[proxy] = r
-			case a.isPresent(r):
-			case a.lastRefresh.Sub(r.at) < presenceTimeout:
+			case !r.gone(now):
+			case !r.gone(a.lastRefresh):
 				left = true
 			case !slices.Contains(listed(name), proxy):
 				delete(fleet, proxy)
@@ -368,7 +400,7 @@ func (a *Acks) refresh(live func(session string) bool, listed func(fleet string)
 	}
 	clear(a.last)
 	a.lastRefresh = now
-	missed := a.early && now.Sub(a.started) >= presenceTimeout
+	missed := a.early && now.Sub(a.started) >= goneAfter
 	a.early = a.early && !missed
 	a.mu.Unlock()
 	if missed {
@@ -379,17 +411,33 @@ func (a *Acks) refresh(live func(session string) bool, listed func(fleet string)
 	}
 }
 
-// isPresent reports whether a proxy was seen within presenceTimeout. The caller holds mu.
-func (a *Acks) isPresent(r proxyReport) bool { return a.now().Sub(r.at) < presenceTimeout }
+// withLiveness stores and returns a record with the state of its session. The caller holds mu.
+func (a *Acks) withLiveness(r proxyReport, live func(session string) bool) proxyReport {
+	if live == nil || !r.Connected {
+		return r
+	}
+	next := r.preferLive(live)
+	next.silent = !live(next.session)
+	if next.session != r.session || next.silent != r.silent {
+		a.set(next)
+	}
+	return next
+}
 
 // Lead begins a term of this replica as leader. It writes no statuses until every live replica has sent a full report
 // in this term. Some of these reports arrive before the leader knows that it leads, so Lead keeps them.
 func (a *Acks) Lead(term uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.term = term
+	a.term, a.mirror = term, mirror{}
 	clear(a.reporting)
 	maps.DeleteFunc(a.full, func(_ string, in uint64) bool { return in < term })
+	for _, fleet := range a.proxies { // What is left of earlier terms proves no connection.
+		for proxy, r := range fleet {
+			r.silent = a.full[r.session] < term
+			fleet[proxy] = r
+		}
+	}
 }
 
 // complete reports whether all these sessions have sent a full report in this term.
@@ -399,14 +447,14 @@ func (a *Acks) complete(sessions []string) bool {
 	return !slices.ContainsFunc(sessions, func(s string) bool { return a.full[s] < a.term })
 }
 
-// All returns the reports of all proxies that were seen within presenceTimeout, sorted by fleet and name.
+// All returns the reports of all proxies that are not gone, sorted by fleet and name.
 func (a *Acks) All() []xds.Report {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var out []xds.Report
 	for _, fleet := range a.proxies {
 		for _, r := range fleet {
-			if a.isPresent(r) {
+			if !r.gone(a.now()) {
 				out = append(out, r.Report)
 			}
 		}
@@ -443,13 +491,13 @@ func (a *Acks) converged(fleet string, index uint64, part record.Key, counting [
 			}
 		}
 	}
-	out.Early = out.Counted == 0 && counting == nil && a.now().Sub(a.started) < presenceTimeout
+	out.Early = out.Counted == 0 && counting == nil && a.now().Sub(a.started) < goneAfter
 	a.early = a.early || out.Early
 	return out
 }
 
-// counted returns the proxies that count: those that the fleet lists or, if it lists none, those seen within
-// presenceTimeout. The report of a proxy that was never heard of is zero. The caller holds mu.
+// counted returns the proxies that count: those that the fleet lists or, if it lists none, those that are not
+// gone. The report of a proxy that was never heard of is zero. The caller holds mu.
 func (a *Acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[string, proxyReport] {
 	return func(yield func(string, proxyReport) bool) {
 		for _, name := range listed {
@@ -460,9 +508,9 @@ func (a *Acks) counted(known map[string]proxyReport, listed []string) iter.Seq2[
 		if listed != nil {
 			return
 		}
-		since := a.now().Add(-presenceTimeout)
+		now := a.now()
 		for name, r := range known {
-			if r.at.After(since) && !yield(name, r) {
+			if !r.gone(now) && !yield(name, r) {
 				return
 			}
 		}
@@ -507,7 +555,7 @@ func (a *Acks) rejections() []store.Pin {
 		reasons := map[store.Pin]string{}
 		for _, r := range proxies {
 			rejects = rejects || len(r.Rejected) > 0 || len(r.others) > 0
-			if !r.Connected || !a.isPresent(r) {
+			if !r.connected() {
 				continue
 			}
 			connected++

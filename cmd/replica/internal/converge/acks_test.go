@@ -141,7 +141,7 @@ func TestDeletedPodsAreForgotten(t *testing.T) {
 		}
 		leader.receive(reportBatch{Session: "a@1", Reports: []xds.Report{{Fleet: "c/ns/deleted", Proxy: "gone"}}})
 		for range 3 {
-			now = now.Add(presenceTimeout)
+			now = now.Add(goneAfter)
 			leader.refresh(func(string) bool { return true }, func(string) []string { return listed })
 		}
 		got := slices.Sorted(maps.Keys(leader.proxies["c/ns/gw"]))
@@ -268,7 +268,7 @@ func TestProxiesAreAwaitedAfterAllReplicasHaveStarted(t *testing.T) {
 	if got := leader.converged("c/ns/provisioned", 7, record.Key{}, []string{}); got.Early {
 		t.Errorf("a fleet that is known to have no proxy: %+v", got)
 	}
-	now = now.Add(presenceTimeout)
+	now = now.Add(goneAfter)
 	if got := look(); got.Early || looks != 1 {
 		t.Errorf("a minute later: %+v, all statuses were rechecked %d times", got, looks)
 	}

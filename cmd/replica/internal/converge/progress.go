@@ -27,11 +27,10 @@ type Progress struct {
 // Converged returns how many proxies of a fleet have ACKed everything up to an index.
 func (p *Progress) Converged(fleet string, index uint64, part record.Key) status.Convergence {
 	state, _ := p.Store.Fleet(fleet)
-	return p.Acks.converged(fleet, p.Pipeline.Due(fleet, index), part, countedProxies(state))
+	return p.Acks.converged(fleet, p.due(fleet, index), part, countedProxies(state))
 }
 
-// countedProxies returns the proxies of a fleet whose ACKs its status depends on, or nil for all that were seen within
-// presenceTimeout.
+// countedProxies returns the proxies of a fleet whose ACKs its status depends on, or nil for all that are not gone.
 func countedProxies(state store.Fleet) []string {
 	if state.Provisioned && state.Proxies == nil {
 		return []string{}
@@ -44,7 +43,7 @@ func countedProxies(state store.Fleet) []string {
 func (p *Progress) AckedIndex(fleet string) (uint64, bool) {
 	state, _ := p.Store.Fleet(fleet)
 	index, rejects := p.Acks.reached(fleet, countedProxies(state))
-	if index >= p.Pipeline.Due(fleet, math.MaxUint64) && index > 0 {
+	if index >= p.due(fleet, math.MaxUint64) && index > 0 {
 		index = math.MaxUint64
 	}
 	return index, rejects
@@ -71,11 +70,13 @@ func (p *Progress) Unconverged(cluster string) (fleets []string, unheard bool) {
 func (p *Progress) Watch(ctx context.Context, leader *shard.Leader) {
 	loop.Every(ctx, time.Second, func() {
 		live := leader.Live()
-		p.Acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, func(fleet string) []string {
-			state, _ := p.Store.Fleet(fleet)
-			return state.Proxies
-		})
+		p.Acks.refresh(func(session string) bool { _, ok := live[session]; return ok }, p.listed)
 	})
+}
+
+func (p *Progress) listed(fleet string) []string {
+	state, _ := p.Store.Fleet(fleet)
+	return state.Proxies
 }
 
 // HasReports reports whether every live replica has reported its proxies to this leader.

@@ -4,12 +4,7 @@ package converge
 
 import (
 	"math"
-	"time"
 )
-
-// heardWithin is how recently a proxy must have been seen at a live replica to count as connected. A replica that dies
-// with its cluster cannot report the end of its streams.
-const heardWithin = 3 * time.Second
 
 // Running returns the index up to which all proxies of a fleet run everything, and whether any is connected. Unlike
 // Converged, it trusts no earlier ACK: the index is 0 if a proxy is not connected now, or rejects something.
@@ -24,11 +19,10 @@ func (p *Progress) Running(fleet string) (index uint64, heard bool) {
 func (a *Acks) running(fleet string, listed []string) (index uint64, heard bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	index, since := uint64(math.MaxUint64), a.now().Add(-heardWithin)
+	index = math.MaxUint64
 	for _, r := range a.counted(a.proxies[fleet], listed) {
-		connected := r.Connected && r.at.After(since)
-		index, heard = min(index, r.Acked), heard || connected
-		if !connected || len(r.Rejected) > 0 {
+		index, heard = min(index, r.Acked), heard || r.connected()
+		if !r.connected() || len(r.Rejected) > 0 {
 			index = 0
 		}
 	}
@@ -47,9 +41,8 @@ func (p *Progress) Lagging(fleet string, index uint64) int {
 func (a *Acks) lagging(fleet string, index uint64, listed []string) (n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	since := a.now().Add(-heardWithin)
 	for _, r := range a.counted(a.proxies[fleet], listed) {
-		if r.Connected && r.at.After(since) && r.Acked < index {
+		if r.connected() && r.Acked < index {
 			n++
 		}
 	}

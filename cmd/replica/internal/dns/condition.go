@@ -124,7 +124,7 @@ func (p *Publisher) verdict(cluster string, of assemble.DNSHost) verdict {
 			v = cmp.Or(v, h.verdicts[of.Fleet])
 		}
 	}
-	return cmp.Or(v, undecided)
+	return cmp.Or(v, p.mirror[[2]string{endpoint.Name(of.Name), of.Fleet}], undecided)
 }
 
 // condition describes the hostnames with the worst verdict.

@@ -131,8 +131,14 @@ func (t *table) judge(h *host, all []candidate, claims map[string]claim, chosen 
 	for _, c := range all {
 		c.published = h.published[c.fleet]
 		h.verdicts[c.fleet] = verdictOf(c, claims[c.fleet], chosen[c.fleet] != nil)
-		if h.verdicts[c.fleet] != before[c.fleet] {
+		if v := h.verdicts[c.fleet]; v != before[c.fleet] {
 			changed[clusterOf(c.fleet)] = true
+			t.rejudged = append(t.rejudged, Verdict{endpoint.Name(h.name), c.fleet, v.reason, v.message})
+		}
+	}
+	for fleet := range before {
+		if _, stays := h.verdicts[fleet]; !stays {
+			t.rejudged = append(t.rejudged, Verdict{Name: endpoint.Name(h.name), Fleet: fleet})
 		}
 	}
 	for k := range h.routes {

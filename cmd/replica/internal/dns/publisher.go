@@ -38,6 +38,9 @@ type Client interface {
 
 // A Publisher keeps the DNSEndpoints up to date while its replica leads.
 type Publisher struct {
+	// Forward tells the writers of other replicas which routes and verdicts have changed. It may be nil.
+	Forward func(routes []record.Key, verdicts []Verdict)
+
 	settings Settings
 	source   source
 	restate  func(routes []record.Key)
@@ -46,8 +49,9 @@ type Publisher struct {
 	summary  atomic.Pointer[Summary] // summary is nil unless Lead runs.
 	unheeded atomic.Bool             // unheeded means that external-dns has read nothing for unreadTimeout.
 
-	mu    sync.Mutex
-	table *table // table is nil unless Lead runs.
+	mu     sync.Mutex
+	table  *table                // table is nil unless Lead runs.
+	mirror map[[2]string]verdict // mirror has the leader's verdicts, by Verdict.Name and fleet.
 }
 
 // New returns a Publisher that reads the state of a Keeper, and tells it which conditions have changed.
@@ -97,7 +101,7 @@ func (p *Publisher) run(ctx context.Context, client Client) {
 func (p *Publisher) setTable(t *table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.table = t
+	p.table, p.mirror = t, nil
 }
 
 // write is one change of an object.
@@ -153,10 +157,13 @@ func (p *Publisher) finish(writes []*write, now time.Time) {
 		h.object, h.attempt = w.object, nil
 		t.evaluate(h)
 	}
+	if p.Forward != nil && len(t.rejudged) > 0 {
+		p.Forward(t.restated, t.rejudged)
+	}
 	if len(t.restated) > 0 {
 		p.restate(t.restated)
-		t.restated = nil
 	}
+	t.restated, t.rejudged = nil, nil
 	p.unheeded.Store(len(t.unread) > 0 && now.Sub(t.heeded) > unreadTimeout)
 	p.publish(t.summarize())
 }

@@ -3,7 +3,6 @@
 package dns
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -61,11 +60,7 @@ func (s replicaSource) recertified(owner record.Key, known string) (string, []re
 
 func (s replicaSource) served() uint64 { return s.Pipeline.ServedIndex() }
 
-func (s replicaSource) answered(cluster string) time.Time {
-	ended, cancel := context.WithCancel(context.Background())
-	cancel()
-	return s.Registry.Heard(ended, cluster)
-}
+func (s replicaSource) answered(cluster string) time.Time { return s.Registry.Answered(cluster) }
 
 func (s replicaSource) fleet(name string) (out fleetState) {
 	k := record.Key{Kind: record.KindGateway}

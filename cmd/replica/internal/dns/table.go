@@ -33,6 +33,7 @@ type table struct {
 	certificates map[record.Key]string // certificates has the results of source.recertified.
 	dirty        map[*host]bool        // dirty has those that must be decided again.
 	restated     []record.Key          // restated lists the routes whose condition may have changed.
+	rejudged     []Verdict             // rejudged lists the verdicts that have changed in this round, in order.
 	backlog
 	heeded time.Time // heeded is when external-dns last read an object, or had none to read.
 

@@ -10,10 +10,10 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// SelectPods finds the pods that XBackends select, in all clusters that have an API server, while this replica leads.
+// SelectPods finds the pods that XBackends select, in the clusters to which this replica writes.
 // For a directory there are no pods to find: its author writes the EndpointSlices.
 func (m *Manager) SelectPods(ctx context.Context) {
-	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
+	m.eachWritten(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
 			return
 		}

@@ -1,5 +1,6 @@
-// Package fleets runs the Envoys of Gateways in member clusters. The leader's Manager provisions them, and rolls out
-// new images. On every replica, Pods authenticates their pods, and disconnects those that were deleted.
+// Package fleets runs the Envoys of Gateways in member clusters. The Manager of a cluster's writer provisions them, and
+// that of the leader orders the rollout of new images. On every replica, Pods authenticates their pods, and disconnects
+// those that were deleted.
 package fleets
 
 import (
@@ -9,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -17,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -37,7 +40,13 @@ type Statuses interface {
 	LastCrash(fleet, pod string) string
 }
 
-// A Manager holds the leader's tasks that write to member clusters for Envoys and their backends.
+// Writer is what a Manager needs of a *writers.Local.
+type Writer interface {
+	While(ctx context.Context, cluster string, task func(context.Context))
+	CommitFleet(context.Context, store.Fleet) error
+}
+
+// A Manager holds the tasks that write to member clusters for Envoys and their backends.
 type Manager struct {
 	Image           string // Image is the image of provisioned Envoys.
 	PullSecrets     []string
@@ -49,27 +58,40 @@ type Manager struct {
 	Registry *registry.Registry
 	Objects  Objects
 	Statuses Statuses
-	Propose  func(context.Context, store.Command) (store.Result, error)
+	Writer   Writer
+	Relay    *relay.Relay
+	Term     func() uint64 // Term returns the current term of the group.
 	// Reports returns the reports of the live replicas, by ID.
 	Reports func() map[string]shard.Report
 	// HasReports reports whether all live replicas have told the leader about their proxies.
 	HasReports func() bool
 	Log        *slog.Logger
+
+	rollout atomic.Pointer[envoyRollout] // rollout is nil unless this replica leads.
 }
 
-// Provision reconciles the fleets of all member clusters that have an API server, while this replica leads.
+// eachWritten runs a task for each member cluster while this replica is its writer, until ctx is done.
+func (m *Manager) eachWritten(ctx context.Context, task func(context.Context, *registry.Cluster)) {
+	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
+		m.Writer.While(ctx, c.Name, func(ctx context.Context) { task(ctx, c) })
+	})
+}
+
+// Provision reconciles the fleets of the member clusters that have an API server, while this replica writes to them.
 func (m *Manager) Provision(ctx context.Context, authority []byte) {
-	rollout := &envoyRollout{manager: m, wake: make(chan struct{}, 1)}
+	wake := make(chan struct{}, 1)
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { contain.Keep(ctx, m.Log, "rolling out Envoys", rollout.run) })
-	m.Registry.Each(ctx, func(ctx context.Context, c *registry.Cluster) {
+	running.Go(func() {
+		contain.Keep(ctx, m.Log, "reporting rollouts", func(ctx context.Context) { m.wakeLeader(ctx, wake) })
+	})
+	m.eachWritten(ctx, func(ctx context.Context, c *registry.Cluster) {
 		if c.Infrastructure == nil {
 			m.forgetFleets(ctx, c.Name)
 			return
 		}
 		p := m.provisionerOf(c, authority)
-		p.Rollout = rollout
+		p.Rollout = leadersRollout{wake: wake, replan: func() { m.askForTurn(ctx, c.Name) }}
 		c.Provisioner.Store(p)
 		defer c.Provisioner.Store(nil)
 		if err := p.Run(ctx); err != nil && ctx.Err() == nil {
@@ -216,7 +238,7 @@ func (m *Manager) storeFleetState(ctx context.Context, cluster, namespace, name 
 			state.ClusterIPs, state.Refused, state.Problem
 	}
 	before := m.fleetState(cluster, namespace, name)
-	if _, err := m.Propose(ctx, store.Command{Fleet: &f}); err != nil {
+	if err := m.Writer.CommitFleet(ctx, f); err != nil {
 		return fmt.Errorf("fleet %s: %w", f.Name, err)
 	}
 	if before != nil && state != nil && slices.Equal(before.Proxies, state.Proxies) {

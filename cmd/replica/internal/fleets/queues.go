@@ -8,7 +8,7 @@ import (
 )
 
 // Queues reaches the work of the Manager, which keeps it with each member cluster. Unlike a Manager, Queues exist from
-// the start of a replica. They do nothing unless it leads.
+// the start of a replica. They do nothing for a cluster that another replica writes.
 type Queues struct {
 	Registry *registry.Registry
 	Leading  func() bool
@@ -16,28 +16,26 @@ type Queues struct {
 
 // TouchGateways queues the fleets of changed Gateways for reconciliation, if this replica provisions.
 func (q Queues) TouchGateways(keys []record.Key) {
-	if !q.Leading() {
-		return
-	}
 	for _, k := range keys {
 		if k.Kind != record.KindGateway {
 			continue
 		}
-		if c := q.Registry.Get(k.Cluster); c != nil && c.Provisioner.Load() != nil {
-			c.Provisioner.Load().Recheck(k.Namespace, k.Name)
+		if p := q.Registry.Get(k.Cluster).Provisioning(); p != nil {
+			p.Recheck(k.Namespace, k.Name)
 		}
 	}
 }
 
-// TouchSelections queues changed XBackends for reconciliation, if this replica leads.
+// TouchSelections queues changed XBackends for reconciliation, if this replica selects their pods.
 func (q Queues) TouchSelections(keys []record.Key) {
-	if !q.Leading() {
-		return
-	}
 	for _, k := range keys {
-		if c := q.Registry.Get(k.Cluster); c != nil && c.Backends.Load() != nil {
+		c := q.Registry.Get(k.Cluster)
+		if c == nil {
+			continue
+		}
+		if backends := c.Backends.Load(); backends != nil {
 			_, namespace, name := translate.ObjectOf(k)
-			c.Backends.Load().Add(namespace, name)
+			backends.Add(namespace, name)
 		}
 	}
 }

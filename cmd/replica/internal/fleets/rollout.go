@@ -3,6 +3,8 @@ package fleets
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,62 +14,64 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// envoyRollout gives the fleets of all member clusters their turns, while this replica leads. It implements
-// fleet.Rollout.
+// envoyRollout gives the fleets of all member clusters their turns, during one term of this replica as the leader.
 type envoyRollout struct {
-	manager  *Manager
-	wake     chan struct{}
-	planning sync.Mutex
+	manager *Manager
+	life    context.Context
+	term    uint64
+	wake    chan struct{}
+
+	planning sync.Mutex      // planning guards the fields below.
+	began    time.Time       // began is when the last plan began.
+	missed   map[string]bool // missed has the clusters whose writers have not got their turn from it.
 }
 
 // rolloutInterval is the time between two plans while a rollout is unfinished. Otherwise none is made.
 const rolloutInterval = time.Second
 
-// Wake implements fleet.Rollout.
-func (e *envoyRollout) Wake() { loop.Notify(e.wake) }
-
-// Replan implements fleet.Rollout.
-func (e *envoyRollout) Replan() {
-	if e.plan() {
-		e.Wake()
-	}
-}
-
-// run plans until ctx is done.
-func (e *envoyRollout) run(ctx context.Context) {
-	for {
+// LeadRollout orders the rollout of Envoys until ctx is done. It runs on the leader.
+func (m *Manager) LeadRollout(ctx context.Context) {
+	e := &envoyRollout{manager: m, life: ctx, term: m.Term(), wake: make(chan struct{}, 1)}
+	m.rollout.Store(e)
+	defer m.rollout.Store(nil)
+	for e.replan(""); loop.Pause(ctx, rolloutInterval); e.replan("") {
 		select {
 		case <-ctx.Done():
 			return
 		case <-e.wake:
 		}
-		e.Replan()
-		select {
-		case <-ctx.Done():
-		case <-time.After(rolloutInterval):
-		}
 	}
 }
 
-// plan grants each cluster its turn, and reports whether a rollout is unfinished.
-func (e *envoyRollout) plan() (unfinished bool) {
+// replan returns after a plan that began after the call, and reports whether a cluster has got its turn from that.
+func (e *envoyRollout) replan(cluster string) (granted bool) {
+	asked := time.Now()
 	e.planning.Lock()
 	defer e.planning.Unlock()
-	m, now := e.manager, time.Now()
+	if !e.began.After(asked) {
+		e.began, e.missed = time.Now(), map[string]bool{}
+		if e.plan() || len(e.missed) > 0 {
+			loop.Notify(e.wake)
+		}
+	}
+	return !e.missed[cluster]
+}
+
+// plan grants each cluster its turn, and reports whether a rollout is unfinished. The caller holds planning.
+func (e *envoyRollout) plan() (unfinished bool) {
+	m := e.manager
 	differ := replicasDiffer(m.Store.Replicas(), m.Reports(), m.Image)
 	if differ == "" && !m.HasReports() { // The reports may show crashes.
 		differ = "the leader waits for the replicas to report their proxies"
 	}
-	steps := fleet.PlanRollout(m.surveys(now), m.RolloutOrder, differ != "")
+	steps := fleet.PlanRollout(e.surveys(), m.RolloutOrder, differ != "")
+	e.grant(steps)
 	for _, c := range m.Registry.List() {
-		step := steps[c.Name]
-		if p := c.Provisioner.Load(); p != nil {
-			p.Grant(step.Turn)
-		}
-		state := m.describeStep(c.Name, step, differ)
+		state := m.describeStep(c.Name, steps[c.Name], differ)
 		if old := c.Rollout.Swap(state); state != nil && state.State != api.RolloutQueued &&
 			(old == nil || *old != *state) {
 			m.Log.Info("rollout of Envoys", "cluster", c.Name, "state", state.State, "detail", state.Message)
@@ -78,27 +82,52 @@ func (e *envoyRollout) plan() (unfinished bool) {
 }
 
 // surveys returns the state of the rollout in each cluster where Fleetgate runs Envoys.
-func (m *Manager) surveys(now time.Time) (out []fleet.Survey) {
-	open := map[string]bool{}
+func (e *envoyRollout) surveys() (out []fleet.Survey) {
+	m, open := e.manager, map[string]bool{}
+	var clusters []string
 	for _, c := range m.Registry.List() {
-		if open[c.Name] = true; c.Infrastructure == nil {
-			continue
+		if open[c.Name] = true; c.Infrastructure != nil {
+			clusters = append(clusters, c.Name)
 		}
-		s := fleet.Survey{Unknown: true}
-		if p := c.Provisioner.Load(); p != nil {
-			s = p.Survey(now)
-		}
-		entry, _ := m.Store.Cluster(c.Name)
-		s.Cluster, s.Paused = c.Name, entry.Paused
-		s.Unknown = s.Unknown || !m.Registry.IsFollowing(c.Name) || !m.Pipeline.IsComplete(c.Name)
-		out = append(out, s)
 	}
 	for _, entry := range m.Store.Clusters() { // Add the clusters that are being opened, or opened again.
 		if !open[entry.Name] && entry.Registered() && !entry.Removing && !entry.Scope.ReadOnly {
 			out = append(out, fleet.Survey{Cluster: entry.Name, Paused: entry.Paused, Unknown: true})
 		}
 	}
+	ctx, cancel := context.WithTimeout(e.life, turnTimeout)
+	defer cancel()
+	for _, a := range relay.Gather(ctx, m.Relay, surveyCall, clusters, slices.Clone) {
+		for _, cluster := range a.Clusters {
+			s, answered := a.Value[cluster]
+			if !answered {
+				e.missed[cluster], s.Unknown = true, true
+			}
+			entry, _ := m.Store.Cluster(cluster)
+			s.Cluster, s.Paused = cluster, entry.Paused
+			out = append(out, s)
+		}
+	}
 	return out
+}
+
+// grant sends the writers their turns.
+func (e *envoyRollout) grant(steps map[string]fleet.Step) {
+	ctx, cancel := context.WithTimeout(e.life, turnTimeout)
+	defer cancel()
+	clusters := slices.DeleteFunc(slices.Collect(maps.Keys(steps)), func(c string) bool { return e.missed[c] })
+	request := func(clusters []string) grants {
+		q := grants{Term: e.term}
+		for _, c := range clusters {
+			q.Turns = append(q.Turns, turn{c, slices.Collect(maps.Keys(steps[c].Fleets)), steps[c].Start})
+		}
+		return q
+	}
+	for _, a := range relay.Gather(ctx, e.manager.Relay, grantCall, clusters, request) {
+		for i := 0; a.Err != nil && i < len(a.Clusters); i++ {
+			e.missed[a.Clusters[i]] = true
+		}
+	}
 }
 
 // replicasDiffer returns why the replicas are not known to be upgraded, with the remedy, or "" if they are. New Envoys

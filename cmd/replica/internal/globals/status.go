@@ -54,6 +54,13 @@ func (c *Controller) Complete(k record.Key, s assemble.PolicyStatus) assemble.Po
 	return s
 }
 
+// RollsOut reports whether the result of Complete for a global policy depends on proxies.
+func (c *Controller) RollsOut(k record.Key, s assemble.PolicyStatus) bool {
+	home := c.Home()
+	r, _, _ := c.Pipeline.Assembled().GlobalRollout(s.Object.Name)
+	return k == home.keyOf(s.Object.Name) || r != nil && r.Source == k
+}
+
 // describe says whether all are protected.
 func (p policy) describe(now time.Time) verdict {
 	valid, r := p.source.valid, p.rollout

@@ -109,7 +109,7 @@ func TestOldestObjectsAreNamed(t *testing.T) {
 			`fleetgate_object_not_live_seconds{cluster="eu",kind="Route",object="HTTPRoute shop/`
 		has(t, m, count+`"invalid"} 6`, count+`"live"} 1`, count+`"pending"} 0`, age+`r2",state="invalid"} 7`,
 			age+`r6",state="invalid"} 1`, "!shop/r1", "!shop/r3", "!shop/r7")
-		m.Objects.Forget()
+		m.Objects.Forget("eu")
 		has(t, m, `!cluster="eu"`)
 	})
 }

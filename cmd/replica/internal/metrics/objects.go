@@ -14,12 +14,11 @@ import (
 // namedObjects is how many objects of one cluster, kind and state get a series of their own.
 const namedObjects = 5
 
-// Objects counts Gateways, ListenerSets, routes and policies by their state. Only the leader fills it.
+// Objects counts Gateways, ListenerSets, routes and policies by their state. Each writer fills in its clusters.
 type Objects struct {
 	collector[*Objects]
 
 	mu       sync.Mutex
-	objects  map[record.Key]object
 	clusters map[string]*census
 }
 
@@ -32,7 +31,7 @@ type object struct {
 
 // census holds the objects of one member cluster.
 type census struct {
-	total   int
+	objects map[record.Key]object
 	count   [kinds][states]int
 	trouble [kinds][states]list.List // of trouble, the oldest first; none for live
 }
@@ -44,9 +43,8 @@ type trouble struct {
 }
 
 func newObjects() *Objects {
-	o := &Objects{}
+	o := &Objects{clusters: map[string]*census{}}
 	o.collector = collector[*Objects]{objectFamilies, func() (*Objects, bool) { return o, true }}
-	o.Forget()
 	return o
 }
 
@@ -55,7 +53,11 @@ func (o *Objects) Set(k record.Key, status any) {
 	kind, state, counted := classify(status)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	old, known := o.objects[k]
+	var old object
+	known := false
+	if c := o.clusters[k.Cluster]; c != nil {
+		old, known = c.objects[k]
+	}
 	if known && counted && old.state == state {
 		return
 	}
@@ -70,15 +72,14 @@ func (o *Objects) Set(k record.Key, status any) {
 func (o *Objects) add(k record.Key, at object) {
 	c := o.clusters[k.Cluster]
 	if c == nil {
-		c = &census{}
+		c = &census{objects: map[record.Key]object{}}
 		o.clusters[k.Cluster] = c
 	}
-	c.total++
 	c.count[at.kind][at.state]++
 	if at.state != live {
 		at.trouble = c.trouble[at.kind][at.state].PushBack(trouble{k, time.Now()})
 	}
-	o.objects[k] = at
+	c.objects[k] = at
 }
 
 func (o *Objects) remove(k record.Key, at object) {
@@ -87,17 +88,17 @@ func (o *Objects) remove(k record.Key, at object) {
 	if at.trouble != nil {
 		c.trouble[at.kind][at.state].Remove(at.trouble)
 	}
-	if c.total--; c.total == 0 {
+	delete(c.objects, k)
+	if len(c.objects) == 0 {
 		delete(o.clusters, k.Cluster)
 	}
-	delete(o.objects, k)
 }
 
-// Forget drops all objects, when this replica no longer leads.
-func (o *Objects) Forget() {
+// Forget drops the objects of a cluster, when this replica no longer writes their statuses.
+func (o *Objects) Forget(cluster string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.objects, o.clusters = map[record.Key]object{}, map[string]*census{}
+	delete(o.clusters, cluster)
 }
 
 // Collect implements prometheus.Collector.
@@ -108,14 +109,14 @@ func (o *Objects) Collect(out chan<- prometheus.Metric) {
 }
 
 var objectFamilies = []family[*Objects]{
-	gauge("fleetgate_objects", "Only on the leader: objects by their state. The kind is Gateway, ListenerSet, Route "+
-		"or Policy.", func(o *Objects, emit emit) {
+	gauge("fleetgate_objects", "Only on the cluster's writer: objects by their state. The kind is Gateway, "+
+		"ListenerSet, Route or Policy.", func(o *Objects, emit emit) {
 		o.eachState(func(cluster string, c *census, k kind, s state) {
 			emit(float64(c.count[k][s]), cluster, kindNames[k], stateNames[s])
 		})
 	}, "cluster", "kind", "state"),
-	gauge("fleetgate_object_not_live_seconds", "Only on the leader: how long an object has been in a state other than "+
-		"live. It names the 5 oldest of each cluster, kind and state.", func(o *Objects, emit emit) {
+	gauge("fleetgate_object_not_live_seconds", "Only on the cluster's writer: how long an object has been in a "+
+		"state other than live. It names the 5 oldest of each cluster, kind and state.", func(o *Objects, emit emit) {
 		o.eachState(func(cluster string, c *census, k kind, s state) {
 			next := c.trouble[k][s].Front()
 			for n := 0; next != nil && n < namedObjects; n, next = n+1, next.Next() {

@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/coming"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/planner"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
@@ -27,6 +28,7 @@ type Operator struct {
 	Pipeline   *serving.Pipeline
 	Registry   *registry.Registry
 	Membership *session.Membership
+	Planner    planner.Handler
 	// TouchFleet is called after the proxies that count for a Gateway have changed.
 	TouchFleet func(cluster, namespace, name string)
 

@@ -11,9 +11,9 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/session"
 	"github.com/fleetgate/fleetgate/translate/format"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // rollbackCall passes a rollback to a replica that has read the cluster, and so knows today's grants and policies.
@@ -33,8 +33,9 @@ type rollbackOutcome struct {
 	Error  string
 }
 
-// Handle registers the handler for rollbacks that other replicas pass on.
+// Handle registers the handlers for the rollbacks and plans that other replicas pass on.
 func (o *Operator) Handle(m call.Mux) {
+	planCall.Handle(m, o.answerPlan)
 	rollbackCall.Handle(m, func(ctx context.Context, order rollbackOrder) (out rollbackOutcome, err error) {
 		if out.Answer, err = o.askVersions(ctx, order); err != nil {
 			out.Status, out.Error = http.StatusServiceUnavailable, err.Error()
@@ -60,23 +61,20 @@ func (o *Operator) PreviewRollback(ctx context.Context, q api.RollbackRequest) (
 // askReader has an order carried out by a replica that has read its cluster, or else by this one. If the other one
 // does not answer, it may have done the work, so this one does not.
 func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.RollbackAnswer, error) {
-	q, s, reader := &order.Request, o.Membership.Session(), ""
+	q, s := &order.Request, o.Membership.Session()
 	if q.By = admin.User(ctx, q.By); o.Store.Level() < format.Resolving {
 		q.By = ""
 	}
-	if s != nil && o.Registry.Get(q.Cluster) != nil {
-		reader = s.ReaderFor(record.Key{Cluster: q.Cluster, Namespace: q.Namespace})
-	}
-	if reader == "" {
+	if s == nil || o.Registry.Get(q.Cluster) == nil || s.Relay.Reader(q.Cluster) == s.Relay.Self {
 		return o.askVersions(ctx, order)
 	}
 	limited, cancel := context.WithTimeout(ctx, passOnTimeout)
 	defer cancel()
-	switch out, err := rollbackCall.Ask(limited, s.Group, reader, order); {
+	switch out, err := relay.Ask(limited, s.Relay, rollbackCall, q.Cluster, order); {
 	case group.IsUnknownCall(err):
 		return o.askVersions(ctx, order)
 	case err != nil:
-		return out.Answer, admin.Errorf(http.StatusServiceUnavailable, "replica %s: %w", reader, err)
+		return out.Answer, admin.Errorf(http.StatusServiceUnavailable, "%w", err)
 	case out.Error != "":
 		return out.Answer, admin.Errorf(out.Status, "%s", out.Error)
 	default:

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/accesslog"
@@ -21,16 +23,25 @@ const (
 	maxEntry    = 1 << 20          // bytes
 )
 
-// Handler answers POST /v1/plan with a plan.Result. It is a function that returns the present state of a cluster, or an
-// error of Errorf.
-type Handler func(ctx context.Context, cluster string) (Live, error)
+// Handler answers POST /v1/plan with a plan.Result.
+type Handler struct {
+	// Live returns the present state of a cluster, or an error of Errorf.
+	Live func(ctx context.Context, cluster string) (Live, error)
+	// Elsewhere returns the replica that makes the plans for a cluster, or nil for this one. It may be nil.
+	Elsewhere func(cluster string) Remote
 
-// ServeHTTP implements http.Handler. Each call can take much memory, so the server should make one at a time.
-func (h Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	turn sync.Mutex // turn lets this replica make one plan at a time, because each can take much memory.
+}
+
+// A Remote passes the body of a request to Handler.Plan of another replica.
+type Remote func(ctx context.Context, body io.Reader) (json.RawMessage, error)
+
+// ServeHTTP implements http.Handler.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	ctx, cancel := context.WithTimeout(req.Context(), maxDuration)
 	defer cancel()
 	control := http.NewResponseController(w)
-	result, err := h.plan(ctx, &body{from: req.Body, control: control})
+	result, err := h.answer(ctx, &body{from: req.Body, control: control})
 	_ = control.SetWriteDeadline(time.Now().Add(maxSilence))
 	var refusal statusError
 	switch {
@@ -47,12 +58,44 @@ func (h Handler) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-func (h Handler) plan(ctx context.Context, b *body) (*plan.Result, error) {
-	var p plan.Proposal
-	if more, err := b.next(&p, plan.MaxBytes+plan.MaxBytes/4); !more {
-		return nil, cmp.Or(err, Errorf(http.StatusBadRequest, "the request has no body"))
+// answer has a plan made by a replica that reads its cluster.
+func (h *Handler) answer(ctx context.Context, b *body) (any, error) {
+	p, err := b.proposal()
+	if err != nil {
+		return nil, err
 	}
-	live, err := h(ctx, p.Cluster)
+	var remote Remote
+	if h.Elsewhere != nil {
+		remote = h.Elsewhere(p.Cluster)
+	}
+	if remote == nil {
+		return h.plan(ctx, p, b)
+	}
+	first, err := json.Marshal(p)
+	if err != nil {
+		return nil, err
+	}
+	return remote(ctx, io.MultiReader(bytes.NewReader(first), b.decoder.Buffered(), b))
+}
+
+// Plan answers the body of a request that another replica has got.
+func (h *Handler) Plan(ctx context.Context, from io.Reader) (json.RawMessage, error) {
+	b := &body{from: from}
+	p, err := b.proposal()
+	if err != nil {
+		return nil, err
+	}
+	result, err := h.plan(ctx, p, b)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(result)
+}
+
+func (h *Handler) plan(ctx context.Context, p plan.Proposal, b *body) (*plan.Result, error) {
+	h.turn.Lock()
+	defer h.turn.Unlock()
+	live, err := h.Live(ctx, p.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -86,19 +129,30 @@ func (c *comparison) replay(ctx context.Context, gateway string, b *body) error 
 // body reads the JSON values of a request.
 type body struct {
 	from    io.Reader
-	control *http.ResponseController
+	control *http.ResponseController // control is nil if another replica has the request.
 	limited io.LimitedReader
 	decoder *json.Decoder
 }
 
 // Read implements io.Reader. The deadline applies only while it waits: a plan may take longer between two calls.
 func (b *body) Read(p []byte) (int, error) {
+	if b.control == nil {
+		return b.from.Read(p)
+	}
 	_ = b.control.SetReadDeadline(time.Now().Add(maxSilence))
 	n, err := b.from.Read(p)
 	if err == nil || errors.Is(err, io.EOF) {
 		_ = b.control.SetReadDeadline(time.Time{})
 	}
 	return n, err
+}
+
+// proposal decodes the first value.
+func (b *body) proposal() (p plan.Proposal, err error) {
+	if more, err := b.next(&p, plan.MaxBytes+plan.MaxBytes/4); !more {
+		return p, cmp.Or(err, Errorf(http.StatusBadRequest, "the request has no body"))
+	}
+	return p, nil
 }
 
 // next decodes a value of at most about limit bytes, and reports whether there was one.

@@ -121,7 +121,7 @@ func (s *site) live(_ context.Context, cluster string) (Live, error) {
 
 func (s *site) post(body []byte) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
-	Handler(s.live).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/plan", bytes.NewReader(body)))
+	(&Handler{Live: s.live}).ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/plan", bytes.NewReader(body)))
 	return w
 }
 

@@ -35,7 +35,7 @@ func (r *Registry) Check(ctx context.Context, q api.ClusterRequest) (answer api.
 	}
 	answer.Checks = checkPoints(q.Cluster, points)
 	answer.Checks = slices.Insert(answer.Checks, min(2, len(answer.Checks)), checkLifetime(entry, time.Now()))
-	answer.Checks = append(answer.Checks, r.checkConnections(ctx, entry.Name)...)
+	answer.Checks = append(answer.Checks, r.askConnections(ctx, entry.Name)...)
 	answer.Checks = slices.Concat(answer.Checks, checkEnvoys(entry, r.Acks.All()), r.checkEdges(entry))
 	return answer, nil
 }
@@ -49,7 +49,7 @@ func (r *Registry) checkConfigured(ctx context.Context, cluster, uid string) (an
 	}
 	to := kubeclient.Prepare(kubeclient.Configured(c.InCluster, c.Kubeconfig, c.Context), r.cfg.Pod)
 	answer.Checks = checkPoints(cluster, registration.WithoutRenewal(registration.Check(ctx, to, uid, c.Scope)))
-	answer.Checks = append(answer.Checks, r.checkConnections(ctx, cluster)...)
+	answer.Checks = append(answer.Checks, r.askConnections(ctx, cluster)...)
 	return answer, nil
 }
 

@@ -230,11 +230,7 @@ func (r *Registry) declaredBy(from Place) (declarationSource, error) {
 		return declarationSource{}, err
 	}
 	d := objects(in, from.Namespace, by)
-	d.notify = func(n member.Notice) {
-		if to, ok := r.Source(from.Cluster).(member.Notifier); ok {
-			to.Notify(n)
-		}
-	}
+	d.notify = func(n member.Notice) { r.Notify(from.Cluster, n) }
 	d.gone = func(ctx context.Context, _ string) error { return r.verifyIdentity(ctx, from.Cluster, to) }
 	return d, nil
 }
@@ -262,8 +258,8 @@ func objects(in *installation.Namespace, namespace string, by installation.Conve
 func (r *Registry) notifyHome(n member.Notice) {
 	for _, c := range r.List() {
 		entry := c.registration.Load()
-		if to, ok := c.Source.(member.Notifier); ok && (c.InCluster || entry != nil && entry.Home) {
-			to.Notify(n)
+		if c.InCluster || entry != nil && entry.Home {
+			r.Notify(c.Name, n)
 		}
 	}
 }

@@ -10,9 +10,18 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
-// identifier assigns identities to directory objects. The leader proposes what it sees, and the followers wait until
-// the same is committed.
+// identifier assigns identities to directory objects. The cluster's writer proposes what it sees, and the other
+// replicas wait until the same is committed.
 type identifier struct{ r *Registry }
+
+// identifies reports whether this replica proposes the identities of a cluster's objects. The leader does unless it has
+// named another writer, because a cluster without identities has no shards yet, and so no writer.
+func (r *Registry) identifies(cluster string) bool {
+	if r.group.IsLeader() {
+		return r.Relay.Reader(cluster) == r.Relay.Self
+	}
+	return r.Writes(cluster)
+}
 
 // Identify implements directory.Identifier.
 func (i identifier) Identify(ctx context.Context, cluster string, seen []store.IdentityObservation) ([]store.Identity,
@@ -27,7 +36,7 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 		if err != nil || len(missing) == 0 {
 			return ids, err
 		}
-		if i.r.group.IsLeader() {
+		if i.r.identifies(cluster) {
 			for part := range slices.Chunk(missing, 1000) {
 				if _, err := i.r.group.Propose(ctx,
 					store.Command{Identity: &store.IdentityCommand{Cluster: cluster, Now: time.Now().Unix(),
@@ -62,7 +71,7 @@ func (i identifier) known(cluster string, seen []store.IdentityObservation) (ids
 		if err != nil {
 			return nil, nil, err
 		}
-		if o.SpecHash == "" && !i.r.group.IsLeader() {
+		if o.SpecHash == "" && !i.r.identifies(cluster) {
 			continue // do not wait: a leader that never saw the object will not delete its identity
 		}
 		if ok != (o.SpecHash != "") || id.SpecHash != o.SpecHash {

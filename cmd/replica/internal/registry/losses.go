@@ -161,7 +161,7 @@ func gatewaysFirst(all []event.Ref) []event.Ref {
 // request to the leader may take.
 const finalStatusTimeout = 25 * time.Second
 
-// writeFinalStatuses gives objects their last status. The replica must have stopped writing their statuses otherwise.
+// writeFinalStatuses gives objects their last status. Their writer must have stopped writing them.
 func (r *Registry) writeFinalStatuses(ctx context.Context, to *kube.Source, objects []event.Ref,
 	e status.Ending) error {
 	ctx, cancel := context.WithTimeout(ctx, finalStatusTimeout)
@@ -180,7 +180,7 @@ func (r *Registry) rescope(ctx context.Context, from scope.Scope, next store.Clu
 		return nil, err
 	}
 	ctx = context.WithoutCancel(ctx)
-	r.openRegistered() // from here on this replica writes only within the new scope
+	r.stopWriting(ctx, r.Relay.Reader(next.Name)) // from here on its writer keeps to the new scope
 	note := r.noteIn(&notes, next.Name)
 	next.Scope = from
 	c, err := r.openClients(ctx, next)

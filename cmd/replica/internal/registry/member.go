@@ -233,7 +233,7 @@ func (r *Registry) follow(ctx context.Context, c *Cluster) error {
 			r.TouchStatus(recordsOf(cluster, events)) // another client may have changed the status
 			return
 		}
-		if synced && !pruned && r.group.IsLeader() && len(c.Source.Problems()) == 0 {
+		if synced && !pruned && r.identifies(cluster) && len(c.Source.Problems()) == 0 {
 			pruned = identifier{r}.prune(ctx, cluster, files.Has)
 		}
 	})

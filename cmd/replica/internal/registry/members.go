@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/fleet"
@@ -36,14 +37,17 @@ type Cluster struct {
 	leave   context.CancelFunc
 	running sync.WaitGroup // tasks that run for the cluster
 
-	Provisioner atomic.Pointer[fleet.Provisioner]   // while this replica leads
+	Provisioner atomic.Pointer[fleet.Provisioner]   // while this replica is its writer
 	Rollout     atomic.Pointer[api.Rollout]         // while this replica leads; nil = its fleets are up to date
-	Backends    atomic.Pointer[xbackend.Controller] // while this replica leads
-	unconnected atomic.Pointer[[]fleet.RunningPod]  // while this replica leads; see watchUnconnected
+	Backends    atomic.Pointer[xbackend.Controller] // while this replica is its writer
+	unconnected atomic.Pointer[[]fleet.RunningPod]  // the same; see watchUnconnected
 	stuck       atomic.Pointer[[]string]            // the same
 
+	answered atomic.Pointer[time.Time] // see Registry.Answered
+	asking   atomic.Bool
+
 	failure atomic.Pointer[string] // why the source ended although it should run, nil = it runs
-	warning atomic.Pointer[string] // what the leader could not do for the cluster, nil = nothing
+	warning atomic.Pointer[string] // what its writer could not do for the cluster, nil = nothing
 }
 
 func (r *Registry) newMember(c ClusterConfig) *Cluster {
@@ -159,6 +163,14 @@ func (m *members) Each(ctx context.Context, run func(context.Context, *Cluster))
 // DeliverTo passes the events of the cluster to a function, in place of the shard manager. It must be called before
 // the cluster is followed.
 func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.deliver = f }
+
+// Provisioning returns the provisioner of a cluster, which may be nil, or nil unless this replica runs its fleets.
+func (c *Cluster) Provisioning() *fleet.Provisioner {
+	if c == nil {
+		return nil
+	}
+	return c.Provisioner.Load()
+}
 
 // Registered reports whether the cluster is registered, as opposed to being in the configuration of this replica.
 func (c *Cluster) Registered() bool { return c.registration.Load() != nil }

@@ -162,7 +162,7 @@ func UnsealAccess(key *seal.Key, entry store.Cluster) (a kubeclient.Access, err 
 }
 
 // recordIdentity records the UID of a configured member cluster, so that another cluster at the same address is not
-// mistaken for it, not even after a restart. It runs on the leader.
+// mistaken for it, not even after a restart. It runs on the cluster's writer.
 func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
 	src, ok := c.Source.(*kube.Source)
 	if !ok || c.registration.Load() != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -52,6 +53,9 @@ type Registry struct {
 
 	// Needed returns a function that reports whether this replica must read a cluster now. It is set with Join.
 	Needed func() func(cluster string) bool
+	// Relay and Writes are set with Join too. Writes reports whether this replica was named to write to a cluster.
+	Relay  *relay.Relay
+	Writes func(cluster string) bool
 
 	declared    declared   // used only while this replica leads
 	registering sync.Mutex // held while registered member clusters are opened, changed and closed
@@ -78,12 +82,21 @@ func (r *Registry) Join(g *group.Group, manager *shard.Manager, pipe *serving.Pi
 func (r *Registry) Lead(ctx context.Context) {
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.Log, what, task) }) }
-	run("recording the identities of clusters", func(ctx context.Context) { r.Each(ctx, r.recordIdentity) })
 	run("renewing the tokens of clusters", func(ctx context.Context) { r.Each(ctx, r.renewCredentials) })
 	run("finishing the removal of clusters", r.finishRemovals)
-	run("watching unconnected clusters", r.watchUnconnected)
 	run("following the declarations of clusters", r.followDeclarations)
 	wg.Wait()
+}
+
+// Write runs the tasks for the member clusters to which this replica writes, until ctx is done. while is
+// writers.Local.While.
+func (r *Registry) Write(ctx context.Context, while func(context.Context, string, func(context.Context))) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { contain.Keep(ctx, r.Log, "watching unconnected clusters", r.watchUnconnected) })
+	r.Each(ctx, func(ctx context.Context, c *Cluster) {
+		while(ctx, c.Name, func(ctx context.Context) { r.recordIdentity(ctx, c) })
+	})
 }
 
 // Source returns a cluster's source, or nil if this replica has no such member cluster.

@@ -59,6 +59,7 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 		return nil, fmt.Errorf("there is no member cluster %q", cluster)
 	}
 	entry, _ := r.Store.Cluster(cluster)
+	writer := r.Relay.Reader(cluster)
 	if !entry.Registered() {
 		var members []string
 		for _, m := range r.Store.Replicas() {
@@ -84,7 +85,7 @@ func (r *Registry) removeCluster(ctx context.Context, cluster string) (notes []s
 	ctx = context.WithoutCancel(ctx) // a removal that has begun is completed, even if the client disconnects
 	r.Log.Warn("removing a member cluster: its Gateways are no longer served", "cluster", cluster)
 	if entry.Registered() {
-		r.openRegistered() // from here on this replica neither reads the cluster nor makes fleets in it
+		r.stopWriting(ctx, writer) // from here on no replica makes fleets in the cluster
 		notes = r.cleanUp(ctx, entry)
 	}
 	for {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet"
@@ -44,21 +45,21 @@ func (c *Cluster) runningPods() []fleet.RunningPod {
 	return nil
 }
 
-// watchUnconnected looks for Envoys that have not started or connected, until ctx is done. It runs on the leader.
+// watchUnconnected looks for Envoys that have not started or connected, in the clusters whose fleets this replica runs.
+// It runs until ctx is done.
 func (r *Registry) watchUnconnected(ctx context.Context) {
 	loop.Every(ctx, connectTimeout/3, func() {
-		proxies := r.Acks.All()
+		proxies := sync.OnceValue(r.Acks.All)
 		for _, c := range r.List() {
-			c.unconnected.Store(new(withoutProxy(c.runningPods(), proxies, time.Now())))
 			if p := c.Provisioner.Load(); p != nil {
+				c.unconnected.Store(new(withoutProxy(p.RunningPods(), proxies(), time.Now())))
 				c.stuck.Store(new(p.StuckPods()))
+			} else {
+				c.unconnected.Store(nil)
+				c.stuck.Store(nil)
 			}
 		}
 	})
-	for _, c := range r.List() {
-		c.unconnected.Store(nil)
-		c.stuck.Store(nil)
-	}
 }
 
 // UnconnectedProblems returns a problem for each member cluster with Envoys that have not started or connected.

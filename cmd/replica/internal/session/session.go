@@ -17,6 +17,7 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/converge"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/registry"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/standing"
 	"github.com/fleetgate/fleetgate/shard"
@@ -53,9 +54,11 @@ type Session struct {
 	Leader      *shard.Leader
 	Versions    *converge.Versions
 	Broadcaster *serving.Broadcaster
+	Relay       *relay.Relay
 
 	former   formerLeader
 	reporter reporter
+	reported reportedWeights
 	orders   atomic.Pointer[duty] // orders has the last answer of a leader, and is nil before the first.
 }
 
@@ -71,10 +74,11 @@ func New(g *group.Group, p Parts) *Session {
 		Relist: p.Registry.Relist, SentAhead: p.Pipeline.SentAhead, Translate: s.Translate})
 	s.Versions = &converge.Versions{Store: p.Store, Pipeline: p.Pipeline, Acks: p.Acks, Group: g, Shards: s.Manager,
 		Log: p.Log}
-	s.Leader = &shard.Leader{Store: p.Store, Proposer: g, Weights: s.Manager.Weights, Logger: p.Log, Now: time.Now,
+	s.Leader = &shard.Leader{Store: p.Store, Proposer: g, Weights: s.Weights, Logger: p.Log, Now: time.Now,
 		Guarded: s.Manager.Guarded, Expect: func() int { return len(g.Members()) }, Session: s.ID, Timeout: g.Timeout,
 		HandOver: g.TransferLeadershipTo, ChangeRates: s.Manager.ChangeRates, Voters: g.Voters,
 		Former: s.former.id, FormerHeard: s.former.heard, Members: s.memberIDs, Watched: p.Registry.Watched}
+	s.Relay = &relay.Relay{Self: g.ID(), Group: g, Reader: s.reader, Renamed: s.renamed}
 	return s
 }
 
@@ -88,6 +92,8 @@ func (s *Session) memberIDs() (ids []string) {
 // Handle registers the handlers for heartbeats, and for the calls that concern the shards and proxies of this replica.
 func (s *Session) Handle(m call.Mux) {
 	heartbeatCall.Handle(m, s.takeHeartbeat)
+	weightsCall.Handle(m, s.takeWeights)
+	s.Relay.Handle(m)
 	m.Handle(converge.ReportsCall, s.Acks.HandleReports)
 	m.Handle(serving.EndpointsCall, s.Pipeline.HandleEndpoints)
 	m.Handle(serving.AlignCall, s.Pipeline.HandleAlign)

@@ -18,10 +18,9 @@ func (k *Keeper) RecordCrashes(ctx context.Context, g *group.Group) {
 
 // warnGateway emits a warning event on a Gateway.
 func (k *Keeper) warnGateway(key record.Key, reason, text string) {
-	to, can := k.State.Source(key.Cluster).(member.Notifier)
-	if g, ok := k.State.Pipeline.Gateway(key); ok && can {
-		to.Notify(member.Notice{Kind: "Gateway", Namespace: key.Namespace, Name: key.Name, UID: g.Object.UID,
-			Warning: true, Reason: reason, Text: text})
+	if g, ok := k.State.Pipeline.Gateway(key); ok {
+		k.State.Registry.Notify(key.Cluster, member.Notice{Kind: "Gateway", Namespace: key.Namespace, Name: key.Name,
+			UID: g.Object.UID, Warning: true, Reason: reason, Text: text})
 	}
 }
 

@@ -5,13 +5,13 @@ package statuses
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -28,7 +28,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// A Keeper collects the ACKs of proxies on every replica. On the leader it also writes statuses, and times changes.
+// A Keeper collects the ACKs of proxies on every replica, and writes the statuses of the clusters for which that
+// replica is named. On the leader it also times changes.
 type Keeper struct {
 	State      Reader // State is empty until Attach.
 	Acks       *converge.Acks
@@ -42,14 +43,19 @@ type Keeper struct {
 	metrics  *metrics.Metrics
 	writer   *status.Writer
 	crashes  *crashes.Recorder
-	leading  atomic.Bool
 	observed atomic.Uint64
+	retrying sync.Map // retrying holds the keys of retryLater.
+	// reported is nil unless this replica leads. It is closed once the leader knows all proxies, or no longer leads.
+	reported atomic.Pointer[chan struct{}]
+
+	mu      sync.RWMutex
+	writing map[string]bool // writing has the clusters for which Write runs.
 }
 
 // New returns a Keeper for the objects of some controllers. It needs no store, because it must exist before anything
 // that reports to it.
 func New(controllers []string, m *metrics.Metrics, log *slog.Logger) *Keeper {
-	k := &Keeper{log: log, metrics: m, crashes: crashes.New()}
+	k := &Keeper{log: log, metrics: m, crashes: crashes.New(), writing: map[string]bool{}}
 	k.writer = status.NewWriter(amended{&k.State, k}, controllers, log)
 	k.writer.Features = func(c assemble.ClassStatus) []gatewayv1.SupportedFeature {
 		return translate.WithoutKinds(translate.SupportedFeatures(c.Experimental, c.TrustBundles), c.Missing)
@@ -93,50 +99,115 @@ func (k *Keeper) Attach(db *store.Store, pipe *serving.Pipeline, clusters *regis
 }
 
 // Leading reports whether this replica is between BeginTerm and EndTerm.
-func (k *Keeper) Leading() bool { return k.leading.Load() }
+func (k *Keeper) Leading() bool { return k.reported.Load() != nil }
 
-// BeginTerm starts to queue the statuses of changed objects, once this replica has been elected.
+// BeginTerm must be called once this replica has been elected, and be followed by CollectReports.
 func (k *Keeper) BeginTerm(term uint64) {
 	k.Acks.Lead(term)
 	k.RouteViews.Forget()
 	k.Tracker.Begin(k.State.Pipeline.LastChanges)
-	k.leading.Store(true)
+	k.reported.Store(new(make(chan struct{})))
 }
 
 // EndTerm drops what only a leader knows, after its tasks have returned.
 func (k *Keeper) EndTerm() {
-	k.leading.Store(false)
-	k.writer.Forget()
+	k.reported.Store(nil)
 	k.Tracker.End()
-	k.metrics.Objects.Forget()
 }
 
-// Write queues all statuses, and waits until every live replica has reported its proxies. It then writes statuses and
-// times changes until ctx is done.
-func (k *Keeper) Write(ctx context.Context, leader *shard.Leader) {
-	k.reviewAll()
-	if k.State.Progress.AwaitReports(ctx, leader) {
-		var wg sync.WaitGroup
-		wg.Go(func() { contain.Keep(ctx, k.log, "timing changes", k.Tracker.Run) })
-		k.writer.Run(ctx)
-		wg.Wait()
+// CollectReports waits until every live replica has reported its proxies, or ctx is done. It must be called once in
+// each term.
+func (k *Keeper) CollectReports(ctx context.Context, leader *shard.Leader) {
+	defer close(*k.reported.Load())
+	k.State.Progress.AwaitReports(ctx, leader)
+}
+
+// AwaitReports waits for CollectReports, if this replica leads. It returns false if ctx ends first.
+func (k *Keeper) AwaitReports(ctx context.Context) bool {
+	if reported := k.reported.Load(); reported != nil {
+		select {
+		case <-*reported:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// Write checks all statuses of a member cluster, and keeps them up to date until ctx is done.
+func (k *Keeper) Write(ctx context.Context, cluster string) {
+	k.setWriting(cluster, true)
+	defer k.metrics.Objects.Forget(cluster)
+	defer k.setWriting(cluster, false)
+	k.ReviewCluster(cluster)
+	k.AwaitReports(ctx)
+	k.writer.RunCluster(ctx, cluster)
+}
+
+func (k *Keeper) setWriting(cluster string, writes bool) {
+	k.mu.Lock()
+	if writes {
+		k.writing[cluster] = true
+	} else {
+		delete(k.writing, cluster)
+	}
+	k.mu.Unlock()
+	k.RouteViews.Forget()
+	k.NoteObserved()
+}
+
+// Writes reports whether this replica writes the statuses of a cluster.
+func (k *Keeper) Writes(cluster string) bool {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return k.writing[cluster]
+}
+
+// Written returns the clusters whose statuses this replica writes.
+func (k *Keeper) Written() []string {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	return slices.Collect(maps.Keys(k.writing))
+}
+
+// AwaitWriting waits until this replica writes the statuses of some clusters.
+func (k *Keeper) AwaitWriting(ctx context.Context, clusters []string) error {
+	for {
+		news := k.News.Wait()
+		if !slices.ContainsFunc(clusters, func(cluster string) bool { return !k.Writes(cluster) }) {
+			return nil
+		}
+		select {
+		case <-news:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
-// Touch queues the statuses of objects, if this replica leads. A new leader checks all of them.
+// own returns those of some objects whose statuses this replica writes, in a new slice.
+func (k *Keeper) own(keys []record.Key) (out []record.Key) {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	for i := 0; len(k.writing) > 0 && i < len(keys); i++ {
+		if k.writing[keys[i].Cluster] {
+			out = append(out, keys[i])
+		}
+	}
+	return out
+}
+
+// Touch queues the statuses of objects, as far as this replica writes them. A new writer checks all of them.
 func (k *Keeper) Touch(keys []record.Key) {
-	if k.leading.Load() {
-		k.writer.Touch(keys)
-		k.RouteViews.Touch(keys)
+	if own := k.own(keys); len(own) > 0 {
+		k.writer.Touch(own)
+		k.RouteViews.Touch(own)
 	}
 }
 
 // Review is Touch for many objects that have not changed themselves. All but Gateways are checked in the
 // background.
 func (k *Keeper) Review(keys []record.Key) {
-	if !k.leading.Load() {
-		return
-	}
+	keys = k.own(keys)
 	k.RouteViews.Touch(keys)
 	var gateways []record.Key
 	for _, key := range keys {
@@ -163,7 +234,16 @@ func (k *Keeper) TouchFleet(cluster, namespace, name string) {
 	k.Review(k.State.Pipeline.Dependents(gateway))
 }
 
-func (k *Keeper) reviewAll() { k.Review(k.State.Pipeline.Objects()) }
+// ReviewCluster is Review for all objects of a cluster, the one that changed last first.
+func (k *Keeper) ReviewCluster(cluster string) {
+	k.Review(k.State.Pipeline.Assembled().NewestObjectsIn(cluster))
+}
+
+func (k *Keeper) reviewAll() {
+	for _, cluster := range k.Written() {
+		k.ReviewCluster(cluster)
+	}
+}
 
 // modified implements propagation.Config.Modified.
 func (k *Keeper) modified(key record.Key) uint64 {

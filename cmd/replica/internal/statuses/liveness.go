@@ -19,8 +19,11 @@ const livenessCall call.Call[[]propagation.Change, []api.Liveness] = "liveness"
 // livenessTimeout limits that call, since the history must be readable without a leader.
 const livenessTimeout = 2 * time.Second
 
-// Handle registers the handler for the call that Liveness sends.
-func (k *Keeper) Handle(m call.Mux) { livenessCall.Handle(m, k.liveness) }
+// Handle registers the handlers for the calls that Liveness and AskingLeader send.
+func (k *Keeper) Handle(m call.Mux) {
+	livenessCall.Handle(m, k.liveness)
+	globalCall.Handle(m, k.answerGlobal)
+}
 
 // Liveness returns a function that asks the leader when each of some changes was live.
 func Liveness(m *session.Membership) func(context.Context, []propagation.Change) []api.Liveness {

@@ -20,6 +20,7 @@ type Reader struct {
 	Registry *registry.Registry
 	Progress *converge.Progress
 	Globals  *globals.Controller
+	Rollout  Rollout // Rollout may be nil.
 }
 
 // Converged returns how many proxies of a fleet have ACKed everything up to an index.
@@ -72,15 +73,26 @@ func (r *Reader) Class(k record.Key) (assemble.ClassStatus, bool) {
 // Policy returns the assembled state of a policy.
 func (r *Reader) Policy(k record.Key) (assemble.PolicyStatus, bool) {
 	s, ok := ifComplete(r, k, r.Pipeline.Policy)
-	return r.Complete(k, s), ok
+	s, known := r.complete(k, s)
+	return s, ok && known
 }
 
 // Complete adds to the assembled status of a policy what depends on how its Gateways run.
 func (r *Reader) Complete(k record.Key, s assemble.PolicyStatus) assemble.PolicyStatus {
-	return r.Globals.Complete(k, s).Behind(func(fleet string) bool {
+	s, _ = r.complete(k, s) // Without the condition Programmed, a global policy does not count as live.
+	return s
+}
+
+func (r *Reader) complete(k record.Key, s assemble.PolicyStatus) (_ assemble.PolicyStatus, known bool) {
+	if r.Rollout != nil {
+		s, known = r.Rollout(k, s)
+	} else {
+		s, known = r.Globals.Complete(k, s), true
+	}
+	return s.Behind(func(fleet string) bool {
 		state, _ := r.Store.Fleet(fleet)
 		return state.Provisioned && r.Store.Level() >= format.ClientAddresses
-	})
+	}), known
 }
 
 // Export returns the assembled state of a ServiceExport.

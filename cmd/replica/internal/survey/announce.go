@@ -29,13 +29,14 @@ type announcer struct {
 	seen, sent map[news]member.Notice
 }
 
-// announce runs one round of events. A replica that does not lead forgets what it has sent.
+// announce runs one round of events. A replica that writes nothing forgets what it has sent.
 func (s *Survey) announce(a *announcer, now time.Time) {
-	if !s.Leads() {
+	if !s.Writes() {
 		*a = announcer{}
 		return
 	}
 	current, left := s.notices(now), maxEvents
+	maps.DeleteFunc(current, func(id news, _ member.Notice) bool { return s.Cluster(id.to.Cluster) == nil })
 	send := func(id news, n member.Notice) bool {
 		if left--; left >= 0 {
 			if to, can := s.Cluster(id.to.Cluster).(member.Notifier); can {

@@ -232,7 +232,7 @@ func (m *mailbox) Notify(n member.Notice) {
 
 func TestALastingFailureGetsOneEvent(t *testing.T) {
 	w, box, events, leads := newWorld(t), &mailbox{}, &announcer{}, true
-	w.Leads, w.Cluster = func() bool { return leads }, func(string) member.Source { return box }
+	w.Writes, w.Cluster = func() bool { return leads }, func(string) member.Source { return box }
 	rounds := func(when string, n int, want ...string) {
 		t.Helper()
 		box.events = nil

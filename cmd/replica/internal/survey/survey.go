@@ -36,8 +36,9 @@ type Source struct {
 	Due func(fleet string, index uint64) uint64
 	// Open decrypts a Secret.
 	Open func(sealed, additional []byte) ([]byte, error)
-	// Leads reports whether this replica leads. Only the leader sends events, to the sources that Cluster returns.
-	Leads   func() bool
+	// Leads reports whether this replica leads, and Writes whether it writes to any member cluster.
+	Leads, Writes func() bool
+	// Cluster returns the source that takes the events of a member cluster, nil = another replica sends them.
 	Cluster func(name string) member.Source
 	Log     *slog.Logger
 }

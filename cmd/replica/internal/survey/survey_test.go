@@ -36,6 +36,7 @@ func newWorld(t testing.TB) *world {
 		served: assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Source = Source{State: func() *assemble.State { return w.served }, View: w.view,
 		Leads:  func() bool { return true },
+		Writes: func() bool { return false },
 		Open:   func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
 		Record: func(k record.Key) (*store.Record, error) { return &store.Record{Cur: w.contents[k]}, nil },
 		Due:    func(_ string, index uint64) uint64 { return min(index, w.index) }}

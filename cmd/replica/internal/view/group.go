@@ -107,13 +107,13 @@ func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 	}
 }
 
-// viewNamespaces fills in the namespaces of the clusters that this replica has read.
+// viewNamespaces fills in the namespaces of the clusters that have been read.
 func (b *Builder) viewNamespaces(clusters []api.MemberCluster) {
 	own := b.Membership.Session()
 	if own == nil {
 		return
 	}
-	weights := own.Manager.Weights()
+	weights := own.Weights()
 	for i, c := range clusters {
 		clusters[i].Namespaces = slices.DeleteFunc(slices.Sorted(maps.Keys(weights[c.Name])),
 			func(n string) bool { return n == "" })

@@ -2,6 +2,7 @@ package view
 
 import (
 	"fmt"
+	"maps"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -12,91 +13,131 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// addObjects adds the objects that a query selects.
-func (b statusView) addObjects(v *api.View, q api.Query) {
-	page := admin.NewPage(q)
-	for k := range page.Keys(b.Pipeline.Gateways) {
-		if !selects(q, api.Gateways, k) {
+// listing collects the part of a statusView.
+type listing struct {
+	statusView
+	part
+	query api.Query
+	page  *admin.Page
+}
+
+// list returns the objects that a query selects.
+func (b statusView) list(q api.Query) part {
+	l := &listing{statusView: b, query: q, page: admin.NewPage(q)}
+	for k := range l.page.Keys(b.Pipeline.Gateways) {
+		if !l.selects(api.Gateways, k) {
 			continue
 		}
 		if g, ok := b.viewGateway(k); ok {
-			g.MemberState = b.newest(k.Cluster, "Gateway", g.Namespace, g.Name, q.Specs)
-			v.Gateways = append(v.Gateways, g)
-			page.Count()
+			l.add(entry{Cluster: k.Cluster, Gateway: &g})
 		}
 	}
-	b.addRoutes(v, q, page)
-	b.addAttached(v, q, page)
-	b.addExports(v, q, page)
-	v.Continue = page.Continue()
+	l.addRoutes()
+	l.addAttached()
+	l.addExports()
+	l.More = l.page.Continue() != ""
+	if q.Fresh {
+		b.findUnread(l.Entries)
+	}
+	return l.part
 }
 
-// addRoutes adds the routes that a query selects.
-func (b statusView) addRoutes(v *api.View, q api.Query, page *admin.Page) {
-	basis := func() string { return fmt.Sprint(b.Pipeline.LastRebuild(), b.detached) }
-	if q == (api.Query{OmitLive: true}) && b.Statuses.Leading() {
-		v.LiveRoutes, v.Routes = b.Statuses.RouteViews.Read(basis(), b.Pipeline.Routes, b.viewRoute)
-	} else if q == (api.Query{Only: api.Gateways, OmitLive: true}) && b.Statuses.Leading() {
-		v.RouteCount = new(b.Statuses.RouteViews.Count(basis(), b.Pipeline.Routes, b.viewRoute))
-	} else if q.Only == api.AllObjects || q.Only == api.Routes {
-		for k := range page.Keys(func() []record.Key { return b.routeKeys(q) }) {
-			if !selects(q, api.Routes, k) {
-				continue
-			}
-			if rt, ok := b.viewRoute(k); ok && q.OmitLive && rt.IsLive() {
-				v.LiveRoutes += len(rt.Parents)
-			} else if ok {
-				v.Routes = append(v.Routes, rt)
-				page.Count()
+// add adds the object of the last key, with its state in its member cluster.
+func (l *listing) add(e entry) {
+	if l.query.Limit > 0 {
+		e.At = new(l.page.Last())
+	}
+	if ref, state := e.object(); state != nil {
+		*state = l.newest(ref.Cluster, ref.Kind, ref.Namespace, ref.Name, l.query.Specs)
+		if l.query.Selector != "" {
+			e.Labels = l.labels(ref)
+		}
+	}
+	if e.LiveParents == 0 {
+		l.page.Count()
+	}
+	l.Entries = append(l.Entries, e)
+}
+
+// addRoutes adds the routes that the query selects.
+func (l *listing) addRoutes() {
+	q, cache := l.query, &l.Statuses.RouteViews
+	if l.basis == "" {
+		cache = &admin.RouteViews{}
+	}
+	basis := func() string { return fmt.Sprint(l.Pipeline.LastRebuild(), l.basis, l.detached) }
+	view := func(k record.Key) (api.Route, bool) {
+		if !l.has(k.Cluster) {
+			return api.Route{}, false
+		}
+		return l.viewRoute(k)
+	}
+	switch counts := l.counts || l.basis != ""; {
+	case counts && q == api.Query{OmitLive: true}:
+		var others []api.Route
+		l.LiveRoutes, others = cache.Read(basis(), l.Pipeline.Routes, view)
+		for i := range others {
+			l.add(entry{Cluster: others[i].Cluster, Route: &others[i]})
+		}
+	case counts && q == api.Query{Only: api.Gateways, OmitLive: true}:
+		l.RouteCount = new(cache.Count(basis(), l.Pipeline.Routes, view))
+	case q.Only == api.AllObjects || q.Only == api.Routes:
+		for k := range l.page.Keys(func() []record.Key { return l.routeKeys(q) }) {
+			if l.selects(api.Routes, k) {
+				l.addRoute(k)
 			}
 		}
 	}
-	for i := range v.Routes {
-		rt := &v.Routes[i]
-		rt.MemberState = b.newest(rt.Cluster, rt.Kind, rt.Namespace, rt.Name, q.Specs)
-		if q.Name != "" {
-			rt.Proxies = b.proxiesOfRoute(*rt)
+}
+
+func (l *listing) addRoute(k record.Key) {
+	rt, ok := l.viewRoute(k)
+	switch omitted := l.query.OmitLive && rt.IsLive(); {
+	case !ok:
+	case omitted && (l.query.Limit == 0 || len(rt.Parents) == 0):
+		l.LiveRoutes += len(rt.Parents)
+	case omitted: // It may lie beyond the end of the merged page.
+		l.add(entry{Cluster: k.Cluster, LiveParents: len(rt.Parents)})
+	default:
+		if l.query.Name != "" {
+			rt.Proxies = l.proxiesOfRoute(rt)
 		}
+		l.add(entry{Cluster: k.Cluster, Route: &rt})
 	}
 }
 
 // addExports adds the ServiceExports that have a problem, if the query selects all kinds of objects.
-func (b *Builder) addExports(v *api.View, q api.Query, page *admin.Page) {
-	if q.Only != api.AllObjects {
+func (l *listing) addExports() {
+	if l.query.Only != api.AllObjects {
 		return
 	}
-	for k := range page.Keys(b.Pipeline.Exports) {
-		s, ok := b.Pipeline.Export(k)
-		if conditions := api.Conditions(s.Conditions); ok && selects(q, api.AllObjects, k) &&
+	for k := range l.page.Keys(l.Pipeline.Exports) {
+		s, ok := l.Pipeline.Export(k)
+		if conditions := api.Conditions(s.Conditions); ok && l.selects(api.AllObjects, k) &&
 			api.FirstBad(conditions) != nil {
-			v.Exports = append(v.Exports, api.Export{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
-				Conditions: conditions, Where: b.where(k.Cluster, s.Object)})
-			page.Count()
+			l.add(entry{Cluster: k.Cluster, Export: &api.Export{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
+				Conditions: conditions, Where: l.where(k.Cluster, s.Object)}})
 		}
 	}
 }
 
-// selects reports whether a query asks for the object of a record.
-func selects(q api.Query, kind api.Objects, k record.Key) bool {
+// selects reports whether the object of a record belongs to the part.
+func (l *listing) selects(kind api.Objects, k record.Key) bool {
 	_, namespace, name := translate.ObjectOf(k)
-	return q.Selects(kind, k.Cluster, namespace, name)
+	return l.query.Selects(kind, k.Cluster, namespace, name) && l.has(k.Cluster)
 }
 
-// addAttached adds the ListenerSets and policies that a query selects.
-func (b statusView) addAttached(v *api.View, q api.Query, page *admin.Page) {
-	for k := range page.Keys(func() []record.Key { return b.attachedKeys(q) }) {
-		if selects(q, api.ListenerSets, k) {
-			if l, ok := b.viewListenerSet(k); ok {
-				l.MemberState = b.newest(k.Cluster, "ListenerSet", l.Namespace, l.Name, q.Specs)
-				v.ListenerSets = append(v.ListenerSets, l)
-				page.Count()
+// addAttached adds the ListenerSets and policies that the query selects.
+func (l *listing) addAttached() {
+	for k := range l.page.Keys(func() []record.Key { return l.attachedKeys(l.query) }) {
+		if l.selects(api.ListenerSets, k) {
+			if set, ok := l.viewListenerSet(k); ok {
+				l.add(entry{Cluster: k.Cluster, ListenerSet: &set})
 			}
 		}
-		if selects(q, api.Policies, k) {
-			if p, ok := b.viewPolicy(k); ok {
-				p.MemberState = b.newest(k.Cluster, p.Kind, p.Namespace, p.Name, q.Specs)
-				v.Policies = append(v.Policies, p)
-				page.Count()
+		if l.selects(api.Policies, k) {
+			if p, ok := l.viewPolicy(k); ok {
+				l.add(entry{Cluster: k.Cluster, Policy: &p})
 			}
 		}
 	}
@@ -126,21 +167,23 @@ func (b *Builder) newest(cluster, kind, namespace, name string, specs bool) api.
 	return out
 }
 
-// labels returns the labels of an object in its member cluster. Records do not contain them.
-func (b *Builder) labels(cluster, kind, namespace, name string) (_ map[string]string, known bool) {
+// labels returns the labels of an object in its member cluster, or nil if they are unknown. Records lack them.
+func (b *Builder) labels(of api.Ref) *map[string]string {
 	own := b.Membership.Session()
 	if own == nil {
-		return nil, false
+		return nil
 	}
-	packed := own.Manager.Object(cluster, kind, namespace, name)
+	packed := own.Manager.Object(of.Cluster, of.Kind, of.Namespace, of.Name)
 	if packed == nil {
-		return nil, false
+		return nil
 	}
 	o, err := packed.Object()
 	if err != nil {
-		return nil, false
+		return nil
 	}
-	return o.GetLabels(), true
+	labels := map[string]string{} // In JSON, a nil map would mean that they are unknown.
+	maps.Copy(labels, o.GetLabels())
+	return &labels
 }
 
 // where returns the location of an object (file:line) in a directory, "" in other clusters.

@@ -19,22 +19,31 @@ import (
 // then composed as the status writer would write it.
 type statusView struct {
 	*Builder
-	detached []string // detached lists the clusters whose objects may not be the ones that are served.
+	detached []string                  // detached lists the clusters whose objects may not be the ones that are served.
+	has      func(cluster string) bool // has selects the clusters of the part.
+	// basis identifies these clusters, if the routes may be cached. Only their writer learns of all changes.
+	basis string
+	// counts means that routes are counted as with a basis, although they may not be cached.
+	counts bool
 }
 
-// statusesOf returns the statuses for a view that already has its member clusters.
-func (b *Builder) statusesOf(v *api.View) statusView {
-	out := statusView{Builder: b}
+// detachedClusters returns statusView.detached for a view that has its member clusters.
+func detachedClusters(v *api.View) (out []string) {
 	for _, c := range v.Clusters {
 		if v.Unread(c) != "" || c.Held > 0 {
-			out.detached = append(out.detached, c.Name)
+			out = append(out, c.Name)
 		}
 	}
 	return out
 }
 
-// read reads the status of an object from its cluster, and reports whether it must be composed anew. Only the leader
-// can do that, since only it has the ACKs of all proxies.
+// canCompose reports whether this replica has all that a status of a cluster is made from. Only the leader and the
+// cluster's writer have the ACKs of all its proxies.
+func (b statusView) canCompose(cluster string) bool {
+	return (b.Statuses.Leading() || b.Statuses.Writes(cluster)) && b.Pipeline.IsComplete(cluster)
+}
+
+// read reads the status of an object from its cluster, and reports whether it must be composed anew.
 func (b statusView) read(cluster string, o record.Object, into any) (compose bool) {
 	found := false
 	if src := b.Registry.Source(cluster); src != nil {
@@ -46,7 +55,7 @@ func (b statusView) read(cluster string, o record.Object, into any) (compose boo
 			b.Log.Debug("cannot read a status", "object", o, "err", err)
 		}
 	}
-	return (!found || slices.Contains(b.detached, cluster)) && b.Statuses.Leading() && b.Pipeline.IsComplete(cluster)
+	return (!found || slices.Contains(b.detached, cluster)) && b.canCompose(cluster)
 }
 
 func (b statusView) isOurs(c gatewayv1.GatewayController) bool {
@@ -72,7 +81,7 @@ func (b statusView) listenerSetStatus(k record.Key, s assemble.ListenerSetStatus
 // older than a change of its targets or its credentials.
 func (b statusView) policyStatus(k record.Key, s assemble.PolicyStatus) (st gatewayv1.PolicyStatus) {
 	if b.read(k.Cluster, s.Object, &st) ||
-		record.HasTargets(s.Object.Kind) && b.Statuses.Leading() && b.Pipeline.IsComplete(k.Cluster) {
+		record.HasTargets(s.Object.Kind) && b.canCompose(k.Cluster) {
 		s = b.Statuses.State.Complete(k, s)
 		return status.EnforcedPolicy(s, status.Enforcements(&b.Statuses.State, s), metav1.Time{}, st, b.isOurs)
 	}

@@ -16,29 +16,17 @@ import (
 
 // findUnread marks the objects of a view that their clusters have changed since. Watches deliver a change only after
 // kubectl has returned, and nothing at all while their connection hangs.
-func (b *Builder) findUnread(v *api.View) {
+func (b *Builder) findUnread(all []entry) {
 	ctx, cancel := context.WithTimeout(context.Background(), 1500*time.Millisecond) // A follower waits longer.
 	defer cancel()
 	var asking sync.WaitGroup
-	ask := func(cluster, kind, namespace, name string, s *api.MemberState) {
-		if s.Newest > 0 {
+	for _, e := range all {
+		if of, s := e.object(); s != nil && s.Newest > 0 {
 			asking.Go(func() {
-				ref := member.Ref{Kind: kind, Namespace: namespace, Name: name}
-				contain.Do(b.Log, "reading "+ref.String(), func() { s.Unread = b.unread(ctx, cluster, ref, *s) })
+				ref := member.Ref{Kind: of.Kind, Namespace: of.Namespace, Name: of.Name}
+				contain.Do(b.Log, "reading "+ref.String(), func() { s.Unread = b.unread(ctx, of.Cluster, ref, *s) })
 			})
 		}
-	}
-	for i, g := range v.Gateways {
-		ask(g.Cluster, "Gateway", g.Namespace, g.Name, &v.Gateways[i].MemberState)
-	}
-	for i, l := range v.ListenerSets {
-		ask(l.Cluster, "ListenerSet", l.Namespace, l.Name, &v.ListenerSets[i].MemberState)
-	}
-	for i, rt := range v.Routes {
-		ask(rt.Cluster, rt.Kind, rt.Namespace, rt.Name, &v.Routes[i].MemberState)
-	}
-	for i, p := range v.Policies {
-		ask(p.Cluster, p.Kind, p.Namespace, p.Name, &v.Policies[i].MemberState)
 	}
 	asking.Wait()
 }

@@ -44,10 +44,10 @@ type Builder struct {
 func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision string) {
 	beats, now := b.Membership.Heartbeats(), time.Now()
 	v := b.viewGroup(beats, now)
-	reported := session.Reports(beats, now)
+	reported, writers := session.Reports(beats, now), b.Membership.Writers()
 	b.Survey.AddFailures(&v, q) // They are part of the revision, since a certificate expires without any change.
 	// The revision is determined before the objects are read, so that a change in the meantime leads to a new one.
-	if revision = b.revision(v, reported); known != "" && revision == known && !q.Fresh {
+	if revision = b.revision(v, reported, writers); known != "" && revision == known && !q.Fresh {
 		return nil, revision
 	}
 	v.AddReports(reported, b.Pipeline.ClustersInStore())
@@ -62,14 +62,11 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 		v.Clusters[i].Incomplete = !b.Pipeline.IsComplete(v.Clusters[i].Name)
 	}
 	v.Knowledge = b.knowledge(v.Replicas, reported, now)
-	b.statusesOf(&v).addObjects(&v, q)
-	v.Select(q.Selector, b.labels)
+	addWriters(&v, writers, reported)
+	b.addObjects(&v, q, writers)
 	b.Survey.Annotate(&v, q)
 	if q.Name != "" { // Read this after the objects, so that a fleet that has not ACKed a deletion is listed.
 		v.Unconverged, v.Unheard = b.Statuses.State.Progress.Unconverged(q.Cluster)
-	}
-	if q.Fresh {
-		b.findUnread(&v)
 	}
 	v.FillRows()
 	return &v, revision
@@ -77,12 +74,13 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 
 // revision returns a hash of everything that a view is made from. Objects and their statuses are represented by
 // counters of their changes, so that no object has to be read.
-func (b *Builder) revision(v api.View, reported map[string]shard.Report) string {
+func (b *Builder) revision(v api.View, reported map[string]shard.Report, writers map[string]string) string {
 	v.Replicas = slices.Clone(v.Replicas)
 	for i := range v.Replicas {
 		v.Replicas[i].LastHeard = time.Time{}
 	}
-	content, err := json.Marshal([]any{v, reported, b.Pipeline.ServedIndex(), b.Statuses.Observed(), b.Rollouts()})
+	content, err := json.Marshal([]any{v, reported, writers, b.Pipeline.ServedIndex(), b.Statuses.Observed(),
+		b.Rollouts()})
 	if err != nil {
 		b.Log.Warn("cannot tell whether a view has changed", "err", err)
 		return ""

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package converge
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
+	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/xds"
+)
+
+func transmit(t *testing.T, e *Excerpt) (out *Excerpt) {
+	text, err := json.Marshal(e)
+	if err == nil {
+		err = json.Unmarshal(text, &out)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// TestAWriterJudgesProxiesAsTheLeaderDoes moves proxies among replicas that die, and loses excerpts.
+func TestAWriterJudgesProxiesAsTheLeaderDoes(t *testing.T) {
+	pipe, fleet := pipelineOf(t, replicatest.NewCommitted(t)), "c/n/gw"
+	for seed := range uint64(30) {
+		r, now, dead := rand.New(rand.NewPCG(seed, 0)), time.Now(), map[string]bool{}
+		leader, writer := &Progress{Pipeline: pipe, Acks: newAcks()}, &Progress{Pipeline: pipe, Acks: newAcks()}
+		leader.Acks.now, writer.Acks.now = func() time.Time { return now }, func() time.Time { return now }
+		leader.Acks.started, writer.Acks.started = now, now
+		woken, unlisted := true, func(string) []string { return nil }
+		s := leader.Subscribe([]string{"c"}, func() { woken = true })
+		for step := range 200 {
+			switch session := fmt.Sprintf("r%d@1", r.IntN(3)); r.IntN(8) {
+			case 0:
+				dead[session] = !dead[session]
+			case 1:
+				leader.Acks.receive(reportBatch{Session: session, Full: true})
+			case 2:
+				s, woken = leader.Subscribe([]string{"c"}, func() { woken = true }), true
+			case 3:
+				now = now.Add(25 * time.Second)
+			default:
+				report := xds.Report{Fleet: []string{fleet, "other/n/gw"}[r.IntN(2)], Proxy: fmt.Sprint(r.IntN(3)),
+					Connected: r.IntN(4) > 0, Acked: uint64(step - r.IntN(step+1)/8)}
+				if r.IntN(9) == 0 {
+					report.Rejected = []xds.Rejection{{Message: "no"}}
+				}
+				leader.Acks.receive(reportBatch{Session: session, Reports: []xds.Report{report}})
+			}
+			leader.Acks.refresh(func(session string) bool { return !dead[session] }, unlisted)
+			if e := s.Take(false); e != nil && woken {
+				writer.Mirror(1, transmit(t, e))
+			}
+			woken = false
+			writer.Acks.refresh(nil, unlisted)
+			judge := func(a *Acks) string {
+				return fmt.Sprintln(a.converged(fleet, uint64(step*9/10), record.Key{}, nil)) +
+					fmt.Sprintln(a.reached(fleet, nil)) + fmt.Sprintln(a.running(fleet, nil))
+			}
+			if got, want := judge(writer.Acks), judge(leader.Acks); got != want || len(writer.Acks.proxies) > 1 {
+				t.Fatalf("seed %d, step %d: the writer knows %d fleets, and finds\n%sinstead of\n%s", seed, step,
+					len(writer.Acks.proxies), got, want)
+			}
+		}
+	}
+}
+
+// TestAWriterWaitsForNoIndexThatProxiesNeverGet: replicas that assemble entries in different steps give the same change
+// different indexes, and proxies acknowledge the leader's.
+func TestAWriterWaitsForNoIndexThatProxiesNeverGet(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	c.Put(replicatest.GatewayWith("8080"))
+	c.Swept()
+	p := &Progress{Store: c.DB, Pipeline: pipelineOf(t, c), Acks: newAcks()}
+	fleet := record.FleetName(replicatest.Cluster, "default", "gw")
+	own := p.Pipeline.Due(fleet, math.MaxUint64)
+	for served, live := range map[uint64]bool{own - 1: false, own: true} {
+		p.Mirror(1, &Excerpt{Full: true, Clusters: []string{replicatest.Cluster}, Served: served,
+			Fleets:  map[string]uint64{fleet: own - 1},
+			Proxies: []ProxyRecord{{Report: xds.Report{Fleet: fleet, Proxy: "p", Connected: true, Acked: own - 1}}}})
+		if got := p.Converged(fleet, own, record.Key{}); got.Live() != live {
+			t.Errorf("the leader serves %d, and the writer %d: %+v", served, own, got)
+		}
+	}
+}
+
+func TestALateExcerptDoesNotReachANewLeader(t *testing.T) {
+	p := &Progress{Acks: newAcks()}
+	p.Acks.receive(reportBatch{Session: "a@1", Term: 2, Reports: []xds.Report{{Fleet: "c/n/gw", Connected: true}}})
+	if p.Mirror(1, &Excerpt{Full: true, Clusters: []string{"c"}}); len(p.Acks.All()) != 1 {
+		t.Error("the excerpt of its predecessor has replaced what replicas have reported")
+	}
+}
+
+func pipelineOf(t *testing.T, c *replicatest.Committed) *serving.Pipeline {
+	p, err := serving.New(serving.Config{Store: c.DB, Logger: slog.New(slog.DiscardHandler),
+		Assembly: assemble.Config{ControllerNames: []string{replicatest.Controller}}}, c.Records())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Load()
+	return p
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/planner"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
+)
+
+// planCall passes a plan to a replica that reads its cluster.
+const planCall call.Call[relayedPlan, planOutcome] = "plan"
+
+// catchUpTimeout limits the wait of that replica for the index of the first.
+const catchUpTimeout = 4 * time.Second
+
+type relayedPlan struct {
+	Body  relay.Body
+	Index uint64
+}
+
+type planOutcome struct {
+	Result json.RawMessage `json:",omitempty"`
+	Status int             // Status is that of HTTP, if there is an Error.
+	Error  string
+}
+
+// PlanElsewhere implements planner.Handler.Elsewhere.
+func (o *Operator) PlanElsewhere(cluster string) planner.Remote {
+	s := o.Membership.Session()
+	if s == nil || s.Relay.Reader(cluster) == s.Relay.Self {
+		return nil
+	}
+	return func(ctx context.Context, body io.Reader) (json.RawMessage, error) {
+		lent, end := s.Relay.Lend(body)
+		defer end()
+		switch out, err := relay.Ask(ctx, s.Relay, planCall, cluster, relayedPlan{lent, o.Pipeline.ServedIndex()}); {
+		case group.IsUnknownCall(err):
+			return nil, planner.Errorf(http.StatusServiceUnavailable, "replica %s reads cluster %q, and runs an earlier "+
+				"release: ask it with --server, or upgrade it", s.Relay.Reader(cluster), cluster)
+		case err != nil:
+			return nil, planner.Errorf(http.StatusServiceUnavailable, "%w", err)
+		case out.Error != "":
+			return nil, planner.Errorf(out.Status, "%s", out.Error)
+		default:
+			return out.Result, nil
+		}
+	}
+}
+
+// answerPlan makes a plan that another replica has passed on.
+func (o *Operator) answerPlan(ctx context.Context, q relayedPlan) (planOutcome, error) {
+	result, err := o.plan(ctx, q)
+	if err == nil {
+		return planOutcome{Result: result}, nil
+	}
+	out := planOutcome{Status: http.StatusInternalServerError, Error: err.Error()}
+	if refusal := (interface{ HTTPStatus() int })(nil); errors.As(err, &refusal) {
+		out.Status = refusal.HTTPStatus()
+	}
+	return out, nil
+}
+
+func (o *Operator) plan(ctx context.Context, q relayedPlan) (json.RawMessage, error) {
+	if _, err := o.Membership.Require(); err != nil {
+		return nil, err
+	}
+	brief, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	if err := o.Pipeline.Await(brief, q.Index); err != nil {
+		return nil, admin.Errorf(http.StatusServiceUnavailable, "the replica that reads the cluster lags: %w", err)
+	}
+	return o.Planner.Plan(ctx, o.Membership.Session().Relay.Open(ctx, q.Body))
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/format"
+)
+
+// weights is the number of objects, by member cluster and namespace.
+type weights = map[string]map[string]uint64
+
+// weightsCall gives the leader the weights of clusters, which it may not read itself.
+const weightsCall call.Call[weights, call.Empty] = "weights"
+
+// maxWeights is the number of namespaces from which on further clusters wait for the next call.
+const maxWeights = 100_000
+
+// reportedWeights holds the last weights that any reader has reported for each cluster.
+type reportedWeights struct {
+	mu  sync.Mutex
+	all weights
+}
+
+func (s *Session) takeWeights(_ context.Context, w weights) (call.Empty, error) {
+	s.reported.mu.Lock()
+	defer s.reported.mu.Unlock()
+	if s.reported.all == nil {
+		s.reported.all = weights{}
+	}
+	maps.Copy(s.reported.all, w)
+	return call.Empty{}, nil
+}
+
+// Weights returns the weights of the clusters that this replica has read and, on the leader, that others have.
+func (s *Session) Weights() map[string]map[string]uint64 {
+	out := s.Manager.Weights()
+	s.reported.mu.Lock()
+	defer s.reported.mu.Unlock()
+	for cluster, w := range s.reported.all {
+		if out[cluster] == nil && s.Registry.Get(cluster) != nil {
+			out[cluster] = w
+		}
+	}
+	return out
+}
+
+// SendWeights sends the leader of a large group the weights that it lacks, until ctx is done.
+func (s *Session) SendWeights(ctx context.Context) {
+	sent, leader, term := weights{}, "", uint64(0)
+	for ctx.Err() == nil {
+		elected := s.Group.LeaderChanges()
+		if id, now := s.LeaderID(), s.Group.Term(); id != leader || now != term {
+			sent, leader, term = weights{}, id, now
+		}
+		if leader != "" && s.Store.Level() >= format.Writers && shard.IsLarge(s.memberIDs()) {
+			s.sendWeights(ctx, sent)
+		}
+		select {
+		case <-ctx.Done():
+		case <-elected:
+		case <-loop.After(500 * time.Millisecond):
+		}
+	}
+}
+
+// sendWeights sends the weights that differ from sent, and updates that.
+func (s *Session) sendWeights(ctx context.Context, sent weights) {
+	changed, size := weights{}, 0
+	for cluster, w := range s.Manager.Weights() {
+		if size < maxWeights && !maps.Equal(w, sent[cluster]) {
+			changed[cluster], size = w, size+len(w)
+		}
+	}
+	if len(changed) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if _, err := weightsCall.AskLeader(ctx, s.Group, changed); err != nil {
+		s.Log.Debug("the weights of namespaces were not delivered, retrying", "err", err)
+		return
+	}
+	maps.Copy(sent, changed)
+}

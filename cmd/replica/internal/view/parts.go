@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
+)
+
+// Only the writer of a member cluster has both its objects and the ACKs of its proxies. So the leader merges the
+// objects of a view from parts: its own, and one of each other writer.
+
+// partCall asks a writer for its part.
+const partCall call.Call[partRequest, part] = "view-part"
+
+const (
+	// partTimeout limits the wait for a writer that still sends heartbeats.
+	partTimeout = 30 * time.Second
+	// catchUpTimeout is how long a writer may take to learn that it is one, and to serve the leader's index.
+	catchUpTimeout = time.Second
+)
+
+type partRequest struct {
+	Query    api.Query
+	Clusters []string
+	Detached []string // see statusView
+	Index    uint64
+}
+
+// part has the objects of some clusters that a query selects, in the order of the view.
+type part struct {
+	Entries    []entry
+	LiveRoutes int        // LiveRoutes is api.View.LiveRoutes, if the view has no pages.
+	RouteCount *api.Count // see api.View
+	More       bool       // More means that there may be objects beyond the page.
+}
+
+// entry is one object. Exactly one of the fields from Gateway to LiveParents is set.
+type entry struct {
+	Cluster     string
+	At          *api.Position    `json:",omitempty"` // At is nil if the view has no pages.
+	Gateway     *api.Gateway     `json:",omitempty"`
+	ListenerSet *api.ListenerSet `json:",omitempty"`
+	Route       *api.Route       `json:",omitempty"`
+	Policy      *api.Policy      `json:",omitempty"`
+	Export      *api.Export      `json:",omitempty"`
+	LiveParents int              `json:",omitempty"` // LiveParents counts those of a route that is omitted.
+	// Labels is nil if they are unknown, or if the query has no selector.
+	Labels *map[string]string `json:",omitempty"`
+}
+
+// object returns what identifies the object of an entry, and its state in its cluster. That is nil if it has none.
+func (e entry) object() (api.Ref, *api.MemberState) {
+	ref := func(kind, namespace, name string) api.Ref {
+		return api.Ref{Cluster: e.Cluster, Kind: kind, Namespace: namespace, Name: name}
+	}
+	switch {
+	case e.Gateway != nil:
+		return ref("Gateway", e.Gateway.Namespace, e.Gateway.Name), &e.Gateway.MemberState
+	case e.ListenerSet != nil:
+		return ref("ListenerSet", e.ListenerSet.Namespace, e.ListenerSet.Name), &e.ListenerSet.MemberState
+	case e.Route != nil:
+		return ref(e.Route.Kind, e.Route.Namespace, e.Route.Name), &e.Route.MemberState
+	case e.Policy != nil:
+		return ref(e.Policy.Kind, e.Policy.Namespace, e.Policy.Name), &e.Policy.MemberState
+	}
+	return api.Ref{}, nil
+}
+
+// addTo adds an entry to a view, and reports whether it takes a place on a page.
+func (e entry) addTo(v *api.View) (listed bool) {
+	switch {
+	case e.Gateway != nil:
+		v.Gateways = append(v.Gateways, *e.Gateway)
+	case e.ListenerSet != nil:
+		v.ListenerSets = append(v.ListenerSets, *e.ListenerSet)
+	case e.Route != nil:
+		v.Routes = append(v.Routes, *e.Route)
+	case e.Policy != nil:
+		v.Policies = append(v.Policies, *e.Policy)
+	case e.Export != nil:
+		v.Exports = append(v.Exports, *e.Export)
+	default:
+		v.LiveRoutes += e.LiveParents
+		return false
+	}
+	return true
+}
+
+// merge adds the objects of parts to a view, as far as they fit on its page and match its selector.
+func merge(v *api.View, q api.Query, parts []part) {
+	var all []entry
+	more := false
+	for _, p := range parts {
+		all, more = append(all, p.Entries...), more || p.More
+		v.LiveRoutes += p.LiveRoutes
+		if p.RouteCount != nil {
+			sum := *cmp.Or(v.RouteCount, &api.Count{})
+			v.RouteCount = &api.Count{Good: sum.Good + p.RouteCount.Good, Total: sum.Total + p.RouteCount.Total}
+		}
+	}
+	if len(parts) > 1 {
+		slices.SortStableFunc(all, func(a, b entry) int {
+			if a.At != nil && b.At != nil && a.At.List != b.At.List {
+				return a.At.List - b.At.List
+			}
+			return cmp.Compare(a.Cluster, b.Cluster)
+		})
+	}
+	labels, listed := map[api.Ref]map[string]string{}, 0
+	for i, e := range all {
+		if !e.addTo(v) {
+			continue
+		}
+		if e.Labels != nil {
+			ref, _ := e.object()
+			labels[ref] = *e.Labels
+		}
+		if listed++; listed == q.Limit {
+			if more || i+1 < len(all) {
+				v.Continue = e.At.Token()
+			}
+			break
+		}
+	}
+	v.Select(q.Selector, func(cluster, kind, namespace, name string) (map[string]string, bool) {
+		set, known := labels[api.Ref{Cluster: cluster, Kind: kind, Namespace: namespace, Name: name}]
+		return set, known
+	})
+}
+
+// addObjects adds the objects that a query selects to a view that has its member clusters. writers is by cluster.
+func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string) {
+	if q.Only == api.NoObjects {
+		merge(v, q, nil)
+		return
+	}
+	others := maps.Clone(writers)
+	maps.DeleteFunc(others, func(_, writer string) bool { return writer == v.Knowledge.Replica })
+	detached := detachedClusters(v)
+	own := statusView{Builder: b, detached: detached, has: func(cluster string) bool { return others[cluster] == "" }}
+	if b.Statuses.Leading() {
+		own.basis = fmt.Sprint("all but ", slices.Sorted(maps.Keys(others)))
+	}
+	parts := []part{own.list(q)}
+	for _, answer := range b.askWriters(q, slices.Sorted(maps.Keys(others)), detached) {
+		if answer.Err != nil {
+			answer.Value = b.standIn(v, q, answer.Clusters, answer.Err)
+		}
+		parts = append(parts, answer.Value)
+	}
+	merge(v, q, parts)
+}
+
+func (b *Builder) askWriters(q api.Query, clusters, detached []string) []relay.Answer[part] {
+	clusters = slices.DeleteFunc(clusters, func(c string) bool { return cmp.Or(q.Cluster, c) != c })
+	if len(clusters) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), partTimeout)
+	defer cancel()
+	index := b.Pipeline.ServedIndex()
+	return relay.Gather(ctx, b.Membership.Session().Relay, partCall, clusters, func(own []string) partRequest {
+		return partRequest{q, own, detached, index}
+	})
+}
+
+// standIn returns the part of a writer that has not answered, as far as the leader knows it. The view says that its
+// clusters are not being read, so that no client takes that part for current.
+func (b *Builder) standIn(v *api.View, q api.Query, clusters []string, why error) part {
+	for i, c := range v.Clusters {
+		if slices.Contains(clusters, c.Name) {
+			showAsLeaders(&v.Clusters[i], v.Leader, api.ClusterReplica{Synced: c.Synced, Disconnected: true,
+				Reason: why.Error(), Since: v.Knowledge.Time})
+		}
+	}
+	b.Statuses.NoteObserved() // The next view may be complete.
+	return statusView{Builder: b, detached: clusters, has: inList(clusters), counts: true}.list(q)
+}
+
+func inList(clusters []string) func(string) bool {
+	set := map[string]bool{}
+	for _, cluster := range clusters {
+		set[cluster] = true
+	}
+	return func(cluster string) bool { return set[cluster] }
+}
+
+// Handle registers the handler for the leader's requests.
+func (b *Builder) Handle(m call.Mux) { partCall.Handle(m, b.answerPart) }
+
+func (b *Builder) answerPart(ctx context.Context, q partRequest) (part, error) {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	if err := cmp.Or(b.Statuses.AwaitWriting(ctx, q.Clusters), b.Pipeline.Await(ctx, q.Index)); err != nil {
+		return part{}, fmt.Errorf("it has not caught up with the leader: %w", err)
+	}
+	has := inList(q.Clusters)
+	detached := slices.DeleteFunc(q.Detached, func(cluster string) bool { return !has(cluster) })
+	return statusView{Builder: b, detached: detached, has: has, basis: fmt.Sprint(q.Clusters)}.list(q.Query), nil
+}
