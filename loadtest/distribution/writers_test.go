@@ -3,6 +3,7 @@
 package distribution
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -35,6 +36,12 @@ func (w *watched) delegated(g *local.Group) (writer string) {
 	return writer
 }
 
+// get decodes what the API server has at a path, and reports whether that has worked.
+func (w *watched) get(path string, into any) bool {
+	var body []byte
+	return w.Do("GET", path, "", "", &body) == nil && json.Unmarshal(body, into) == nil
+}
+
 // TestAnotherReplicaWritesForTheLeader: statuses and fleets reach a real API server, also after the writer is killed.
 func TestAnotherReplicaWritesForTheLeader(t *testing.T) {
 	if testing.Short() {
@@ -50,15 +57,13 @@ func TestAnotherReplicaWritesForTheLeader(t *testing.T) {
 		w.Apply(apiserver.GatewayPath("default", "gateways", name), `{apiVersion: gateway.networking.k8s.io/v1,
   kind: Gateway, metadata: {name: `+name+`},
   spec: {gatewayClassName: envoy, listeners: [{name: http, protocol: HTTP, port: 80}]}}`)
-		w.WaitFor("the Deployment of "+name, func() bool {
-			var list struct{ Items []any }
-			return w.Do("GET", "/apis/apps/v1/namespaces/default/deployments?labelSelector="+
-				"gateway.networking.k8s.io/gateway-name%3D"+name, "", "", &list) == nil && len(list.Items) == 1
+		w.WaitFor("the Service of "+name, func() bool {
+			return w.Do("PATCH", "/api/v1/namespaces/default/services/"+name+"-envoy/status",
+				"application/merge-patch+json", `{"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}}`, nil) == nil
 		})
 		w.WaitFor("the address of "+name, func() bool { // It comes from the committed state of its fleet.
 			var gateway gatewayv1.Gateway
-			return w.Do("GET", apiserver.GatewayPath("default", "gateways", name), "", "", &gateway) == nil &&
-				len(gateway.Status.Addresses) > 0
+			return w.get(apiserver.GatewayPath("default", "gateways", name), &gateway) && len(gateway.Status.Addresses) > 0
 		})
 		w.view(g, "the written status", api.Query{Only: api.Gateways, Name: name, Fresh: true}, func(v api.View) bool {
 			return len(v.Gateways) == 1 && len(v.Gateways[0].Addresses) > 0 && v.Gateways[0].Newest == 1 &&
