@@ -10,12 +10,15 @@ import (
 // Queues reaches the work of the Manager, which keeps it with each member cluster. Unlike a Manager, Queues exist from
 // the start of a replica. They do nothing for a cluster that another replica writes.
 type Queues struct {
-	Registry *registry.Registry
+	Registry *registry.Registry // Registry is nil while the replica serves from a damaged store.
 	Leading  func() bool
 }
 
 // TouchGateways queues the fleets of changed Gateways for reconciliation, if this replica provisions.
 func (q Queues) TouchGateways(keys []record.Key) {
+	if q.Registry == nil {
+		return
+	}
 	for _, k := range keys {
 		if k.Kind != record.KindGateway {
 			continue
@@ -28,6 +31,9 @@ func (q Queues) TouchGateways(keys []record.Key) {
 
 // TouchSelections queues changed XBackends for reconciliation, if this replica selects their pods.
 func (q Queues) TouchSelections(keys []record.Key) {
+	if q.Registry == nil {
+		return
+	}
 	for _, k := range keys {
 		c := q.Registry.Get(k.Cluster)
 		if c == nil {
