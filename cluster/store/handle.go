@@ -58,7 +58,8 @@ func openFile(path string) (*handle, error) {
 }
 
 func auditPath(path string) error {
-	if info, err := os.Stat(path); err != nil || info.Size() == 0 {
+	info, err := os.Stat(path)
+	if err != nil || info.Size() == 0 {
 		return nil // the file does not exist yet, or opening it returns the error
 	}
 	f, err := os.Open(path)
@@ -66,7 +67,7 @@ func auditPath(path string) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	return whileLocked(f, func() error { return auditFile(f) })
+	return whileLocked(f, func() error { return withMap(f, info.Size(), auditFile) })
 }
 
 // createBuckets creates the buckets that a new or older file lacks. It writes nothing to other files.
