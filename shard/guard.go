@@ -47,7 +47,7 @@ func (g Guard) holdReason(n census) string {
 
 // takeCensus counts the records that the guard bases its decision on.
 func (c *Controller) takeCensus() (n census, err error) {
-	_, shards := c.db.Table()
+	shards := c.db.Shards(c.shard.Cluster)
 	ours := func(namespace string) bool {
 		shard, ok := shardOf(shards, c.shard.Cluster, namespace)
 		return ok && shard.Owner == c.session

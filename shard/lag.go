@@ -43,7 +43,11 @@ func (l *lags) take(b Heartbeat) {
 		l.of[ReplicaOf(b.Session)] = r
 	}
 	maps.Copy(r.marks, b.Marks)
-	maps.DeleteFunc(r.marks, func(cluster string, _ record.Marks) bool { return !slices.Contains(b.Reads, cluster) })
+	reads := make(map[string]bool, len(b.Reads))
+	for _, cluster := range b.Reads {
+		reads[cluster] = true
+	}
+	maps.DeleteFunc(r.marks, func(cluster string, _ record.Marks) bool { return !reads[cluster] })
 }
 
 // update returns, by session and cluster, since when a live session has lacked a change that another one has.

@@ -285,7 +285,7 @@ func (m *Manager) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case e := <-events:
-			if e.TableMoved || e.Reset {
+			if e.TableMoved && e.Put == nil || e.Reset { // A put changes only the flags of shards, and no owner.
 				m.reconcile(ctx)
 			}
 			if e.Reset || e.LevelRaised { // a higher level may allow what a controller has not written so far
@@ -337,10 +337,16 @@ func (m *Manager) referrersChanged(keys []store.Key) {
 	if len(keys) == 0 {
 		return
 	}
+	byCluster := map[string][]store.Key{}
+	for _, k := range keys {
+		byCluster[k.Cluster] = append(byCluster[k.Cluster], k)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, r := range m.running {
-		r.ctl.referrersChanged(keys)
+		if own := byCluster[r.shard.Cluster]; len(own) > 0 {
+			r.ctl.referrersChanged(own)
+		}
 	}
 }
 

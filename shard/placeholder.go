@@ -25,7 +25,7 @@ func (c *Controller) waived(now time.Time, k store.Key) bool {
 
 // placeholders returns the operations that write placeholders, except for keys of the given operations.
 func (c *Controller) placeholders(now time.Time, besides []store.Op) (ops []store.Op) {
-	_, table := c.db.Table()
+	table := c.db.Shards(c.shard.Cluster)
 	if c.db.Level() < format.Placeholders ||
 		slices.ContainsFunc(table, func(s store.Shard) bool { return s.ID == c.shard.ID && s.Complete }) {
 		return nil

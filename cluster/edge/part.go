@@ -2,7 +2,6 @@ package edge
 
 import (
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -225,13 +224,8 @@ func (p *part) setSent(k store.Key, sent bool) {
 
 // exports returns the records in which other clusters may export a Service.
 func (p *part) exports(s service) []store.Key {
-	clusters := map[string]bool{}
-	_, shards := p.store.Table()
-	for _, shard := range shards {
-		clusters[shard.Cluster] = true
-	}
 	var out []store.Key
-	for _, cluster := range slices.Sorted(maps.Keys(clusters)) {
+	for _, cluster := range p.store.ClustersWithRecords() {
 		out = append(out, s.exportIn(cluster))
 	}
 	return out

@@ -34,8 +34,8 @@ func (m *memory) inheritedMarks(changed []Shard) map[uint64]record.Marks {
 			continue
 		}
 		out[r.ID] = nil
-		for _, old := range m.shards { // they do not overlap, so the order does not matter
-			if old.Cluster == r.Cluster && old.From <= r.From && (old.To == 0 || r.To != 0 && r.To <= old.To) {
+		for _, old := range m.shardsOf(r.Cluster) {
+			if old.From <= r.From && (old.To == 0 || r.To != 0 && r.To <= old.To) {
 				out[r.ID] = m.lastSeq[old.ID].Marks
 			}
 		}
