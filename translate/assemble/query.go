@@ -270,6 +270,14 @@ func (s *State) Gateways() []record.Key {
 	return slices.SortedFunc(maps.Keys(s.fleets), record.Key.Compare)
 }
 
+// GatewaysIn is like Gateways, but for one member cluster.
+func (s *State) GatewaysIn(cluster string) []record.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.DeleteFunc(slices.SortedFunc(s.gateways[cluster].All(), record.Key.Compare),
+		func(k record.Key) bool { return s.fleets[k] == nil })
+}
+
 // Routes returns the records of all routes, sorted.
 func (s *State) Routes() []record.Key {
 	s.mu.RLock()

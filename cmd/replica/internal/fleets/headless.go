@@ -35,8 +35,8 @@ func (m *Manager) SelectPods(ctx context.Context) {
 
 func (m *Manager) selectionsOf(cluster string) [][2]string {
 	var out [][2]string
-	for _, k := range m.Pipeline.Selections() {
-		if _, namespace, name := translate.ObjectOf(k); k.Cluster == cluster {
+	for _, k := range m.Pipeline.ObjectsIn(cluster) {
+		if kind, namespace, name := translate.ObjectOf(k); kind == "XBackend" {
 			out = append(out, [2]string{namespace, name})
 		}
 	}

@@ -253,10 +253,8 @@ func (m *Manager) storeFleetState(ctx context.Context, cluster, namespace, name 
 // GatewaysOf returns the namespace and the name of each Gateway of a cluster.
 func GatewaysOf(pipe *serving.Pipeline, cluster string) [][2]string {
 	var out [][2]string
-	for _, k := range pipe.Gateways() {
-		if k.Cluster == cluster {
-			out = append(out, [2]string{k.Namespace, k.Name})
-		}
+	for _, k := range pipe.Assembled().GatewaysIn(cluster) {
+		out = append(out, [2]string{k.Namespace, k.Name})
 	}
 	return out
 }
