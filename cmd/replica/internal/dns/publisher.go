@@ -101,7 +101,10 @@ func (p *Publisher) run(ctx context.Context, client Client) {
 func (p *Publisher) setTable(t *table) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.table, p.mirror = t, nil
+	p.table = t
+	if t != nil { // At the end of a term, the mirror may have the next leader's verdicts already.
+		p.mirror = nil
+	}
 }
 
 // write is one change of an object.

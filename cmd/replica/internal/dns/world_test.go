@@ -68,6 +68,7 @@ func newWorld(t *testing.T, addresses ...string) *world {
 		state:  assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Publisher = &Publisher{source: w, log: slog.New(slog.DiscardHandler), inbox: inbox{clusters: map[string]bool{}},
 		settings: Settings{ttl: time.Minute}, restate: func(keys []record.Key) { w.told = append(w.told, keys...) }}
+	w.mirrorVerdicts()
 	w.model = record.Route{Object: record.Object{Kind: "HTTPRoute", Namespace: "default"},
 		Parents: []record.Parent{{Group: "gateway.networking.k8s.io", Kind: "Gateway", Namespace: "default", Name: "gw"}}}
 	for i, list := range addresses {
@@ -78,6 +79,23 @@ func newWorld(t *testing.T, addresses ...string) *world {
 	}
 	w.configure("example.com=prod-*,shop.example.com=prod-a")
 	return w
+}
+
+// mirrorVerdicts gives the leader a writer on another replica, which must describe each route as the leader does when
+// the test ends.
+func (w *world) mirrorVerdicts() {
+	writer := &Publisher{source: w}
+	w.Forward = func(_ []record.Key, verdicts []Verdict) { writer.Mirror(verdicts) }
+	w.t.Cleanup(func() {
+		writer.settings = w.settings
+		for _, k := range w.objects() {
+			for _, h := range w.hosts(k) {
+				if got, want := writer.verdict(k.Cluster, h), w.verdict(k.Cluster, h); got != want && want != undecided {
+					w.t.Errorf("a writer finds %v for %s of %s, and the leader %v", got, h.Name, h.Fleet, want)
+				}
+			}
+		}
+	})
 }
 
 func (w *world) objects() []record.Key { return w.state.Objects() }
