@@ -14,6 +14,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 )
 
+const changed = "it has changed in its cluster, and the change has not been read yet"
+
 // findUnread marks the objects of a view that their clusters have changed since. Watches deliver a change only after
 // kubectl has returned, and nothing at all while their connection hangs.
 func (b *Builder) findUnread(all []entry) {
@@ -21,7 +23,11 @@ func (b *Builder) findUnread(all []entry) {
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, e := range all {
-		if of, s := e.object(); s != nil && s.Newest > 0 {
+		switch of, s := e.object(); {
+		case s == nil || s.Newest == 0:
+		case b.Registry.IsPaused(of.Cluster) && s.Newest != e.generation(): // No compiler reads it during the pause.
+			s.Unread = changed
+		default:
 			asking.Go(func() {
 				ref := member.Ref{Kind: of.Kind, Namespace: of.Namespace, Name: of.Name}
 				contain.Do(b.Log, "reading "+ref.String(), func() { s.Unread = b.unread(ctx, of.Cluster, ref, *s) })
@@ -31,9 +37,23 @@ func (b *Builder) findUnread(all []entry) {
 	asking.Wait()
 }
 
+// generation returns that of the version of an entry's object that is served.
+func (e entry) generation() int64 {
+	switch {
+	case e.Gateway != nil:
+		return e.Gateway.Generation
+	case e.ListenerSet != nil:
+		return e.ListenerSet.Generation
+	case e.Route != nil:
+		return e.Route.Generation
+	case e.Policy != nil:
+		return e.Policy.Generation
+	}
+	return 0
+}
+
 // unread returns why a cluster may have another version of an object than the one that was seen, "" = it has not.
 func (b *Builder) unread(ctx context.Context, cluster string, ref member.Ref, seen api.MemberState) string {
-	const changed = "it has changed in its cluster, and the change has not been read yet"
 	known := b.Membership.Session().Manager.Object(cluster, ref.Kind, ref.Namespace, ref.Name)
 	if known == nil || known.Generation != seen.Newest {
 		return changed
