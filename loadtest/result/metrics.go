@@ -86,6 +86,7 @@ var Metrics = append([]Metric{
 	{Name: "fault-wait", Title: "Slowest change during a fault", Unit: Seconds},
 	{Name: "fault-healed", Title: "End of a fault until all is well and checked", Unit: Seconds},
 	{Name: "fault-failures", Title: "Promises broken during a fault", Unit: Count},
+	{Name: "fault-load", Title: "Mean load of the machine during all faults", Unit: Cores, Context: true},
 	{Name: "wrong-answers", Title: "Wrong responses", Unit: Count},
 	{Name: "requests", Title: "Requests sent", Unit: Count, Context: true},
 }, metricsOfPolicies()...)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -20,14 +19,13 @@ type balancer struct {
 	listener net.Listener
 	servers  []string
 
-	mu     sync.Mutex
-	turn   int
-	pinned map[netip.Addr]string // the server for a client; "" = any
-	open   map[net.Conn]string   // the server of each client's connection
+	mu   sync.Mutex
+	turn int
+	open map[net.Conn]bool // the connections of clients
 }
 
 func newBalancer(host *machine.Host, servers ...string) (b *balancer, err error) {
-	b = &balancer{host: host, servers: servers, pinned: map[netip.Addr]string{}, open: map[net.Conn]string{}}
+	b = &balancer{host: host, servers: servers, open: map[net.Conn]bool{}}
 	if b.listener, b.port, err = host.Listen(); err != nil {
 		return nil, err
 	}
@@ -44,8 +42,6 @@ func newBalancer(host *machine.Host, servers ...string) (b *balancer, err error)
 }
 
 func (b *balancer) address() string { return b.host.At(b.port) }
-
-func clientOf(c net.Conn) netip.Addr { return c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap() }
 
 func (b *balancer) forward(client net.Conn) {
 	defer b.forget(client)
@@ -66,10 +62,8 @@ func (b *balancer) choose(client net.Conn) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.turn++
-	if b.open[client] = b.pinned[clientOf(client)]; b.open[client] == "" {
-		b.open[client] = b.servers[b.turn%len(b.servers)]
-	}
-	return b.open[client]
+	b.open[client] = true
+	return b.servers[b.turn%len(b.servers)]
 }
 
 func (b *balancer) forget(client net.Conn) {
@@ -77,30 +71,6 @@ func (b *balancer) forget(client net.Conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.open, client)
-}
-
-// pin closes the connections of a client, and sends its next ones to a server; "" = any.
-func (b *balancer) pin(client netip.Addr, server string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.pinned[client] = server
-	for c := range b.open {
-		if clientOf(c) == client {
-			_ = c.Close()
-		}
-	}
-}
-
-// connected reports whether a client has a connection to a server.
-func (b *balancer) connected(client netip.Addr, server string) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for c, to := range b.open {
-		if clientOf(c) == client && to == server {
-			return true
-		}
-	}
-	return false
 }
 
 func (b *balancer) close() {

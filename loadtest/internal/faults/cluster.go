@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/rest"
 
 	"github.com/fleetgate/fleetgate/cluster/pki"
@@ -26,74 +27,104 @@ import (
 	"github.com/fleetgate/fleetgate/loadtest/kube/controlplane"
 )
 
-// The ports of the API servers. The second one can be made to lag.
-const firstAPIPort, secondAPIPort = 6443, 6444
+// The ports of the API servers. The second one can be made to lag, and the last one is that of the quiet cluster.
+const firstAPIPort, secondAPIPort, quietAPIPort = 6443, 6444, 6445
 
 const etcdAddress = "127.0.0.1:2379"
 
-// cluster is two API servers on one etcd, which all rigs share. Its host also has the rigs' backends and clients.
+// cluster is a member cluster that all rigs share. Its host also has the rigs' backends and clients.
 type cluster struct {
 	host      *machine.Host
 	processes []*machine.Process
 	dir       string
+	port      uint16 // of its first API server
 	token     string // of an administrator
 	authority []byte
 	client    *http.Client
+
+	// quiet is another cluster, which gets no fault and no change. It has its own prefix in the same etcd.
+	quiet *cluster
 
 	second   chan struct{} // holds a value while a trial uses the second API server
 	lagging  atomic.Bool
 	etcdLink *http.Server
 }
 
-func (c *cluster) start(ctx context.Context, m *machine.Machine, p programs) (err error) {
-	c.token, c.second = rand.Text(), make(chan struct{}, 1)
+// start starts etcd and the API servers of both clusters, the second one only if a trial needs it.
+func (c *cluster) start(ctx context.Context, m *machine.Machine, p programs, second bool) (err error) {
+	c.port, c.token, c.second = firstAPIPort, rand.Text(), make(chan struct{}, 1)
 	if c.host, err = m.NewHost(); err != nil {
 		return err
 	}
 	if err := c.writeKeys(); err != nil {
 		return err
 	}
-	linked, err := c.linkEtcd()
-	if err != nil {
-		return err
-	}
 	err = errors.Join(
 		c.run("etcd", filepath.Join(p.kubernetes, "etcd"), "--data-dir="+filepath.Join(c.dir, "etcd"),
 			"--listen-client-urls=http://"+etcdAddress, "--advertise-client-urls=http://"+etcdAddress,
 			"--unsafe-no-fsync", "--log-level=error"),
-		c.runAPIServer(p, firstAPIPort, etcdAddress), c.runAPIServer(p, secondAPIPort, linked))
+		c.runAPIServer(p, firstAPIPort, etcdAddress, clusterName), c.runAPIServer(p, quietAPIPort, etcdAddress, quietName))
 	if err != nil {
 		return err
 	}
-	admin := &rest.Config{Host: "https://" + c.host.At(firstAPIPort), BearerToken: c.token, Dial: c.host.Dial, QPS: -1,
-		TLSClientConfig: rest.TLSClientConfig{CAData: c.authority}}
-	if c.client, err = rest.HTTPClientFor(admin); err != nil {
+	if c.client, err = rest.HTTPClientFor(c.admin()); err != nil {
 		return err
 	}
-	if err := c.awaitReady(ctx, firstAPIPort); err != nil {
+	c.quiet = &cluster{host: c.host, dir: c.dir, port: quietAPIPort, token: c.token, authority: c.authority,
+		client: c.client}
+	var all errgroup.Group
+	all.Go(func() error { return c.install(ctx, p.crds) })
+	all.Go(func() error { return c.quiet.install(ctx, p.crds) })
+	if err := all.Wait(); err != nil || !second {
 		return err
 	}
-	if err := (&controlplane.ControlPlane{Admin: admin}).Install(ctx, p.crds); err != nil {
-		return err
-	}
-	return errors.Join(c.awaitReady(ctx, secondAPIPort), c.fillCaches(ctx, p.crds))
+	return c.startSecond(ctx, p)
 }
 
-// fillCaches lists each custom resource at both API servers, which begin to cache one at its first use.
-func (c *cluster) fillCaches(ctx context.Context, crds []string) (err error) {
+func (c *cluster) admin() *rest.Config {
+	return &rest.Config{Host: "https://" + c.host.At(c.port), BearerToken: c.token, Dial: c.host.Dial, QPS: -1,
+		TLSClientConfig: rest.TLSClientConfig{CAData: c.authority}}
+}
+
+func (c *cluster) install(ctx context.Context, crds []string) error {
+	if err := c.awaitReady(ctx, c.port); err != nil {
+		return err
+	}
+	if err := (&controlplane.ControlPlane{Admin: c.admin()}).Install(ctx, crds); err != nil {
+		return err
+	}
+	return c.fillCaches(ctx, c.port, crds)
+}
+
+func (c *cluster) startSecond(ctx context.Context, p programs) error {
+	linked, err := c.linkEtcd()
+	if err != nil {
+		return err
+	}
+	if err := c.runAPIServer(p, secondAPIPort, linked, clusterName); err != nil {
+		return err
+	}
+	return errors.Join(c.awaitReady(ctx, secondAPIPort), c.fillCaches(ctx, secondAPIPort, p.crds))
+}
+
+// fillCaches lists each custom resource at an API server, which begins to cache one at its first use.
+func (c *cluster) fillCaches(ctx context.Context, port uint16, crds []string) (err error) {
 	for _, file := range crds {
 		group, resource, _ := strings.Cut(strings.TrimSuffix(filepath.Base(file), ".yaml"), "_")
 		path := gatewayAPI + "/" + resource
 		if strings.Contains(policyAPI, group) {
 			path = policyAPI + "/" + resource
 		}
-		for _, port := range []uint16{firstAPIPort, secondAPIPort} {
-			err = errors.Join(err, poll(ctx, controlplane.ReadyTimeout, func() error {
-				return c.doAt(ctx, port, "GET", path+"?resourceVersion=0", "", nil)
-			}))
-		}
+		err = errors.Join(err, poll(ctx, controlplane.ReadyTimeout, func() error {
+			return c.doAt(ctx, port, "GET", path+"?resourceVersion=0", "", nil)
+		}))
 	}
 	return err
+}
+
+// keyFiles returns the files of the certificate and the key of all API servers.
+func (c *cluster) keyFiles() (cert, key string) {
+	return filepath.Join(c.dir, "server.crt"), filepath.Join(c.dir, "server.key")
 }
 
 func (c *cluster) writeKeys() error {
@@ -119,11 +150,11 @@ func (c *cluster) run(name string, args ...string) error {
 	return p.Start()
 }
 
-func (c *cluster) runAPIServer(p programs, port int, etcd string) error {
-	cert, key := filepath.Join(c.dir, "server.crt"), filepath.Join(c.dir, "server.key")
+func (c *cluster) runAPIServer(p programs, port int, etcd, prefix string) error {
+	cert, key := c.keyFiles()
 	return c.run(fmt.Sprint("apiserver-", port), filepath.Join(p.kubernetes, "kube-apiserver"),
 		"--etcd-servers=http://"+etcd, "--advertise-address="+c.host.IP.String(), fmt.Sprint("--secure-port=", port),
-		"--tls-cert-file="+cert, "--tls-private-key-file="+key,
+		"--etcd-prefix=/"+prefix, "--tls-cert-file="+cert, "--tls-private-key-file="+key,
 		"--token-auth-file="+filepath.Join(c.dir, "tokens.csv"), "--authorization-mode=RBAC",
 		"--service-account-issuer=https://kubernetes.default.svc", "--service-account-key-file="+cert,
 		"--service-account-signing-key-file="+key, "--service-cluster-ip-range=10.96.0.0/16",
@@ -194,7 +225,7 @@ func (c *cluster) kubeconfig(port uint16) string {
 
 // do sends a request to the first API server. The body of a PATCH is a JSON merge patch, and any other is YAML.
 func (c *cluster) do(ctx context.Context, method, path, body string, answer any) error {
-	return c.doAt(ctx, firstAPIPort, method, path, body, answer)
+	return c.doAt(ctx, c.port, method, path, body, answer)
 }
 
 func (c *cluster) doAt(ctx context.Context, port uint16, method, path, body string, answer any) error {

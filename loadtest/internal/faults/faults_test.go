@@ -4,6 +4,8 @@ package faults
 
 import (
 	"errors"
+	"log/slog"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +48,7 @@ func TestSomeFaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := newSite(t.Context(), programs, untimed, 1)
+	s, err := newSite(t.Context(), programs, untimed, 1, plans)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +75,10 @@ func TestSchedules(t *testing.T) {
 				drawn[k.name] = true
 			}
 			faults, paired = faults+len(p.kinds), paired+len(p.kinds)/2*2
-			long, five = long+int(p.lasts/longFault), five+p.replicas/5
+			long += int(p.lasts / longFault)
+			if p.replicas == 5 {
+				five++
+			}
 			if p.losesMajority() && p.any(func(k *kind) bool { return k.loses }) {
 				t.Errorf("seed %d: %s may need a person to recover the group", seed, p)
 			}
@@ -99,6 +104,43 @@ func TestTenantsAreFoundInAViewWithoutNamespaces(t *testing.T) {
 		{ID: 2, Cluster: clusterName, From: half, To: start, Owner: "two"}}}
 	if got, want := r.tenantsOf(v, p), r.tenants.namespaces[:2]; !slices.Equal(got, want) {
 		t.Errorf("the replica has the tenants %q, want %q", got, want)
+	}
+}
+
+func TestFullListsAreToldFromOtherRequests(t *testing.T) {
+	const routes = "/apis/gateway.networking.k8s.io/v1/httproutes"
+	for url, want := range map[string]bool{
+		routes + "?limit=500":                                  true,
+		routes + "?watch=true":                                 true,
+		routes + "?watch=true&sendInitialEvents=true":          true,
+		"/api/v1/namespaces":                                   true,
+		"/api/v1/namespaces/a/secrets":                         true,
+		routes + "?limit=500&continue=x":                       false,
+		routes + "?limit=1":                                    false,
+		routes + "?watch=true&resourceVersion=7":               false,
+		routes + "?watch=true&fieldSelector=metadata.name%3Da": false,
+		"/api/v1/namespaces/a":                                 false,
+		"/api/v1/namespaces/a/secrets/b":                       false,
+		"/apis/apps/v1":                                        false,
+		"/version":                                             false,
+	} {
+		if got := isFullList(httptest.NewRequest("GET", url, nil)); got != want {
+			t.Errorf("%s is a full list: %v, want %v", url, got, want)
+		}
+	}
+}
+
+func TestMovesAndLeadersAreCounted(t *testing.T) {
+	m := newChurnMeter(slog.New(slog.DiscardHandler))
+	for _, step := range [][3]string{{"a", "a", "b"}, {"a", "a", ""}, {"b", "a", "b"}, {"b", "b", "b"}, {"b", "a", "c"}} {
+		m.observe(api.View{Leader: step[0], Shards: []api.Shard{
+			{ID: 1, Cluster: clusterName, Owner: step[1]}, {ID: 2, Cluster: quietName, Owner: step[2]}}})
+	}
+	if c := m.take(); c.Leaders != 1 || c.Moves[clusterName] != 2 || c.Moves[quietName] != 1 {
+		t.Errorf("the counts are %+v, want one leader, two moves at home and one elsewhere", c)
+	}
+	if c := m.take(); c.Leaders+total(c.Moves) > 0 {
+		t.Errorf("%+v is counted twice", c)
 	}
 }
 

@@ -26,14 +26,19 @@ type kind struct {
 	name, about string
 	target      target
 	weight      int // how often it is drawn, compared with others
+	victim      role
+	replicas    int           // the size of the group that it needs; 0 = any
+	lasts       time.Duration // at least
 
 	lasting  bool // it lasts until the trial ends it
 	weakens  bool // its victim does not count toward a majority of well replicas
 	loses    bool // its victim may lose its state
 	follower bool // its victim never leads
-	five     bool // it needs five replicas
 	snapshot bool // it needs logs that lack their first entries
 	previous bool // it needs a rig that runs the previous release
+
+	ofCluster bool // it hits only the member cluster, so the leader and the quiet cluster must not notice it
+	unmoved   bool // it hits all readers alike, so no shard may move
 
 	// named matches the finding of status that names the fault. VICTIM stands for the replica, and POD for the Envoy a.
 	// It is empty for faults that are over at once, or that leave everything working.
@@ -85,8 +90,8 @@ func (k *kind) usesSecondAPIServer() bool { return strings.HasPrefix(k.name, "ap
 
 // allKinds returns all kinds, in the order of the manual.
 func allKinds() []*kind {
-	return slices.Concat(diskKinds, damageKinds, volumeKinds, processKinds, networkKinds, apiKinds, clockKinds,
-		envoyKinds, edgeKinds, operationKinds())
+	return slices.Concat(diskKinds, damageKinds, volumeKinds, processKinds, networkKinds, apiKinds, memberKinds,
+		clockKinds, envoyKinds, edgeKinds, nineKinds(), operationKinds(), upgradeKinds())
 }
 
 // kindsNamed returns the kinds with the given names, which then have equal weights, or all if there are no names.

@@ -15,22 +15,25 @@ var noAPIServer = excuse{judge.Late, (*rig).envoys, "until an API server is back
 // unread matches a finding about the victim and the member cluster.
 const unread = "VICTIM.*(cluster|API server)|(cluster|API server).*VICTIM"
 
+var apiCut = &kind{name: "api-cut", about: "the packets between a replica and the API server vanish", weight: 4,
+	lasting: true, victim: anOwner, ofCluster: true, named: unread,
+	inject: func(f *fault) { f.cutFromAPIServers(f.victim) }}
+
 var apiKinds = []*kind{
-	{name: "api-cut", about: "the packets between a replica and the API server vanish", weight: 4, lasting: true,
-		named: unread, inject: func(f *fault) { f.cutFromAPIServers(f.victim) }},
+	apiCut,
 	{name: "api-cut-heir", about: "the same, and the owner of other shards stops", target: onGroup, weight: 3,
 		lasting: true, named: unread, inject: func(f *fault) { f.inherit(func() { f.cutFromAPIServers(f.victim) }) }},
 	{name: "api-cut-all", about: "no replica reaches an API server", target: onGroup, weight: 1, lasting: true,
-		named: "cluster|API server", excuses: []excuse{noAPIServer},
+		named: "cluster|API server", ofCluster: true, excuses: []excuse{noAPIServer},
 		inject: func(f *fault) { f.cutFromAPIServers(f.replicas...) }},
 	{name: "api-server-switch", about: "a replica's connections move to another API server", weight: 2,
-		inject: (*fault).useSecondAPIServer},
+		victim: anOwner, ofCluster: true, inject: (*fault).useSecondAPIServer},
 	{name: "api-server-lags", about: "a replica's API server answers, but its watches stand still", weight: 3,
-		lasting: true, named: unread, inject: (*fault).lag},
+		lasting: true, victim: anOwner, ofCluster: true, named: unread, inject: (*fault).lag},
 	{name: "api-server-lags-heir", about: "the same, and the owner of other shards stops", target: onGroup, weight: 2,
 		lasting: true, named: unread, inject: func(f *fault) { f.inherit(f.lag) }},
 	{name: "api-server-lags-start", about: "a replica restarts, and reads from such an API server", weight: 2,
-		lasting: true, named: unread, inject: func(f *fault) {
+		lasting: true, victim: anOwner, named: unread, inject: func(f *fault) {
 			f.lag()
 			f.change(judge.Settings...)
 			f.victim.Kill()
@@ -118,16 +121,4 @@ func (t *trial) awaitVacant(p, ask *replica) (v api.View) {
 		return expect(err == nil && len(t.tenantsOf(v, p)) == 0, "%s still has a tenant (%v)", p.name, err)
 	})
 	return v
-}
-
-// tenantsOf returns the namespaces of the rig's tenants that a replica compiles.
-func (r *rig) tenantsOf(v api.View, p *replica) (names []string) {
-	// The view lists no namespaces, as it omits what is live.
-	v.Clusters = []api.MemberCluster{{Name: clusterName, Namespaces: r.tenants.namespaces}}
-	for _, s := range v.ListShards() {
-		if s.Owner == idOf(v, p) {
-			names = append(names, s.Namespaces...)
-		}
-	}
-	return names
 }

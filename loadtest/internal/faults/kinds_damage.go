@@ -7,11 +7,13 @@ import (
 	"math/bits"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/damage"
+	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
 	"github.com/fleetgate/fleetgate/loadtest/internal/faults/machine"
 )
 
@@ -42,11 +44,7 @@ var damageKinds = []*kind{
 	}),
 	stopped("bit-format", "a bit flips in the store's format level", func(f *fault) { f.flipMeta("format") }),
 	stopped("bit-members", "a bit flips in the store's list of members", func(f *fault) { f.flipMeta("config") }),
-	stopped("bit-applied-entry", "a bit flips in an old entry of the log", func(f *fault) {
-		file, frames := f.frames()
-		e := frames[f.random.IntN((len(frames)+1)/2)]
-		f.flip(file, e.PayloadAt, e.Size)
-	}),
+	stopped("bit-applied-entry", "a bit flips in an old entry of the log", (*fault).flipOldEntry),
 	stopped("bit-last-entry", "a bit flips in the last entry of the log", func(f *fault) {
 		file, frames := f.frames()
 		f.flip(file, frames[len(frames)-1].PayloadAt, frames[len(frames)-1].Size)
@@ -84,6 +82,11 @@ var damageKinds = []*kind{
 				return damage.Flip(file, int(at*float64(info.Size())), mask)
 			})
 		}},
+	{name: "bit-history-two", about: "a bit flips in the history of two running replicas, while the third is behind",
+		target: onGroup, weight: 1, excuses: []excuse{noMajority}, inject: (*fault).damageTwoHistories},
+	{name: "bit-log-two", about: "a bit flips in an old entry of the log of two replicas", target: onGroup, weight: 1,
+		excuses: []excuse{noMajority}, operator: "`fleetgate recover`, if `status` says so",
+		inject: (*fault).damageTwoLogs},
 }
 
 // stopped returns a kind that changes the files of a replica while it is stopped.
@@ -151,6 +154,84 @@ func (f *fault) copyDamage() {
 	f.await("a leader", func() error { return f.lead(f.ctx, f.victim) })
 	other := &fault{trial: f.trial, victim: f.others()[0]}
 	other.duringSnapshot(other.wipeVictim, func() error { return nil })
+}
+
+func (f *fault) flipOldEntry() {
+	file, frames := f.frames()
+	e := frames[f.random.IntN((len(frames)+1)/2)]
+	f.flip(file, e.PayloadAt, e.Size)
+}
+
+func (f *fault) damageTwoHistories() {
+	damaged, sound := []*replica{f.victim, f.others()[0]}, f.others()[1]
+	f.stop(sound, syscall.SIGTERM)
+	f.change(judge.Route)
+	mark := f.judge.Mark()
+	f.await("changes", func() error { return expect(f.judge.Has(f.a.name, mark), "Envoy a lacks some") })
+	exits := map[*replica]int{}
+	for _, p := range damaged {
+		exits[p] = p.Exits()
+		resume, err := machine.Suspend(p.PID()) // so that the pages stay where they are
+		f.untilEnd(resume, err)
+		one := &fault{trial: f.trial, victim: p}
+		e := slices.MaxFunc(one.entries(storeFile, "history", ""), func(a, b damage.Entry) int {
+			return a.ValueSize - b.ValueSize
+		})
+		one.flip(storeFile, e.ValueAt, e.ValueSize)
+		f.must(resume())
+	}
+	for _, p := range damaged {
+		f.await("the audit", func() error {
+			marks, _ := filepath.Glob(p.file("raft/damaged*")) // the pattern is valid
+			return expect(len(marks) > 0 || p.Exits() > exits[p], "%s has not found its damage", p.name)
+		})
+	}
+	f.must(sound.Start())
+	f.awaitRepair(sound, damaged)
+}
+
+func (f *fault) damageTwoLogs() {
+	damaged := []*replica{f.victim, f.others()[0]}
+	f.each(damaged, func(p *replica) error { p.Kill(); return nil })
+	for _, p := range damaged {
+		(&fault{trial: f.trial, victim: p}).flipOldEntry()
+	}
+	f.each(damaged, (*replica).Start)
+	f.awaitRepair(f.others()[1], damaged)
+}
+
+var (
+	recoveryAdvice = regexp.MustCompile("`fleetgate recover` with the settings of (replica-[0-9])")
+	conditional    = regexp.MustCompile("lost for good|if possible")
+)
+
+// awaitRepair waits until the group has healed, or status names the replica on which to recover it, and does that.
+func (f *fault) awaitRepair(sound *replica, damaged []*replica) {
+	var named string
+	f.await("a repair, or the advice to recover", func() error {
+		if allReady(f.ctx, f.replicas) == nil && f.sameState(f.ctx) == nil {
+			return nil
+		}
+		findings, err := f.status(f.ctx, sound)
+		for _, finding := range findings {
+			// While a replica is still starting, the advice holds only if its disk is lost for good.
+			if m := recoveryAdvice.FindStringSubmatch(finding); m != nil && !conditional.MatchString(finding) {
+				f.finding, named = finding, m[1]
+				return nil
+			}
+		}
+		return fmt.Errorf("status finds %.400q (%v)", findings, err)
+	})
+	for _, p := range f.replicas {
+		if p.name == named {
+			_, err := f.fleetgate(f.ctx, p, "recover", "--config", p.config(), "--yes")
+			f.fail(judge.NotHealed, "recover", err)
+		}
+	}
+	f.awaitReady(f.replicas...)
+	for _, p := range damaged {
+		f.after = append(f.after, func() { f.inspect(p) })
+	}
 }
 
 // frames returns the newest file of the log that has entries, and these.

@@ -6,18 +6,16 @@ import (
 	"bytes"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/atomicfile"
 	"github.com/fleetgate/fleetgate/cluster/seal"
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/loadtest/internal/faults/judge"
 )
 
 func operationKinds() []*kind {
-	const rotation, upgrade = "a rotation of the seal key", "an upgrade from the previous release"
-	all := []*kind{
+	const rotation = "a rotation of the seal key"
+	return []*kind{
 		during("rotation", rotation, (*fault).beginRotation, powerCut),
 		during("rotation", rotation, (*fault).beginRotation, partition),
 		{name: "backup-killed", about: "a replica is killed while it sends a backup", target: onGroup, weight: 1,
@@ -26,12 +24,6 @@ func operationKinds() []*kind {
 			target: onGroup, weight: 1, excuses: []excuse{noMajority}, operator: "`fleetgate restore`, again if it was killed",
 			inject: (*fault).restore},
 	}
-	for _, k := range []*kind{killed, powerCut, wiped} {
-		k = during("upgrade", upgrade, (*fault).beginUpgrade, k)
-		k.previous = true
-		all = append(all, k)
-	}
-	return all
 }
 
 // during returns a kind that injects a fault in the middle of an operation, which is finished afterwards.
@@ -73,33 +65,4 @@ func (t *trial) awaitSealKey(shows func(api.Key) bool) {
 			return k.Name == "seal" && shows(k) && len(k.WaitsFor) == 0
 		}), "the keys are %+v (%v)", all, err)
 	})
-}
-
-// beginUpgrade gives the new release to the victim, and perhaps to one more replica.
-func (f *fault) beginUpgrade() (finish func()) {
-	f.program = f.programs.fleetgate
-	order := slices.Concat([]*replica{f.victim}, f.others(), []*replica{f.edge})
-	first := 1 + f.random.IntN(2)
-	f.upgrade(order[:first]...)
-	if f.leads {
-		f.await("a leader", func() error { return f.lead(f.ctx, f.victim) })
-	}
-	return func() {
-		f.upgrade(order[first:]...)
-		for _, e := range f.envoys() {
-			f.replaceEnvoy(e)
-		}
-		_, err := f.fleetgate(f.ctx, f.victim, "upgrade", "finish", "--server", adminAddress, "--yes", "--timeout", "50s")
-		f.fail(judge.NotHealed, "the upgrade", err)
-	}
-}
-
-func (t *trial) upgrade(replicas ...*replica) {
-	for _, p := range replicas {
-		t.stop(p, syscall.SIGTERM)
-		t.must(expect(p.Args[0] == t.programs.previous, "%s did not run the previous release", p.name))
-		p.Args[0] = t.program
-		t.must(p.Start())
-		t.awaitReady(p)
-	}
 }

@@ -44,7 +44,7 @@ var volumeKinds = []*kind{
 			f.must(f.victim.remount())
 		}},
 	{name: "behind-snapshot", about: "a replica returns after the leader's log has passed it", target: onGroup,
-		weight: 1, five: true, snapshot: true, inject: (*fault).fallBehind},
+		weight: 1, replicas: 5, snapshot: true, inject: (*fault).fallBehind},
 	wiped,
 	{name: "volumes-wiped", about: "two of three replicas lose their volumes; a new Envoy first reaches one of them",
 		target: onGroup, weight: 1, named: "recover", excuses: []excuse{noMajority, restarted, lastCopy},

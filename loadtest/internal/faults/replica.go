@@ -27,13 +27,14 @@ const (
 	adminAddress                        = "127.0.0.1:9901"
 )
 
-// clusterName is the name of the member cluster.
-const clusterName = "home"
+// The names of the member clusters: the one with the Gateway and the faults, and the one that nothing may disturb.
+const clusterName, quietName = "home", "quiet"
 
 // replica is a `fleetgate serve` with its own host and disk: a replica of the group, or the edge replica.
 type replica struct {
 	*machine.Process
 	name  string
+	votes bool
 	disk  *machine.Disk
 	dir   string // of its settings and certificates, which are not on the disk
 	keys  keys

@@ -36,7 +36,9 @@ type rig struct {
 	keys    keys
 	fleet   deployment
 
-	apiServers   *balancer
+	churn        *churnMeter
+	apiServers   *apiProxy
+	quietServer  *apiProxy
 	certificates *balancer // in front of the replicas, for Envoys and the edge replica
 	replicas     []*replica
 	edge         *replica
@@ -66,6 +68,10 @@ func (r *rig) newHost() (*machine.Host, error) {
 
 func (r *rig) envoys() []*envoy { return []*envoy{r.a, r.b, r.e} }
 
+func (r *rig) voters() []*replica {
+	return slices.DeleteFunc(slices.Clone(r.replicas), func(p *replica) bool { return !p.votes })
+}
+
 // newRig returns a rig that is well, under steady changes and requests. The caller must close it, even after an error.
 func (s *site) newRig(ctx context.Context, replicas int, program string) (*rig, error) {
 	name := fmt.Sprint("rig", s.rigs.Add(1))
@@ -74,8 +80,8 @@ func (s *site) newRig(ctx context.Context, replicas int, program string) (*rig, 
 	r.tenants = &tenants{cluster: s.cluster, judge: r.judge, class: name, namespaces: spreadNamespaces(name)}
 	r.onClose(func() { r.tenants.remove(ctx) })
 	for _, step := range []func(context.Context) error{
-		r.openLog, r.tenants.create, func(ctx context.Context) error { return r.startGroup(ctx, replicas) }, r.awaitFleet,
-		r.startEdge, r.startEnvoys,
+		r.openLog, r.tenants.create, r.startProxies, func(ctx context.Context) error { return r.startGroup(ctx, replicas) },
+		r.awaitFleet, r.startEdge, r.startEnvoys,
 	} {
 		if err := step(ctx); err != nil {
 			return r, err
@@ -105,6 +111,19 @@ func (r *rig) scope() []string {
 	return nil
 }
 
+func (r *rig) startProxies(context.Context) (err error) {
+	r.churn = newChurnMeter(r.log)
+	if r.apiServers, err = newAPIProxy(r.cluster, r.churn.listsOf(clusterName)); err != nil {
+		return err
+	}
+	r.onClose(r.apiServers.close)
+	if r.quietServer, err = newAPIProxy(r.cluster.quiet, r.churn.listsOf(quietName)); err != nil {
+		return err
+	}
+	r.onClose(r.quietServer.close)
+	return nil
+}
+
 func (r *rig) startGroup(ctx context.Context, size int) (err error) {
 	if r.keys, err = newKeys(filepath.Join(r.dir, "keys")); err != nil {
 		return err
@@ -115,18 +134,20 @@ func (r *rig) startGroup(ctx context.Context, size int) (err error) {
 		if err != nil {
 			return err
 		}
+		p.votes = size != nine || n < votersOfNine
 		r.replicas = append(r.replicas, p)
 		peers, issuers = append(peers, p.Host.At(raftPort)), append(issuers, p.Host.At(certificatesPort))
 	}
-	if r.certificates, err = r.newBalancer(issuers...); err != nil {
+	if r.certificates, err = newBalancer(r.cluster.host, issuers...); err != nil {
 		return err
 	}
-	if r.apiServers, err = r.newBalancer(r.cluster.host.At(firstAPIPort)); err != nil {
-		return err
-	}
+	r.onClose(r.certificates.close)
 	for _, p := range r.replicas {
 		settings := map[string]any{"peers": peers, "marker-file": filepath.Join(r.dir, "founded"),
 			"fleet-xds": r.cluster.host.At(xdsPort)}
+		if size == nine {
+			settings["voters"] = votersOfNine + 1 // the names begin with replica-1
+		}
 		if err := errors.Join(p.configure(r.tenants.controller(), settings), p.Start()); err != nil {
 			return err
 		}
@@ -134,25 +155,20 @@ func (r *rig) startGroup(ctx context.Context, size int) (err error) {
 	return poll(ctx, r.limits.heal, func() error { return r.register(ctx) })
 }
 
-func (r *rig) newBalancer(servers ...string) (*balancer, error) {
-	b, err := newBalancer(r.cluster.host, servers...)
-	if err == nil {
-		r.onClose(b.close)
-	}
-	return b, err
-}
-
-// register adds the member cluster, once all replicas are ready.
+// register adds the member clusters, once all replicas are ready.
 func (r *rig) register(ctx context.Context) error {
 	if err := allReady(ctx, r.replicas); err != nil {
 		return err
 	}
-	within, err := scope.New(r.scope(), nil, false)
-	if err != nil {
-		return err
+	add := func(name string, at *apiProxy, namespaces []string) error {
+		within, err := scope.New(namespaces, nil, false)
+		if err != nil {
+			return err
+		}
+		return r.replicas[0].call(ctx, "/v1/clusters/register",
+			api.RegisterRequest{Cluster: name, Scope: within, Kubeconfig: at.kubeconfig()}, nil)
 	}
-	return r.replicas[0].call(ctx, "/v1/clusters/register", api.RegisterRequest{Cluster: clusterName, Scope: within,
-		Kubeconfig: r.cluster.kubeconfig(r.apiServers.port)}, nil)
+	return errors.Join(add(clusterName, r.apiServers, r.scope()), add(quietName, r.quietServer, nil))
 }
 
 const edgeAccount = "fleetgate-edge"
@@ -171,7 +187,7 @@ func (r *rig) startEdge(ctx context.Context) error {
 		return err
 	}
 	member := map[string]any{"name": clusterName, "kubeconfig": kubeconfig, "namespace": append([]string{}, r.scope()...)}
-	return errors.Join(os.WriteFile(kubeconfig, []byte(r.cluster.kubeconfig(r.apiServers.port)), 0o600),
+	return errors.Join(os.WriteFile(kubeconfig, []byte(r.apiServers.kubeconfig()), 0o600),
 		r.edge.configure(r.tenants.controller(), map[string]any{"edge-of": r.certificates.address(),
 			"group-ca": r.keys.Proxies.CertFile(), "group-token": token, "cluster": []any{member}}),
 		r.edge.Start())
@@ -212,6 +228,7 @@ func (r *rig) startLoad(ctx context.Context) {
 	for _, e := range r.envoys() {
 		running.Go(func() { e.run(ctx) })
 	}
+	running.Go(func() { r.followLeader(ctx) })
 	running.Go(func() {
 		if err := r.tenants.changeSteadily(ctx, rand.New(rand.NewPCG(r.seed, 0))); err != nil {
 			r.judge.Violate(time.Now(), notInjected, "the changes", "%v", err)

@@ -20,7 +20,7 @@ type plan struct {
 }
 
 const (
-	pairedShare = 0.5 // of the faults, if the kinds allow it
+	pairedShare = 0.35 // of the faults, if the kinds allow it
 	fiveShare   = 0.15
 	longShare   = 0.06 // of the trials whose faults last until they are ended
 
@@ -36,6 +36,9 @@ func (p plan) String() string {
 }
 
 func (p plan) any(has func(*kind) bool) bool { return slices.ContainsFunc(p.kinds, has) }
+
+// hitsOneCluster reports whether all faults are faults of the member cluster with the Gateway.
+func (p plan) hitsOneCluster() bool { return !p.any(func(k *kind) bool { return !k.ofCluster }) }
 
 // losesMajority reports whether the faults together leave no majority of well replicas.
 func (p plan) losesMajority() bool {
@@ -71,8 +74,13 @@ func (p *plan) complete(random *rand.Rand) {
 	}
 	// Of three replicas, one that has lost its state needs both others.
 	endangered := p.losesMajority() && p.any(func(k *kind) bool { return k.loses })
-	if five && p.kinds[0].target != onGroup || endangered || p.any(func(k *kind) bool { return k.five }) {
+	// In a larger group, a member cluster has only one owner.
+	twoOwners := len(p.kinds) == 2 && p.kinds[0].victim == anOwner && p.kinds[1].victim == anOwner
+	if five && p.kinds[0].target != onGroup && !twoOwners || endangered {
 		p.replicas = 5
+	}
+	for _, k := range p.kinds {
+		p.replicas, p.lasts = max(p.replicas, k.replicas), max(p.lasts, k.lasts)
 	}
 	if long && p.any(func(k *kind) bool { return k.lasting }) {
 		p.lasts = longFault

@@ -45,7 +45,7 @@ type site struct {
 	pending []plan
 }
 
-func newSite(ctx context.Context, p programs, l limits, seed uint64) (s *site, err error) {
+func newSite(ctx context.Context, p programs, l limits, seed uint64, plans []plan) (s *site, err error) {
 	s = &site{programs: p, limits: l, seed: seed}
 	if s.dir, err = os.MkdirTemp("", "faults-"); err != nil {
 		return nil, err
@@ -54,11 +54,15 @@ func newSite(ctx context.Context, p programs, l limits, seed uint64) (s *site, e
 		return nil, errors.Join(err, os.RemoveAll(s.dir))
 	}
 	s.cluster = &cluster{dir: filepath.Join(s.dir, "cluster")}
-	if err = s.cluster.start(ctx, s.machine, p); err == nil {
+	second := slices.ContainsFunc(plans, func(p plan) bool { return p.any((*kind).usesSecondAPIServer) })
+	if err = s.cluster.start(ctx, s.machine, p, second); err == nil {
 		err = (&tenants{cluster: s.cluster}).post(ctx, []object{
 			{coreAPI + "/namespaces", "{apiVersion: v1, kind: Namespace, metadata: {name: " + registration.Namespace + "}}"},
 			{coreAPI + "/namespaces/" + registration.Namespace + "/serviceaccounts",
 				"{apiVersion: v1, kind: ServiceAccount, metadata: {name: " + edgeAccount + "}}"}})
+	}
+	if err == nil {
+		err = createQuietTenant(ctx, s.cluster.quiet)
 	}
 	if err != nil {
 		s.keep.Store(ctx.Err() == nil)

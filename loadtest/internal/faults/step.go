@@ -35,7 +35,7 @@ type Step struct {
 }
 
 // trialTakes is the mean duration of a trial's fault.
-const trialTakes = 15 * time.Second
+const trialTakes = 25 * time.Second
 
 // Estimate implements study.Step.
 func (s *Step) Estimate() time.Duration {
@@ -60,11 +60,11 @@ func (s *Step) Run(ctx context.Context, b *study.Bench) error {
 		return err
 	}
 	b.Note("%s%s.", programNote, programs.version)
-	site, err := newSite(ctx, programs, timed, b.Seed)
+	site, err := newSite(ctx, programs, timed, b.Seed, plans)
 	if err != nil {
 		return err
 	}
-	done, failed := 0, 0
+	done, failed, used := 0, 0, readUsage()
 	site.run(ctx, plans, max(1, s.Rigs), func(t result.Trial, logs string) {
 		if done++; len(t.Failures) > 0 {
 			failed++
@@ -73,6 +73,7 @@ func (s *Step) Run(ctx context.Context, b *study.Bench) error {
 		describe(os.Stderr, t, logs)
 		b.Progress(float64(done) / float64(len(plans)))
 	})
+	b.For(result.Fleetgate).Record(loadMetric, nil, coresSince(used))
 	site.close()
 	if failed > 0 {
 		return fmt.Errorf("%d of %d trials have failed; repeat one with --set trials=[NUMBER]", failed, done)
@@ -80,7 +81,7 @@ func (s *Step) Run(ctx context.Context, b *study.Bench) error {
 	return nil
 }
 
-const programNote = "The control plane is "
+const programNote, loadMetric = "The control plane is ", "fault-load"
 
 func (s *Step) plans(seed uint64) ([]plan, error) {
 	kinds, err := kindsNamed(s.Kinds)
@@ -107,8 +108,16 @@ func describe(w io.Writer, t result.Trial, logs string) {
 	if len(t.Failures) > 0 {
 		verdict, details = "FAIL", fmt.Sprintf("     %s\n     logs: %s\n", strings.Join(t.Failures, "\n     "), logs)
 	}
-	_, _ = fmt.Fprintf(w, "\r%s trial %d, %d replicas, %s: lasted %.1f s, changes took %.1f s, well after %.1f s\n%s",
-		verdict, t.Number, t.Replicas, faultsOf(t), t.Lasted, t.Wait, t.Healed, details)
+	_, _ = fmt.Fprintf(w, "\r%s trial %d, %d replicas, %s: lasted %.1f s, changes took %.1f s, well after %.1f s; "+
+		"%d moves, %d leaders, %d lists\n%s", verdict, t.Number, t.Replicas, faultsOf(t), t.Lasted, t.Wait, t.Healed,
+		total(t.Moves), t.Leaders, total(t.Lists), details)
+}
+
+func total(byCluster map[string]int) (sum int) {
+	for _, n := range byCluster {
+		sum += n
+	}
+	return sum
 }
 
 func faultsOf(t result.Trial) string {

@@ -126,8 +126,9 @@ func (t *tenants) createGateway(ctx context.Context) (err error) {
 	})
 }
 
-func (t *tenants) objects(tenant int) []object {
-	all := []object{
+// serviceObjects returns the namespace of a tenant, and its Service with an endpoint.
+func (t *tenants) serviceObjects(tenant int) []object {
+	return []object{
 		{coreAPI + "/namespaces", fmt.Sprintf(`{apiVersion: v1, kind: Namespace, metadata: {name: %s}}`,
 			t.namespaces[tenant])},
 		{t.path(coreAPI, tenant, "services"), `{apiVersion: v1, kind: Service, metadata: {name: app},
@@ -135,10 +136,14 @@ func (t *tenants) objects(tenant int) []object {
 		{t.path(sliceAPI, tenant, "endpointslices"), fmt.Sprintf(`{apiVersion: discovery.k8s.io/v1, kind: EndpointSlice,
   metadata: {name: app, labels: {kubernetes.io/service-name: app}}, addressType: IPv4,
   endpoints: [{addresses: [%s]}], ports: %s}`, t.cluster.host.IP, t.slicePorts(1))},
-		{t.path(coreAPI, tenant, "secrets"), fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: users},
-  stringData: {auth: %q}}`, htpasswd(1))},
-		t.policy(tenant, "vault", "vault"),
 	}
+}
+
+func (t *tenants) objects(tenant int) []object {
+	all := append(t.serviceObjects(tenant),
+		object{t.path(coreAPI, tenant, "secrets"), fmt.Sprintf(`{apiVersion: v1, kind: Secret, metadata: {name: users},
+  stringData: {auth: %q}}`, htpasswd(1))},
+		t.policy(tenant, "vault", "vault"))
 	if judge.Closed(tenant, 1) {
 		all = append(all, t.policy(tenant, judge.DoorPolicy(1), "door"))
 	}
@@ -149,6 +154,13 @@ func (t *tenants) objects(tenant int) []object {
 			route, t.namespaces[0], hostOf(tenant), rules(tenant, route, 1))})
 	}
 	return all
+}
+
+// createQuietTenant gives a cluster a Service with an endpoint, which all rigs read and none changes.
+func createQuietTenant(ctx context.Context, c *cluster) error {
+	t := &tenants{cluster: c, namespaces: []string{quietName}, ports: make([]uint16, judge.Backends)}
+	t.ports[1] = httpPort
+	return t.post(ctx, t.serviceObjects(0))
 }
 
 func pathOf(route string) string { return "/" + strings.TrimPrefix(route, "site") }

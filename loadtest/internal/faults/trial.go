@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -117,13 +118,17 @@ func (t *trial) untilEnd(end func() error, err error) {
 // run injects the faults of a plan, ends them, and returns the judgement.
 func (r *rig) run(ctx context.Context, p plan) result.Trial {
 	t := &trial{rig: r, ctx: ctx, plan: p, random: rand.New(rand.NewPCG(r.seed, uint64(p.number)))}
-	began := time.Now()
+	began, used, counting := time.Now(), readUsage(), false
 	injected := attempt(func() {
 		if !r.trimmed && p.any(func(k *kind) bool { return k.snapshot }) {
 			t.trimLogs()
 		}
 		t.chooseVictims()
-		began = time.Now()
+		if p.hitsOneCluster() { // what earlier trials have set off must not count
+			t.await("rest", r.churn.calm)
+		}
+		r.churn.take()
+		began, counting = time.Now(), true
 		t.inject()
 		t.endure()
 	})
@@ -131,8 +136,13 @@ func (r *rig) run(ctx context.Context, p plan) result.Trial {
 	if t.endFaults() && injected {
 		attempt(t.recover)
 	}
-	v := r.judge.Verdict()
 	out := p.result()
+	if counting {
+		c := t.judgeChurn()
+		out.Leaders, out.Moves, out.Lists = c.Leaders, c.Moves, c.Lists
+	}
+	v := r.judge.Verdict()
+	out.Cores = math.Round(100*coresSince(used)) / 100
 	out.Lasted, out.Healed = seconds(ended.Sub(began)), seconds(time.Since(ended))
 	out.Wait, out.Requests, out.Lost = seconds(v.Wait), v.Requests, v.Lost
 	for _, text := range v.Violations {
@@ -142,6 +152,18 @@ func (r *rig) run(ctx context.Context, p plan) result.Trial {
 		out.Faults[i].Leader, out.Faults[i].Finding = f.leads, strings.ReplaceAll(f.finding, r.site.dir, "")
 	}
 	return out
+}
+
+// judgeChurn returns what was counted since the first injection.
+func (t *trial) judgeChurn() judge.Churn {
+	c := t.churn.take()
+	if t.plan.hitsOneCluster() {
+		t.judge.Contained(time.Now(), c, clusterName)
+	}
+	if t.plan.kinds[0].unmoved {
+		t.judge.Unmoved(time.Now(), c, clusterName)
+	}
+	return c
 }
 
 // result returns the part of a trial's result that its plan decides.
@@ -154,44 +176,6 @@ func (p plan) result() result.Trial {
 }
 
 func seconds(d time.Duration) float64 { return d.Round(100 * time.Millisecond).Seconds() }
-
-// chooseVictims gives each fault another replica, those with an Envoy first, and makes the planned one the leader.
-func (t *trial) chooseVictims() {
-	others := slices.Clone(t.replicas)
-	t.random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	order := slices.Concat(t.a.serversWith(t.ctx, "rq_active"), t.b.serversWith(t.ctx, "rq_active"), others)
-	var leader *replica
-	for i, k := range t.plan.kinds {
-		f := &fault{trial: t, kind: k}
-		if k.target == onReplica || k.target == onGroup {
-			f.victim = order[0]
-			order = slices.DeleteFunc(order, func(p *replica) bool { return p == f.victim })
-			if f.leads = i == t.plan.leader && !k.follower; f.leads {
-				leader = f.victim
-			}
-		}
-		t.faults = append(t.faults, f)
-	}
-	t.await("a leader", func() error {
-		now, err := t.leader(t.ctx, order[0])
-		if leader == nil && slices.Contains(order, now) {
-			return nil
-		} else if leader == nil && err == nil {
-			leader = order[0]
-		}
-		if leader == nil {
-			return err
-		}
-		return t.lead(t.ctx, leader)
-	})
-}
-
-// others returns the replicas that are not the victim of any fault.
-func (t *trial) others() []*replica {
-	return slices.DeleteFunc(slices.Clone(t.replicas), func(p *replica) bool {
-		return slices.ContainsFunc(t.faults, func(f *fault) bool { return f.victim == p })
-	})
-}
 
 // excuse suspends a rule for Envoys until the faults end.
 func (t *trial) excuse(rule judge.Rule, envoys ...*envoy) {

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func (r *rig) well(ctx context.Context) error {
 	if err := allReady(ctx, append(slices.Clip(r.replicas), r.edge)); err != nil {
 		return err
 	}
-	if err := r.sameState(ctx); err != nil {
+	if err := errors.Join(r.sameState(ctx), r.rightVotes(ctx)); err != nil {
 		return err
 	}
 	findings, err := r.status(ctx, r.replicas[0])
@@ -57,6 +58,17 @@ func (r *rig) sameState(ctx context.Context) error {
 		return fmt.Errorf("the replicas' states differ: %v", states)
 	}
 	return nil
+}
+
+// rightVotes returns an error unless the replicas that are meant to work without a vote do so.
+func (r *rig) rightVotes(ctx context.Context) error {
+	want := len(r.replicas) - len(r.voters())
+	if want == 0 {
+		return nil
+	}
+	v, err := r.replicas[0].view(ctx)
+	without := slices.DeleteFunc(v.Replicas, func(p api.Replica) bool { return p.Role != "Nonvoter" })
+	return expect(len(without) == want, "%d replicas have no vote, want %d (%v)", len(without), want, err)
 }
 
 // fleetgate runs a command beside a replica, as kubectl exec does.

@@ -9,6 +9,7 @@ package judge
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -59,6 +60,9 @@ const (
 	Late         Rule = "late change"
 	Unnamed      Rule = "cause not named"
 	NotHealed    Rule = "not healed"
+	NotPaused    Rule = "change during a pause"
+	Spread       Rule = "fault has spread"
+	NeedlessMove Rule = "needless move"
 )
 
 // Verdict is the judgement of a period.
@@ -71,11 +75,12 @@ type Verdict struct {
 
 // Judge may be used by several goroutines. The requests to one Envoy must be sent one after another.
 type Judge struct {
-	limit time.Duration
-
 	mu      sync.Mutex
+	limit   time.Duration
 	written map[Fact][]time.Time // when each version was written; zero while that is in progress
 	envoys  map[string]*envoy
+	holds   map[Setting]*excuse // from Late, at all Envoys
+	ceiling Mark                // the highest versions that may show during a pause
 	verdict Verdict
 	seen    map[string]bool // rules and places that the verdict has
 }
@@ -93,7 +98,8 @@ type excuse struct {
 
 // New returns a judge of Envoys that serve version 1 of all settings. A change is late after limit; 0 = never.
 func New(tenants int, envoys []string, limit time.Duration) *Judge {
-	j := &Judge{limit: limit, written: map[Fact][]time.Time{}, envoys: map[string]*envoy{}, seen: map[string]bool{}}
+	j := &Judge{limit: limit, written: map[Fact][]time.Time{}, envoys: map[string]*envoy{}, seen: map[string]bool{},
+		holds: map[Setting]*excuse{Route: {}, Endpoint: {}, Passwords: {}, Policy: {}}}
 	for _, name := range envoys {
 		j.envoys[name] = &envoy{name: name, floor: map[Fact]int{},
 			excuses: map[Rule]*excuse{Lost: {}, Refused: {}, Late: {}, WentBack: {}, EndpointBack: {}}}
@@ -149,13 +155,13 @@ func (j *Judge) Mark() Mark {
 }
 
 // Lacking describes a version of a mark that an Envoy has not shown, and is "" if there is none. It leaves out the
-// Envoys at which changes may be late.
+// Envoys and the settings whose changes may be late.
 func (j *Judge) Lacking(m Mark) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, e := range j.envoys {
 		for f, version := range m {
-			if e.floor[f] < version && e.excuses[Late].open == 0 {
+			if e.floor[f] < version && e.excuses[Late].open == 0 && j.holds[f.Setting].open == 0 {
 				return fmt.Sprintf("Envoy %s lacks version %d of %s", e.name, version, f)
 			}
 		}
@@ -179,19 +185,63 @@ func (j *Judge) Has(envoy string, m Mark) bool {
 func (j *Judge) Excuse(envoy string, rule Rule) (end func(time.Time)) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	x := j.envoys[envoy].excuses[rule]
-	x.open++
+	return j.open(j.envoys[envoy].excuses[rule])
+}
+
+// Hold suspends the rule Late for some settings at all Envoys, until end is called. All others must still arrive.
+func (j *Judge) Hold(settings ...Setting) (end func(time.Time)) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var held []*excuse
+	for _, s := range settings {
+		held = append(held, j.holds[s])
+	}
+	return j.open(held...)
+}
+
+func (j *Judge) open(excuses ...*excuse) (end func(time.Time)) {
+	for _, x := range excuses {
+		x.open++
+	}
 	return func(at time.Time) {
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		x.open--
-		x.ended = at
+		for _, x := range excuses {
+			x.open--
+			x.ended = at
+		}
 	}
 }
 
-func (e *envoy) excused(rule Rule, sent time.Time) bool {
-	return e.excuses[rule].open > 0 || sent.Before(e.excuses[rule].ended)
+// Freeze forbids Envoys to show later versions of some settings than those written so far, until thaw is called.
+func (j *Judge) Freeze(settings ...Setting) (thaw func()) {
+	ceiling := j.Mark()
+	maps.DeleteFunc(ceiling, func(f Fact, _ int) bool { return !slices.Contains(settings, f.Setting) })
+	set := func(m Mark) {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.ceiling = m
+	}
+	set(ceiling)
+	return func() { set(nil) }
 }
+
+// Tighten lowers the time after which a change is late, until restore is called. A judge without a limit gets none.
+func (j *Judge) Tighten(limit time.Duration) (restore func()) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	before := j.limit
+	j.limit = min(before, limit)
+	return func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.limit = before
+	}
+}
+
+func (x *excuse) covers(at time.Time) bool { return x.open > 0 || at.Before(x.ended) }
+
+func (e *envoy) excused(rule Rule, sent time.Time) bool { return e.excuses[rule].covers(sent) }
 
 // Violate records that a rule was broken at a place, such as an Envoy.
 func (j *Judge) Violate(at time.Time, rule Rule, place, format string, args ...any) {
@@ -234,6 +284,9 @@ func (j *Judge) Verdict() Verdict {
 // observe judges that an answer shows a version of a fact between low and high.
 func (j *Judge) observe(e *envoy, f Fact, low, high int, a Answer) {
 	place := "Envoy " + e.name
+	if ceiling, frozen := j.ceiling[f]; frozen && low > ceiling {
+		j.violate(a.Sent, NotPaused, place, "it has version %d of %s, but the pause began at %d", low, f, ceiling)
+	}
 	switch floor := e.floor[f]; {
 	case low > j.newest(f):
 		j.violate(a.Sent, WrongAnswer, place, "it has version %d of %s, which was never written", low, f)
@@ -267,10 +320,11 @@ func stepBack(f Fact, version int) Rule {
 // awaited judges that an Envoy has not shown a version before now.
 func (j *Judge) awaited(e *envoy, f Fact, version int, now time.Time) {
 	written := j.written[f][version]
-	if written.IsZero() || e.excused(Late, now) {
+	hold := j.holds[f.Setting]
+	if written.IsZero() || e.excused(Late, now) || hold.covers(now) {
 		return
 	}
-	waited := now.Sub(slices.MaxFunc([]time.Time{written, e.excuses[Late].ended}, time.Time.Compare))
+	waited := now.Sub(slices.MaxFunc([]time.Time{written, e.excuses[Late].ended, hold.ended}, time.Time.Compare))
 	j.verdict.Wait = max(j.verdict.Wait, waited)
 	if j.limit > 0 && waited > j.limit {
 		j.violate(now, Late, "Envoy "+e.name, "it has waited %.1f s for version %d of %s", waited.Seconds(), version, f)

@@ -156,6 +156,45 @@ func TestRules(t *testing.T) {
 			s.wait(16)
 			s.site("a", 1, 1)
 		}},
+		{"time begins at the end of a hold", "", func(s *script) {
+			end := s.Hold(Route)
+			s.write(Route)
+			s.wait(60)
+			s.site("a", 1, 1)
+			end(s.now)
+			s.wait(15)
+			s.site("a", 1, 1)
+		}},
+		{"endpoint waits with held routes", Late, func(s *script) {
+			s.Hold(Route)
+			s.write(Endpoint)
+			s.wait(16)
+			s.site("a", 1, 1)
+		}},
+		{"late by a tighter limit", Late, func(s *script) {
+			s.Tighten(3 * time.Second)
+			s.write(Route)
+			s.wait(4)
+			s.site("a", 1, 1)
+		}},
+		{"route changes during a pause", NotPaused, func(s *script) { s.Freeze(Route); s.write(Route); s.site("a", 2, 1) }},
+		{"endpoint changes during a pause, and route after it", "", func(s *script) {
+			thaw := s.Freeze(Route)
+			s.write(Route)
+			s.write(Endpoint)
+			s.site("a", 1, 2)
+			thaw()
+			s.site("a", 2, 2)
+		}},
+		{"churn stays in its cluster", "", func(s *script) {
+			s.Contained(s.now, Churn{Moves: map[string]int{"x": 3, "y": 0}, Lists: map[string]int{"x": 9}}, "x")
+		}},
+		{"leader changes for one cluster", Spread, func(s *script) { s.Contained(s.now, Churn{Leaders: 1}, "x") }},
+		{"other cluster moves", Spread, func(s *script) { s.Contained(s.now, Churn{Moves: map[string]int{"y": 1}}, "x") }},
+		{"other cluster is listed", Spread, func(s *script) {
+			s.Contained(s.now, Churn{Lists: map[string]int{"y": 1}}, "x")
+		}},
+		{"shard moves in vain", NeedlessMove, func(s *script) { s.Unmoved(s.now, Churn{Moves: map[string]int{"x": 1}}, "x") }},
 		{"history goes forward", "", func(s *script) {
 			closeDoor(s)
 			s.status("b", Door, 401)

@@ -71,7 +71,9 @@ func (j *Judge) Pending(envoy string, tenant int) (probes []Probe) {
 	if j.envoys[envoy].excuses[Late].open > 0 {
 		return nil
 	}
-	lacks := func(s Setting) bool { return j.envoys[envoy].floor[Fact{tenant, s}] < j.newest(Fact{tenant, s}) }
+	lacks := func(s Setting) bool {
+		return j.holds[s].open == 0 && j.envoys[envoy].floor[Fact{tenant, s}] < j.newest(Fact{tenant, s})
+	}
 	if lacks(Route) || lacks(Endpoint) {
 		probes = append(probes, Site)
 	}
