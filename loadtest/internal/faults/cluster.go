@@ -144,7 +144,10 @@ func (c *cluster) writeKeys() error {
 	return os.WriteFile(filepath.Join(c.dir, "tokens.csv"), []byte(c.token+",admin,admin,system:masters\n"), 0o600)
 }
 
+// run starts a part of the control plane. It gets a higher priority, in place of the machine that it would have to
+// itself. Otherwise a rig that starts could stall the API server of all others.
 func (c *cluster) run(name string, args ...string) error {
+	args = append([]string{"nice", "-n", "-10"}, args...)
 	p := &machine.Process{Host: c.host, Args: args, Log: filepath.Join(c.dir, name+".log"), Env: []string{"GOGC=300"}}
 	c.processes = append(c.processes, p)
 	return p.Start()

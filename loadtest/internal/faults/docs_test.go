@@ -25,12 +25,12 @@ func TestDocsOfFaults(t *testing.T) {
 	for _, run := range runs {
 		trials = append(trials, run.Trials...)
 	}
-	readme.Generated(t, page, "runs", summary(trials)+"\n"+runsTable(runs)+failures(runs))
+	readme.Generated(t, page, "runs", summary(trials)+containment(trials)+"\n"+runsTable(runs)+failures(runs))
 	readme.Generated(t, page, "faults", faultsTable(trials))
-	if runs, err = result.ReadAll("../../results/faults-796809f4"); err != nil {
+	if runs, err = result.ReadAll("../../results/faults-"+previousRelease); err != nil {
 		t.Fatal(err)
 	}
-	readme.Generated(t, page, "previous", strings.TrimPrefix(failures(runs), "\n"))
+	readme.Generated(t, page, "previous", previousTable(runs))
 }
 
 func summary(trials []result.Trial) string {
@@ -58,6 +58,38 @@ func summary(trials []result.Trial) string {
 		passed, faults, len(kinds), requests, paired, leaders, five, long)
 }
 
+// containment sums up the trials that have hit only one member cluster.
+func containment(trials []result.Trial) string {
+	var count, leaders, moves, lists int
+	for _, t := range trials {
+		if t.Moves != nil && planOf(t).hitsOneCluster() {
+			count, leaders = count+1, leaders+t.Leaders
+			moves, lists = moves+t.Moves[quietName], lists+t.Lists[quietName]
+		}
+	}
+	return fmt.Sprintf("In the %d trials that hit only one member cluster and were counted, the leader changed %d times, "+
+		"and the other\ncluster had %d moves of shards and %d full lists.\n", count, leaders, moves, lists)
+}
+
+func planOf(t result.Trial) (p plan) {
+	for _, k := range allKinds() {
+		if slices.ContainsFunc(t.Faults, func(f result.Fault) bool { return f.Kind == k.name }) {
+			p.kinds = append(p.kinds, k)
+		}
+	}
+	return p
+}
+
+// load describes how busy the machine was.
+func load(run *result.Run) string {
+	for _, s := range run.Series {
+		if s.Metric == loadMetric {
+			return fmt.Sprintf("%.0f %% busy", 100*s.Values[0]/float64(run.Machine.Cores))
+		}
+	}
+	return fmt.Sprintf("load %.1f before", run.Machine.Load)
+}
+
 func runsTable(runs []*result.Run) string {
 	rows := [][]string{{"seed", "program", "date", "machine", "trials", "minutes"}}
 	for _, run := range runs {
@@ -72,7 +104,7 @@ func runsTable(runs []*result.Run) string {
 			trials += ", then interrupted"
 		}
 		rows = append(rows, []string{fmt.Sprint(run.Seed), "`" + program + "`", run.Started.Format("2006-01-02"),
-			fmt.Sprintf("%d cores of an %s, load %.1f before", run.Machine.Cores, run.Machine.CPU, run.Machine.Load),
+			fmt.Sprintf("%d cores of an %s, %s", run.Machine.Cores, run.Machine.CPU, load(run)),
 			trials, fmt.Sprintf("%.0f", run.Seconds/60)})
 	}
 	return readme.Table(rows)
@@ -83,15 +115,8 @@ func failures(runs []*result.Run) string {
 	rows := [][]string{{"failed: seed", "trial", "faults", "what was broken"}}
 	for _, run := range runs {
 		for _, t := range run.Trials {
-			var rules []string
-			for _, failure := range t.Failures {
-				if rule, _, _ := strings.Cut(failure, ":"); !slices.Contains(rules, rule) {
-					rules = append(rules, rule)
-				}
-			}
-			if len(rules) > 0 {
-				rows = append(rows, []string{fmt.Sprint(run.Seed), fmt.Sprint(t.Number), faultsOf(t),
-					strings.Join(rules, ", ")})
+			if len(t.Failures) > 0 {
+				rows = append(rows, []string{fmt.Sprint(run.Seed), fmt.Sprint(t.Number), faultsOf(t), broken(t)})
 			}
 		}
 	}
@@ -101,8 +126,44 @@ func failures(runs []*result.Run) string {
 	return "\n" + readme.Table(rows)
 }
 
+// broken names the rules that a trial has broken.
+func broken(t result.Trial) string {
+	var rules []string
+	for _, failure := range t.Failures {
+		if rule, _, _ := strings.Cut(failure, ":"); !slices.Contains(rules, rule) {
+			rules = append(rules, rule)
+		}
+	}
+	return strings.Join(rules, ", ")
+}
+
+// previousTable lists all trials of the previous release.
+func previousTable(runs []*result.Run) string {
+	rows := [][]string{{"faults", "what was broken", "moves / leaders / lists"}}
+	for _, run := range runs {
+		for _, t := range run.Trials {
+			rows = append(rows, []string{faultsOf(t), cmp.Or(broken(t), "nothing"), churn([]result.Trial{t})})
+		}
+	}
+	return readme.Table(rows)
+}
+
+// churn returns the most moves of shards, changes of leader and full lists in one of some trials.
+func churn(trials []result.Trial) string {
+	text := "not counted"
+	var moves, leaders, lists int
+	for _, t := range trials {
+		if t.Moves != nil {
+			moves, leaders, lists = max(moves, total(t.Moves)), max(leaders, t.Leaders), max(lists, total(t.Lists))
+			text = fmt.Sprintf("%d / %d / %d", moves, leaders, lists)
+		}
+	}
+	return text
+}
+
 func faultsTable(trials []result.Trial) string {
-	rows := [][]string{{"kind", "fault", "passed", "requests see", "changes wait", "an operator must"}}
+	rows := [][]string{{"kind", "fault", "passed", "requests see", "changes wait", "moves / leaders / lists",
+		"an operator must"}}
 	for _, k := range allKinds() {
 		var with, alone []result.Trial
 		passed := 0
@@ -119,7 +180,7 @@ func faultsTable(trials []result.Trial) string {
 		}
 		rows = append(rows, []string{"`" + k.name + "`", k.about, fmt.Sprintf("%d of %d", passed, len(with)),
 			cmp.Or(effects(k, judge.Lost, judge.Refused, judge.WentBack), "nothing"), waits(k, with, alone),
-			cmp.Or(k.operator, "do nothing")})
+			churn(alone), cmp.Or(k.operator, "do nothing")})
 	}
 	return readme.Table(rows)
 }

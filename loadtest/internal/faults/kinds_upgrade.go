@@ -13,8 +13,9 @@ import (
 
 func upgradeKinds() (all []*kind) {
 	const upgrade = "an upgrade from the previous release"
+	oneOrTwo := func(f *fault) func() { return f.beginUpgrade(1 + f.random.IntN(2)) }
 	for _, k := range []*kind{killed, powerCut, wiped} {
-		all = append(all, during("upgrade", upgrade, func(f *fault) func() { return f.beginUpgrade(1 + f.random.IntN(2)) }, k))
+		all = append(all, during("upgrade", upgrade, oneOrTwo, k))
 	}
 	cut := during("upgrade", upgrade, func(f *fault) func() {
 		finish := f.beginUpgrade(1)

@@ -118,13 +118,15 @@ func collectionOf(r *http.Request) string {
 }
 
 // isFullList reports whether a request begins to fetch all objects of a kind, as a list or at the start of a watch.
+// The lists of mere metadata with which replicas audit their copies at rest do not count.
 func isFullList(r *http.Request) bool {
 	q := r.URL.Query()
 	switch {
 	case collectionOf(r) == "" || strings.Contains(q.Get("fieldSelector"), "metadata.name="):
 		return false
 	case q.Get("watch") != "true":
-		return q.Get("limit") != "1" && q.Get("continue") == ""
+		audit := strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadataList")
+		return !audit && q.Get("limit") != "1" && q.Get("continue") == ""
 	case q.Has("sendInitialEvents"):
 		return q.Get("sendInitialEvents") == "true"
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -230,7 +229,7 @@ func (r *rig) startLoad(ctx context.Context) {
 	}
 	running.Go(func() { r.followLeader(ctx) })
 	running.Go(func() {
-		if err := r.tenants.changeSteadily(ctx, rand.New(rand.NewPCG(r.seed, 0))); err != nil {
+		if err := r.tenants.changeSteadily(ctx); err != nil {
 			r.judge.Violate(time.Now(), notInjected, "the changes", "%v", err)
 		}
 	})

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"sync"
@@ -238,10 +237,11 @@ func (t *tenants) changeAll(ctx context.Context, settings ...judge.Setting) (err
 	return err
 }
 
-// changeSteadily changes a route or an endpoint at a steady rate, until ctx is cancelled or a write fails.
-func (t *tenants) changeSteadily(ctx context.Context, random *rand.Rand) error {
-	for pause(ctx, changeEvery) {
-		f := judge.Fact{Tenant: random.IntN(tenantCount), Setting: judge.Settings[random.IntN(2)]}
+// changeSteadily changes a route or an endpoint at a steady rate, until ctx is cancelled or a write fails. The tenants
+// take turns: the leader weighs them by their changes, and would move shards whenever chance made one of them heavier.
+func (t *tenants) changeSteadily(ctx context.Context) error {
+	for n := 0; pause(ctx, changeEvery); n++ {
+		f := judge.Fact{Tenant: n % tenantCount, Setting: judge.Settings[n%2]}
 		if err := t.change(ctx, f); err != nil && ctx.Err() == nil {
 			return err
 		}
