@@ -81,7 +81,7 @@ type Trial struct {
 	Failures []string `json:"failures,omitempty"`
 
 	Leaders int            `json:"leaders,omitempty"` // changes of leader, from the first injection until all was well
-	Moves   map[string]int `json:"moves,omitempty"`   // shards that got another owner, by member cluster; nil = not counted
+	Moves   map[string]int `json:"moves,omitempty"`   // shards that got another owner, by cluster; nil = not counted
 	Lists   map[string]int `json:"lists,omitempty"`   // full lists of a kind, by member cluster
 	Cores   float64        `json:"cores,omitempty"`   // how many of the machine's were busy, with any work
 }

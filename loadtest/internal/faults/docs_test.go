@@ -27,7 +27,7 @@ func TestDocsOfFaults(t *testing.T) {
 	}
 	readme.Generated(t, page, "runs", summary(trials)+containment(trials)+"\n"+runsTable(runs)+failures(runs))
 	readme.Generated(t, page, "faults", faultsTable(trials))
-	if runs, err = result.ReadAll("../../results/faults-"+previousRelease); err != nil {
+	if runs, err = result.ReadAll("../../results/faults-" + previousRelease); err != nil {
 		t.Fatal(err)
 	}
 	readme.Generated(t, page, "previous", previousTable(runs))
@@ -67,8 +67,8 @@ func containment(trials []result.Trial) string {
 			moves, lists = moves+t.Moves[quietName], lists+t.Lists[quietName]
 		}
 	}
-	return fmt.Sprintf("In the %d trials that hit only one member cluster and were counted, the leader changed %d times, "+
-		"and the other\ncluster had %d moves of shards and %d full lists.\n", count, leaders, moves, lists)
+	return fmt.Sprintf("In the %d trials that hit only one member cluster, the leader changed %d times, "+
+		"and the other cluster had\n%d moves of shards and %d full lists.\n", count, leaders, moves, lists)
 }
 
 func planOf(t result.Trial) (p plan) {
@@ -80,8 +80,8 @@ func planOf(t result.Trial) (p plan) {
 	return p
 }
 
-// load describes how busy the machine was.
-func load(run *result.Run) string {
+// loadOf describes how busy the machine was.
+func loadOf(run *result.Run) string {
 	for _, s := range run.Series {
 		if s.Metric == loadMetric {
 			return fmt.Sprintf("%.0f %% busy", 100*s.Values[0]/float64(run.Machine.Cores))
@@ -104,7 +104,7 @@ func runsTable(runs []*result.Run) string {
 			trials += ", then interrupted"
 		}
 		rows = append(rows, []string{fmt.Sprint(run.Seed), "`" + program + "`", run.Started.Format("2006-01-02"),
-			fmt.Sprintf("%d cores of an %s, %s", run.Machine.Cores, run.Machine.CPU, load(run)),
+			fmt.Sprintf("%d cores of an %s, %s", run.Machine.Cores, run.Machine.CPU, loadOf(run)),
 			trials, fmt.Sprintf("%.0f", run.Seconds/60)})
 	}
 	return readme.Table(rows)

@@ -177,7 +177,11 @@ func TestRules(t *testing.T) {
 			s.wait(4)
 			s.site("a", 1, 1)
 		}},
-		{"route changes during a pause", NotPaused, func(s *script) { s.Freeze(Route); s.write(Route); s.site("a", 2, 1) }},
+		{"route changes during a pause", NotPaused, func(s *script) {
+			s.Freeze(Route)
+			s.write(Route)
+			s.site("a", 2, 1)
+		}},
 		{"endpoint changes during a pause, and route after it", "", func(s *script) {
 			thaw := s.Freeze(Route)
 			s.write(Route)
@@ -194,7 +198,9 @@ func TestRules(t *testing.T) {
 		{"other cluster is listed", Spread, func(s *script) {
 			s.Contained(s.now, Churn{Lists: map[string]int{"y": 1}}, "x")
 		}},
-		{"shard moves in vain", NeedlessMove, func(s *script) { s.Unmoved(s.now, Churn{Moves: map[string]int{"x": 1}}, "x") }},
+		{"shard moves in vain", NeedlessMove, func(s *script) {
+			s.Unmoved(s.now, Churn{Moves: map[string]int{"x": 1}}, "x")
+		}},
 		{"history goes forward", "", func(s *script) {
 			closeDoor(s)
 			s.status("b", Door, 401)

@@ -104,7 +104,7 @@ deploy/docs/performance.md:
   "## Measure it yourself": "not run: studies take minutes to hours; the tests of cmd/loadtest run short ones"
 
 deploy/docs/faults.md:
-  "## Run it": "not run: the study takes half an hour; TestSomeFaults runs some of its trials"
+  "## Run it": "not run: the study takes over an hour; TestSomeFaults runs some of its trials"
 
 loadtest/README.md:
   "## The studies of tenants": "not run: they take minutes; make bench runs their quick forms"
