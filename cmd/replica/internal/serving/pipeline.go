@@ -385,11 +385,6 @@ func (p *Pipeline) Selection(k record.Key) (*assemble.Selection, bool) {
 	return p.Assembled().Selection(k)
 }
 
-// Selections returns the records of all XBackends.
-func (p *Pipeline) Selections() []record.Key {
-	return p.Assembled().Selections()
-}
-
 // ListenerSet returns the committed state that a ListenerSet's status is computed from.
 func (p *Pipeline) ListenerSet(k record.Key) (assemble.ListenerSetStatus, bool) {
 	return p.Assembled().ListenerSetStatus(k)
