@@ -23,10 +23,14 @@ const heartbeatTimeout = 100 * time.Millisecond
 // lastVacatingRevision is the compiler of v0.4.0, whose leader must not learn of a newer one: see Heartbeat.Revision.
 const lastVacatingRevision = 4
 
+// probeWithoutMarks is the pause between two probes of an API server while the leader may be of v0.4.0. That leader
+// compares no marks, so only a probe shows it that this replica has lost a cluster.
+const probeWithoutMarks = 2 * time.Second
+
 // SendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
 // state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
 func (s *Session) SendHeartbeats(ctx context.Context) {
-	registered, told := false, toldMarks{}
+	registered, told, probed := false, toldMarks{}, time.Now()
 	state := lastKnown[shard.Heartbeat]{read: s.heartbeat, log: s.Log}
 	for {
 		if !registered || !s.listed() {
@@ -42,12 +46,25 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 			return s.sendHeartbeat(ctx, b)
 		})
 		s.Registry.Review()
+		if time.Since(probed) >= probeWithoutMarks && s.Store.Level() < format.Watermarks {
+			s.startProbes(ctx)
+			probed = time.Now()
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-elected: // A new leader moves no shard until it knows who has read which cluster.
 		case <-loop.After(500 * time.Millisecond):
 		}
+	}
+}
+
+// startProbes lets each API server be probed, and does not wait for the answers.
+func (s *Session) startProbes(ctx context.Context) {
+	ended, end := context.WithCancel(ctx)
+	end()
+	for _, cluster := range s.Registry.Watched() {
+		s.Registry.Heard(ended, cluster)
 	}
 }
 
