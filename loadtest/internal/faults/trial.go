@@ -126,6 +126,7 @@ func (r *rig) run(ctx context.Context, p plan) result.Trial {
 		t.chooseVictims()
 		if p.hitsOneCluster() { // what earlier trials have set off must not count
 			t.await("rest", r.churn.calm)
+			r.judge.ForgetWaits()
 		}
 		r.churn.take()
 		began, counting = time.Now(), true
