@@ -101,7 +101,7 @@ type feedMessage struct {
 	// Drains are all that concern the cluster. They are in the last message of each update, and in each answer.
 	Drains []record.Drain `cbor:",omitempty" level:"9"`
 	Level  int            `cbor:",omitempty" level:"9"` // see session.sharedLevel
-	// Age is that of the feeding replica; see Feed.Age. It is in heartbeats, and in the last message of each update.
+	// Age is that of the feeding replica; see Feed.Age. It includes the delay of the feed itself.
 	Age time.Duration `cbor:",omitempty" level:"10"`
 }
 

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -157,6 +158,15 @@ type session struct {
 	seen    uint64         // index of the last event that was processed
 	drains  []record.Drain // the last ones sent
 	waiting []catchUp      // requests that are not answered yet
+
+	passed  time.Time // all that the store had by then was processed
+	awaited moment    // passed becomes its time once seen reaches its index
+}
+
+// moment is the index that the store had at a time.
+type moment struct {
+	index uint64
+	at    time.Time
 }
 
 // catchUp is a request that is answered once everything up to an index has been sent.
@@ -278,14 +288,23 @@ func (s *session) heartbeat() error {
 			return err
 		}
 	}
-	return s.send(feedMessage{Age: s.age()})
+	return s.send(feedMessage{})
 }
 
-func (f *Feed) age() time.Duration {
-	if f.Age == nil {
-		return 0
+// send sends a message with the age of what the edge replica then has: that of this replica, and of the events that
+// still wait. Only the goroutine of feed calls it.
+func (s *session) send(m feedMessage) error {
+	now, applied := time.Now(), s.Store.Applied()
+	if s.seen >= s.awaited.index {
+		s.passed, s.awaited = cmp.Or(s.awaited.at, now), moment{applied, now}
 	}
-	return f.Age()
+	if s.seen >= applied {
+		s.passed = now
+	}
+	if m.Age = now.Sub(s.passed); s.Age != nil {
+		m.Age += s.Age()
+	}
+	return s.link.send(m)
 }
 
 // begin sends the differences between the part and what the edge replica has, once the store has the whole
@@ -360,7 +379,7 @@ func (s *session) sendChanges(index uint64, changes []store.Change, gone []byte)
 		next, size = feedMessage{Group: next.Group, Index: index}, 0
 	}
 	s.drains = s.part.drains()
-	next.Drains, next.Level, next.Age = s.drains, s.sharedLevel(), s.age()
+	next.Drains, next.Level = s.drains, s.sharedLevel()
 	return s.send(next)
 }
 

@@ -16,6 +16,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 
 	"github.com/fleetgate/fleetgate/cluster/group/internal/peer"
+	"github.com/fleetgate/fleetgate/cluster/retry"
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
@@ -50,10 +51,18 @@ func AwaitReplacement(ctx context.Context, c Config, reason error) error {
 	tell, stop := c.answerHellos(self)
 	defer stop()
 	defer c.Waiting(nil)
+	backoff, due := retry.Backoff{First: time.Second, Longest: time.Minute}, time.Now()
+	borrows := func(answers []hello) bool { // Each attempt costs a lender a copy of its store.
+		if time.Now().Before(due) || len(self.lenders(answers)) == 0 {
+			return false
+		}
+		defer func() { due = time.Now().Add(backoff.Next()) }()
+		return c.replaceStore(ctx, d, self, answers)
+	}
 	for ; ; pause(ctx, time.Second) {
 		answers, silent := survey(ctx, c, c.others())
 		switch {
-		case dispensable(c.Pod, answers), recoveryRequested(c.Dir), c.replaceStore(ctx, d, self, answers):
+		case dispensable(c.Pod, answers), recoveryRequested(c.Dir), borrows(answers):
 			return nil
 		case len(silent) == 0 && votesAlone(c.Pod, answers) && self.keeps().Index == 0:
 			return fmt.Errorf("%w; %w", reason, ErrAlone)

@@ -73,7 +73,8 @@ type hello struct {
 	Lends      bool      `json:"lends,omitempty"`   // it hands out its store; see handleLend
 	Damage     *remains  `json:"damage,omitempty"`  // nil = its state is sound
 
-	Quiet time.Duration `json:"quiet,omitempty"` // Group.Quiet, or its age if that is more; only set with Leader
+	Quiet time.Duration `json:"quiet,omitempty"` // Group.Quiet; only set with Leader
+	Age   time.Duration `json:"age,omitempty"`   // see Group.ReportAge; the same
 }
 
 // position is a place in the log.
@@ -643,7 +644,7 @@ func (g *Group) hello() hello {
 		h.Leader = string(leader)
 	}
 	if h.Leader != "" {
-		h.Quiet = max(g.Quiet(), time.Duration(g.age.Load()))
+		h.Quiet, h.Age = g.Quiet(), time.Duration(g.age.Load())
 	}
 	return h
 }

@@ -61,6 +61,7 @@ type Group struct {
 	remains  atomic.Pointer[remains]
 	examined examined // used only by examineRunning
 
+	loans   sync.Map                // the file of the last copy for each borrower; see handleLend
 	skipped atomic.Pointer[skipped] // see lastForStore
 	age     atomic.Int64            // see ReportAge
 

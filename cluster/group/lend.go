@@ -46,15 +46,19 @@ type loan struct {
 func (g *Group) lends() bool { return g.Unfit() == nil && g.Irreparable() == nil }
 
 // handleLend makes a copy of the store.
-func (g *Group) handleLend(context.Context, string, []byte) ([]byte, error) {
+func (g *Group) handleLend(_ context.Context, borrower string, _ []byte) ([]byte, error) {
 	if !g.lends() {
 		return nil, errUnfit
+	}
+	if former, ok := g.loans.LoadAndDelete(borrower); ok { // A borrower that keeps failing must not fill the disk.
+		_ = os.Remove(former.(string))
 	}
 	meta, copied, err := g.snapshots.Open(current)
 	if err != nil {
 		return nil, err
 	}
 	file := copied.(*spool).File
+	g.loans.Store(borrower, file.Name())
 	time.AfterFunc(loanTime, func() { _ = os.Remove(file.Name()) }) // Its borrower may have died.
 	if err := file.Close(); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -45,6 +46,8 @@ type Outlook struct {
 	Absent   bool   // the silent replicas and those that seem to be stopped are a majority
 	Electing bool   // this replica and those that have answered are a majority
 	Applied  uint64 // the highest index that one of them has applied
+	// Age is the least of those that have a leader, but are not current; 0 = there is none.
+	Age time.Duration
 }
 
 // LongQuiet is the Group.Quiet, or the age, from which another replica no longer counts as current, although Raft may
@@ -92,9 +95,12 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 				silent++
 			}
 		case r.fresh() || group != "" && r.ClusterID != group:
-		case r.Leader != "" && r.Quiet < LongQuiet:
+		case r.Leader != "" && max(r.Quiet, r.Age) < LongQuiet:
 			return Outlook{Led: true, Applied: r.Applied}
 		default:
+			if age := max(r.Quiet, r.Age); r.Leader != "" {
+				out.Age = min(cmp.Or(out.Age, age), age)
+			}
 			if out.Applied = max(out.Applied, r.Applied); r.votes && r.Votes {
 				answered++
 			}

@@ -58,7 +58,7 @@ type Recovery struct {
 	Index   uint64   // newest entry of its log; 0 = nothing survived, and a new group is bootstrapped
 	Silent  []string // peers that do not answer
 	Members []string // peers that answer, and join as new replicas
-	Ahead   []string // damaged peers whose logs go further, but continue no usable store
+	Ahead   []string // damaged peers that may have committed entries which this replica lacks
 
 	LosesHistory bool // the history of changes is damaged, and is dropped
 }
@@ -84,8 +84,8 @@ func planRecovery(c Config, answers []hello, silent map[string]string) (Recovery
 		return r, err
 	}
 	for _, h := range answers {
-		if h.ID != self.ID && h.isDamaged() && h.Generation >= self.Generation && self.keeps().olderThan(h.Last) &&
-			h.Last.Index > r.Index {
+		further := self.keeps().olderThan(h.Last) && h.Last.Index > r.Index
+		if h.ID != self.ID && h.isDamaged() && h.Generation >= self.Generation && (further || h.mayOutdo(self)) {
 			r.Ahead = append(r.Ahead, peer.PodOf(h.ID))
 		}
 		if h.ID != self.ID {
@@ -122,7 +122,7 @@ func checkRecovery(self hello, answers []hello) error {
 		}
 	}
 	switch best := bestCopy(append([]hello{self}, answers...)); {
-	case best.ID != self.ID:
+	case best.ID != self.ID && !self.mayOutdo(best):
 		return fmt.Errorf("%s has newer state (index %d, this replica has %d): recover the group there",
 			peer.PodOf(best.ID), best.keeps().Index, self.keeps().Index)
 	case self.isDamaged() && self.keeps().Index == 0:

@@ -115,12 +115,13 @@ func SetAside(ctx context.Context, c Config) (bool, error) {
 	if rescued, err := c.rescueIfRequested(d, answers); rescued || err != nil || reason == nil {
 		return rescued, err
 	}
-	spare := dispensable(c.Pod, answers)
-	if (ofStoreAlone(reason) || !spare) && isMarked(c.Dir, storeMarkFile) &&
-		c.replaceStore(ctx, d, c.describeDamaged(d), answers) {
-		return false, nil
+	if (ofStoreAlone(reason) || !dispensable(c.Pod, answers)) && isMarked(c.Dir, storeMarkFile) {
+		if c.replaceStore(ctx, d, c.describeDamaged(d), answers) {
+			return false, nil
+		}
+		answers, silent = survey(ctx, c, c.others()) // A lender may have died, so that the group needs this log.
 	}
-	if !spare {
+	if !dispensable(c.Pod, answers) {
 		c.Logger.Error("this replica's state is damaged, and the group has no majority without it: its state stays "+
 			"until the others are back",
 			"reason", reason, "silent", reasons(silent))
@@ -148,6 +149,9 @@ func (c Config) moveStateAside() error {
 const asideSuffix = ".damaged"
 
 func moveAside(dir string) error {
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) { // It was moved before a crash.
+		return nil
+	}
 	if err := os.RemoveAll(dir + asideSuffix); err != nil {
 		return err
 	}

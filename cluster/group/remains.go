@@ -29,11 +29,12 @@ func (c Config) examine(d *directory, logs *wal.WAL) *remains {
 	if c.StoreDir == "" || isMarked(c.Dir, divergedFile) {
 		return r
 	}
+	s, whole, unusable := store.Rescue(c.StoreDir, "")
 	if m, err := d.membership(); err == nil && m.Joined && cmp.Or(m.Pod, c.Pod) == c.Pod && logs != nil &&
 		isMarked(c.Dir, storeMarkFile) {
-		r.Needs = oldestContinued(d, logs)
+		r.Needs = oldestContinued(d, logs, s.Index)
 	}
-	if s, whole, err := store.Rescue(c.StoreDir, ""); err == nil && s.Index > 0 {
+	if unusable == nil && s.Index > 0 {
 		r.Keeps = readTail(d, logs, s.Index, func(*raft.Log) {})
 		r.LacksHistory = !whole
 	}
@@ -64,8 +65,9 @@ func soundEntry(logs *wal.WAL, index uint64) *raft.Log {
 }
 
 // oldestContinued returns the oldest index at which a store has, together with a log, all that the replica has ever
-// acknowledged. It returns 0 if that is not known.
-func oldestContinued(d *directory, logs *wal.WAL) uint64 {
+// acknowledged. It returns 0 if that is not known, as when the log ends before the index that the damaged store has
+// applied: a zeroed block looks like the end of a log.
+func oldestContinued(d *directory, logs *wal.WAL, applied uint64) uint64 {
 	var snapshots []received
 	term, err := logs.GetUint64(keyCurrentTerm)
 	last, lastErr := logs.LastIndex()
@@ -82,6 +84,9 @@ func oldestContinued(d *directory, logs *wal.WAL) uint64 {
 	}
 	for _, s := range snapshots {
 		index = max(index, s.Index)
+	}
+	if max(index, last) < applied {
+		return 0
 	}
 	return max(index, 1)
 }
@@ -135,6 +140,13 @@ func (h hello) keeps() position {
 		return position{}
 	}
 	return h.Last
+}
+
+// mayOutdo reports whether a store without a log has committed entries that another replica has not applied. The log
+// of that one may hold others at the same indices, which were never committed.
+func (h hello) mayOutdo(other hello) bool {
+	return h.Damage != nil && h.keeps().Term == 0 && other.Damage == nil && h.keeps().Index > other.Applied &&
+		h.Generation >= other.Generation
 }
 
 // lenders returns the replicas whose store a damaged replica can continue with, the newest first.

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	wal "github.com/hashicorp/raft-wal"
+
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
@@ -235,6 +237,12 @@ func TestALogWithAGapContinuesNoOlderStore(t *testing.T) {
 	if err := MarkDamaged(n.cfg.Dir, store.ErrCorrupt); err != nil || needs() != 1 {
 		t.Fatalf("a whole log needs index %d: %v", needs(), err)
 	}
+	c, _ := n.cfg.withDefaults()
+	c.withLog(&directory{path: c.Dir}, func(logs *wal.WAL) {
+		if last, _ := logs.LastIndex(); oldestContinued(&directory{path: c.Dir}, logs, last+1) != 0 {
+			t.Error("a log that ends before its store keeps its vote")
+		}
+	})
 	segments, _ := filepath.Glob(filepath.Join(n.cfg.Dir, "raft", "*.wal"))
 	overwrite(t, segments[0], "bytes of before", "bytes of beforE")
 	if got := needs(); got <= 1 {
@@ -264,6 +272,18 @@ func TestPlanOfARecoveryAmongDamagedReplicas(t *testing.T) {
 		plan, err := planRecovery(c, []hello{sound, test.other}, nil)
 		if got := fmt.Sprint(plan.Ahead, err); !strings.Contains(got, test.want) {
 			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+func TestAStoreWithoutALogMayHoldTheOnlyCommittedEntries(t *testing.T) {
+	all := []hello{
+		{ID: "a-1", Address: "a:1#1", Votes: true, Lends: true, Applied: 50, Last: position{Term: 2, Index: 120}},
+		{ID: "b-1", Address: "b:1#1", Damage: &remains{Checked: true, Keeps: position{Index: 100}}}}
+	for pod, want := range map[string]string{"a": "[b] <nil>", "b": "[] <nil>"} {
+		plan, err := planRecovery(Config{Pod: pod, Advertise: pod + ":1"}, all, nil)
+		if got := fmt.Sprint(plan.Ahead, err); got != want {
+			t.Errorf("on %s: got %s, want %s", pod, got, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -27,6 +28,19 @@ func (c Config) isRescuing() bool {
 	return c.StoreDir != "" && err == nil
 }
 
+// isOvertaken reports whether an interrupted recovery may not be finished any more: the group was recovered elsewhere,
+// or this replica has got another store, as it does under an earlier release.
+func (c Config) isOvertaken(answers []hello) bool {
+	copied, err := os.Stat(rescuedDir(c.StoreDir))
+	if err != nil || recoveryRequested(c.Dir) {
+		return false
+	}
+	_, err = os.Stat(filepath.Join(c.StoreDir, store.FileName))
+	return err == nil || slices.ContainsFunc(answers, func(h hello) bool {
+		return h.Generation > uint64(copied.ModTime().UnixMilli()) //nolint:gosec // It is after 1970.
+	})
+}
+
 // rescueIfRequested carries out a requested recovery, and reports whether it did. It drops a request that would do
 // harm.
 func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
@@ -34,8 +48,9 @@ func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
 		return false, nil
 	}
 	led := slices.ContainsFunc(answers, func(h hello) bool { return h.Leader != "" })
-	if led || !c.isRescuing() && c.describeDamaged(d).keeps().Index == 0 {
-		c.Logger.Error("the recovery request is ignored: the group has a leader, or this replica no usable store")
+	if led || c.isOvertaken(answers) || !c.isRescuing() && c.describeDamaged(d).keeps().Index == 0 {
+		c.Logger.Error("the recovery request is ignored: the group has a leader or has gone on, or this replica has " +
+			"no usable store")
 		return false, errors.Join(os.RemoveAll(rescuedDir(c.StoreDir)), os.RemoveAll(recoveryPath(c.Dir)))
 	}
 	if err := c.rescue(d, answers); err != nil {
@@ -52,8 +67,10 @@ func (c Config) rescue(d *directory, answers []hello) error {
 			return err
 		}
 	}
-	if err := c.moveStateAside(); err != nil {
-		return err
+	if damage(c.Dir) != nil { // Otherwise an earlier attempt has moved it.
+		if err := c.moveStateAside(); err != nil {
+			return err
+		}
 	}
 	fresh, err := openDirectory(c.Dir)
 	if err != nil {

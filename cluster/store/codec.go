@@ -166,8 +166,8 @@ func unframe(name string, b []byte, v any) error {
 }
 
 func corrupt(name string) error {
-	return fmt.Errorf("%s: %w; this replica fetches the state from the other replicas. If there are none, stop it, "+
-		"move its data directory away and start it, after fleetgate restore if there is a backup", name,
+	return fmt.Errorf("%s: %w; this replica fetches the state from the other replicas. If there are none, restart "+
+		"it, and it says whether fleetgate recover can keep its state", name,
 		ErrCorrupt)
 }
 

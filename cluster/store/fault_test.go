@@ -208,7 +208,7 @@ func TestDamagedPages(t *testing.T) {
 				t.Fatal(err)
 			}
 			s, err := Open(dir, Options{})
-			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "move its data directory away") {
+			if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "fleetgate recover") {
 				t.Errorf("got %v", err)
 			}
 			if err == nil {

@@ -4,6 +4,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -18,7 +19,8 @@ import (
 // Rescue checks whether a group can continue with the store in directory from, and returns its Group and Index. That
 // is so if the store is intact, which whole reports, or if its inventory confirms everything but the history. Unless to
 // is "", Rescue writes a copy there. A damaged history is left out entirely, since each entry is read with the help of
-// the later ones. The store may be open, but not being written. Rescue may return ErrNewer or ErrCorrupt.
+// the later ones. The store may be open, but not being written. Rescue may return ErrNewer or ErrCorrupt,
+// with Group and Index as far as they can still be read.
 func Rescue(from, to string) (s Summary, whole bool, err error) {
 	f, err := os.Open(filepath.Join(from, FileName))
 	if err != nil {
@@ -36,18 +38,16 @@ func Rescue(from, to string) (s Summary, whole bool, err error) {
 		kept = slices.DeleteFunc(slices.Clone(kept), func(b []byte) bool { return bytes.Equal(b, bucketHistory) })
 		err = audit(tree, kept)
 	}
-	if err != nil {
-		return s, false, err
-	}
 	var state metaValue
-	meta, _, err := metaOf(tree)
-	if raw := meta[string(metaState)]; err == nil && raw != nil {
-		err = unframe("applied index", raw, &state)
+	meta, _, unread := metaOf(tree)
+	if raw := meta[string(metaState)]; unread == nil && raw != nil {
+		unread = unframe("applied index", raw, &state)
 	}
+	err = cmp.Or(err, unread)
 	if err == nil && to != "" {
 		err = copyBuckets(tree, kept, to)
 	}
-	return Summary{Group: state.ClusterID, Index: state.Applied}, whole, err
+	return Summary{Group: state.ClusterID, Index: state.Applied}, whole && err == nil, err
 }
 
 // copyBuckets writes some buckets of a file to a new store in a directory.

@@ -48,7 +48,7 @@ type loading struct {
 	pending map[string]*pendingCluster // "" = the records that belong to no cluster
 	order   []*pendingCluster          // of equally urgent ones, the first is loaded first
 
-	stalls   atomic.Bool     // a step assembles more than loadAtOnce records
+	stalls   atomic.Bool     // a step reads a cluster, or assembles more than loadAtOnce records
 	complete map[string]bool // clusters that are complete in the store, but still have to wait
 	borrowing
 }
@@ -171,12 +171,12 @@ func (p *Pipeline) Load() {
 
 // load takes one step towards serving a cluster: it reads its records, or assembles some of them.
 func (p *Pipeline) load(ctx context.Context, c *pendingCluster, most int) error {
+	n := min(len(c.rest), most)
+	p.loading.stalls.Store(n > loadAtOnce || c.changed == nil)
+	defer p.loading.stalls.Store(false)
 	if c.changed == nil {
 		return p.read(ctx, c)
 	}
-	n := min(len(c.rest), most)
-	p.loading.stalls.Store(n > loadAtOnce)
-	defer p.loading.stalls.Store(false)
 	records := slices.DeleteFunc(c.rest[:n], func(r store.Change) bool {
 		_, borrowed := p.loading.borrowed[r.Key]
 		return borrowed || c.changed[r.Key]

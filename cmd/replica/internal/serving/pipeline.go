@@ -126,7 +126,7 @@ func (p *Pipeline) progressNow() (served uint64, loaded bool, advanced <-chan st
 	return p.served, p.loaded, p.advanced
 }
 
-// servedForAge implements standing.Monitor.Served. Steps wait while a large cluster is loaded for a proxy, which does not
+// servedForAge implements standing.Monitor.Served. Steps wait while a large cluster is loaded, which does not
 // make the replica older.
 func (p *Pipeline) servedForAge() uint64 {
 	if p.loading.stalls.Load() {

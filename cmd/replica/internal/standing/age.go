@@ -31,6 +31,9 @@ type progress struct {
 
 // advance adds the newest confirmation, and returns current.
 func (p *progress) advance(newest confirmation, served uint64) time.Time {
+	if newest.at.After(time.Now()) { // The clock has gone back since a stored confirmation.
+		newest.at = time.Time{}
+	}
 	p.waiting = append(p.waiting[max(len(p.waiting)-maxWaiting, 0):], newest)
 	p.waiting = slices.DeleteFunc(p.waiting, func(c confirmation) bool {
 		if c.index <= served && c.at.After(p.current) {

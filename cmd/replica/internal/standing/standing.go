@@ -163,7 +163,9 @@ func (m *Monitor) store(s Standing) {
 func (m *Monitor) others(ctx context.Context) group.Outlook {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	return m.Source.Others(ctx)
+	out := m.Source.Others(ctx)
+	out.Led = out.Led || out.Age > 0 && m.Age()-out.Age >= maxAge // They are busy, and still far ahead.
+	return out
 }
 
 var errUnconfirmed = errors.New("this replica cannot confirm that it has the newest changes")
