@@ -52,8 +52,8 @@ func TestEndpointsAreSentAheadOfTheLog(t *testing.T) {
 			c.fastPath.publish(time.Now(), c.pending, there)
 		}
 		change("1")
-		ops, _ := c.batch(time.Now())
-		sent := c.send(t.Context(), ops, false)
+		ops := c.batch(time.Now()).ops
+		sent := c.send(t.Context(), proposal{ops: ops})
 		<-log.asked
 		change("2")
 		change("2b")
@@ -62,7 +62,7 @@ func TestEndpointsAreSentAheadOfTheLog(t *testing.T) {
 			t.Fatal(res.err)
 		}
 		c.done(sent.ops)
-		if got, _ := c.batch(time.Now()); len(got) != 0 {
+		if got := c.batch(time.Now()).ops; len(got) != 0 {
 			t.Errorf("the log gets %d operations within the second", len(got))
 		}
 		wait := c.fastPath.next(time.Now(), c.pending)
@@ -71,7 +71,7 @@ func TestEndpointsAreSentAheadOfTheLog(t *testing.T) {
 		}
 		time.Sleep(wait)
 		c.fastPath.publish(time.Now(), c.pending, there)
-		if got, _ := c.batch(time.Now()); len(got) != 1 || string(got[0].Content.Payload) != "2b" {
+		if got := c.batch(time.Now()).ops; len(got) != 1 || string(got[0].Content.Payload) != "2b" {
 			t.Errorf("after a second the log gets %v", got)
 		}
 		if want := []string{"1", "2", "2b", "2b"}; len(updates) != len(want) || updates[2] != "2b" || updates[3] != "2b" {

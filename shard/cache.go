@@ -121,17 +121,22 @@ func (c *cache) observe(events []event.Event, synced bool, marks record.Marks) {
 }
 
 // updateRequests changes which objects a controller requests by name, and delivers at once those that are known. It
-// returns the objects that have got their first request, and those that have lost their last.
+// returns the objects that the source must read, and those that it must forget before. What it was asked for before a
+// controller's epoch may be older than what the last owner has read, so that is in both.
 func (c *cache) updateRequests(s *Controller, added, dropped []event.Ref) (first, last []event.Ref) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var known []event.Event
 	for _, id := range added {
-		if len(c.asks[id]) == 0 {
-			first = append(first, id)
-		}
-		c.asks[id] = append(c.asks[id], s)
+		others := c.asks[id]
+		c.asks[id] = append(others, s)
 		switch o := c.objects.Get(id); {
+		case len(others) == 0:
+			first = append(first, id)
+			c.forgetAnswer(id) // It may have arrived after the last request had ended.
+		case !slices.ContainsFunc(others, func(other *Controller) bool { return other.ticket >= s.ticket }):
+			first, last = append(first, id), append(last, id)
+			c.forgetAnswer(id)
 		case o != nil || c.absent[id]:
 			known = append(known, eventOf(id, o))
 		case c.denied[id]:
@@ -144,15 +149,19 @@ func (c *cache) updateRequests(s *Controller, added, dropped []event.Ref) (first
 		if len(c.asks[id]) == 0 {
 			last = append(last, id)
 			delete(c.asks, id)
-			delete(c.absent, id)
-			delete(c.denied, id)
-			c.set(eventOf(id, nil))
+			c.forgetAnswer(id)
 		}
 	}
 	if len(known) > 0 {
 		s.deliver(known)
 	}
 	return first, last
+}
+
+func (c *cache) forgetAnswer(id event.Ref) {
+	delete(c.absent, id)
+	delete(c.denied, id)
+	c.set(eventOf(id, nil))
 }
 
 // requested returns the objects that any controller requests by name.

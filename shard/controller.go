@@ -79,6 +79,7 @@ type Controller struct {
 	recompiled    map[*store.Content]bool // pending contents that differ only by the compiler
 	swept         bool
 	again         bool // sweep again, although swept is set
+	changed       bool // events have arrived since the last sweep
 	sweepReported bool // the group knows that the shard was swept (store.Shard.Swept)
 	pending       *pending
 	authors       map[event.Ref]string // who made the changes that still have to be proposed, as far as known
@@ -251,7 +252,7 @@ func (c *Controller) run(ctx context.Context) error {
 			}
 			c.done(c.sent.ops)
 			c.committed.Store(max(c.committed.Load(), res.index))
-			c.current.Store(c.current.Load() || c.sent.all && c.sent.endpoints)
+			c.current.Store(c.current.Load() || c.sent.current)
 			c.reconsider(ctx, res)
 			c.sweepReported = c.sweepReported || c.sent.swept
 			c.sent = proposal{}
@@ -284,7 +285,8 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 	}
 	c.compile(events, dirty, resync)
 	c.followLevel()
-	if view.synced && c.compare(view, time.Now()) { // Nothing may remain of what was compiled from the older copy.
+	c.changed = c.changed || len(events) > 0
+	if view.synced && c.compare(view, time.Now()) && c.changed { // Nothing of the older copy may remain pending.
 		c.addOutput(c.compiler.Finish())
 		c.again = true
 	}
@@ -302,7 +304,7 @@ func (c *Controller) work(ctx context.Context) (next time.Duration, err error) {
 		if err := c.sweep(); err != nil {
 			return -1, err
 		}
-		c.swept, c.again = true, false
+		c.swept, c.again, c.changed = true, false, false
 		c.turn.quiet.Store(false)
 	}
 	if !c.swept || ctx.Err() != nil {
@@ -328,19 +330,18 @@ func (c *Controller) write(ctx context.Context, draining bool) (next time.Durati
 	}
 	c.fastPath.publish(now, c.pending, func(k store.Key) bool { return !c.isBehind(k) && c.known(k) })
 	if c.sent.result == nil && !draining {
-		ops, all := c.batch(now)
-		if (all || len(ops) == 0) && len(c.watermarks.behind) == 0 {
-			ops = append(c.placeholders(now, ops), ops...)
+		p := c.batch(now)
+		if (p.all || len(p.ops) == 0) && len(c.watermarks.behind) == 0 {
+			p.ops = append(c.placeholders(now, p.ops), p.ops...)
 		}
-		c.sent = c.send(ctx, ops, all)
-		if (all || len(ops) == 0) && !c.compiler.HasPending() {
+		c.sent = c.send(ctx, p)
+		if (p.all || len(p.ops) == 0) && !c.compiler.HasPending() {
 			c.unproposed = time.Time{}
 		}
-		if all {
+		if p.all {
 			clear(c.authors)
 		}
-		c.sent.endpoints = c.watermarks.knowsEndpoints()
-		if all && c.sent.endpoints && c.sent.result == nil {
+		if p.current && c.sent.result == nil {
 			c.current.Store(true)
 		}
 	}
@@ -376,11 +377,11 @@ func (c *Controller) known(k store.Key) bool {
 
 // proposal is a batch in flight; changes that arrive in the meantime go into the next one.
 type proposal struct {
-	ops       []store.Op
-	swept     bool        // the batch completes the first sweep
-	all       bool        // the store has every record after the batch
-	endpoints bool        // and none of its endpoints is behind
-	result    chan result // nil = nothing is in flight
+	ops     []store.Op
+	swept   bool        // the batch completes the first sweep
+	all     bool        // the store has every record after the batch, as far as a sweep waits for them (placeholder.go)
+	current bool        // the same, but for what a pause holds; and no endpoints are behind
+	result  chan result // nil = nothing is in flight
 }
 
 // result is the outcome of a proposal.
@@ -616,26 +617,36 @@ func lostWithCRD(records []store.Key) string {
 }
 
 // batch returns the next operations. Their order ensures that no record ever refers to a missing one: a record is
-// written before the records that refer to it, and deleted after them. Operations that wait for a requested object, and
-// endpoints that the log committed less than resendEvery ago, are left out. all reports whether the store will have a
-// version of every record after this batch, as far as a sweep waits for them (placeholder.go).
-func (c *Controller) batch(now time.Time) (ops []store.Op, all bool) {
-	held := len(c.watermarks.behind) > 0 && !c.sweepReported
+// written before the records that refer to it, and deleted after them. It leaves out those that wait for a watermark,
+// the end of a pause or a requested object, and endpoints that the log committed less than resendEvery ago.
+func (c *Controller) batch(now time.Time) proposal {
+	behind, paused, unanswered, waiting := false, false, false, c.waitingNamespaces()
 	ops, left := c.pending.choose(func(op store.Op) bool {
-		if !c.mayWrite(op) {
-			held = held || !c.sweepReported || c.recompiling()
-			return false
+		switch {
+		case c.isBehind(op.Key) || waiting[op.Key.Namespace] && c.losesAccess(op):
+			behind = true
+		case c.paused && !c.passesPause(op):
+			paused = true
+		case c.onDemand.held[op.Key]:
+			unanswered = unanswered || !c.waived(now, op.Key)
+		default:
+			return !c.fastPath.delays(now, op)
 		}
-		held = held || c.onDemand.held[op.Key] && !c.waived(now, op.Key)
-		return !c.onDemand.held[op.Key] && !c.fastPath.delays(now, op)
+		return false
 	})
-	return ops, !held && !left
+	p := proposal{ops: ops, all: !left && !unanswered}
+	if !c.sweepReported {
+		p.all = p.all && !paused && len(c.watermarks.behind) == 0
+	}
+	p.current = p.all && !behind && !c.isBehindIn("Service", "EndpointSlice", "XBackend")
+	p.all = p.all && !behind && !paused
+	return p
 }
 
-// send proposes a batch if there is one, and returns without waiting for the result. all means that the store has
-// every record after the batch. If that completes the first sweep, it is proposed even if the batch is empty.
-func (c *Controller) send(ctx context.Context, ops []store.Op, all bool) proposal {
-	swept := all && !c.sweepReported
+// send proposes a batch if there is one, and returns without waiting for the result. One that completes the first sweep
+// or a recompilation is proposed even if it is empty.
+func (c *Controller) send(ctx context.Context, p proposal) proposal {
+	ops, all, swept := p.ops, p.all, p.all && !c.sweepReported
 	if len(ops) == 0 && !swept && !(all && c.recompiling()) {
 		return proposal{}
 	}
@@ -646,7 +657,7 @@ func (c *Controller) send(ctx context.Context, ops []store.Op, all bool) proposa
 		Ops: ops, Swept: swept, Time: time.Now().Unix(), By: c.authorsOf(ops), Marks: marks}}
 	c.stamp(cmd.Put, all)
 	c.addTimes(cmd.Put, time.Now())
-	p := proposal{ops: ops, swept: swept, all: all, result: make(chan result, 1)}
+	p.swept, p.result = swept, make(chan result, 1)
 	c.sending.Go(func() { p.result <- c.put(ctx, cmd) })
 	return p
 }

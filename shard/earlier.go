@@ -76,8 +76,7 @@ func (m *Manager) referable(k store.Key) (events []event.Event, known bool) {
 
 // hasEarlier reports whether a record has an earlier content that can become outdated.
 func hasEarlier(r *store.Record) bool {
-	kinds := []record.Kind{record.KindRoute, record.KindGateway, record.KindListenerSet}
-	return r != nil && slices.Contains(kinds, r.Key.Kind) && (r.Rollback != nil || crossesNamespaces(r.Key, r.Prev))
+	return r != nil && isProxied(r.Key) && (r.Rollback != nil || crossesNamespaces(r.Key, r.Prev))
 }
 
 func crossesNamespaces(k store.Key, c *store.Content) bool {
@@ -126,7 +125,7 @@ func (c *Controller) compileEarlier() error {
 		if err != nil {
 			return err
 		}
-		held := c.isBehind(k) || c.paused && !c.beganInPause(r)
+		held := c.isBehind(k) || c.paused && (r == nil || r.Rollback == nil)
 		if held || c.paused {
 			c.postponed = append(c.postponed, k)
 		}
@@ -142,7 +141,7 @@ func (c *Controller) compileEarlier() error {
 			previous = nil
 		}
 		c.addOutput(c.compiler.SetEarlier(k, rollback, previous))
-		if rollback != nil && c.compiler.Weakens(k, *rollback) {
+		if rollback != nil && !c.paused && c.compiler.Weakens(k, *rollback) {
 			c.outdated = append(c.outdated, outdatedRollback{k.Earlier(rollback.Hash),
 				"other requests would pass the route's AccessPolicies with that version"})
 		}

@@ -82,7 +82,10 @@ func (l *lags) update(live map[string]Heartbeat, now time.Time) map[string]map[s
 // next returns what remains of a lack, or else what a copy lacks now. Only copies with a sum are compared: one that
 // holds deletions back differs from the others on purpose.
 func (k lack) next(own record.Marks, all []record.Marks, now time.Time) lack {
-	lacks := func(place record.Place, m record.Mark) bool { return own[place].Sum != 0 && !own[place].Covers(m) }
+	lacks := func(place record.Place, m record.Mark) bool {
+		mine, followed := own[place]
+		return followed && (mine.Sum != 0 || mine == record.Mark{}) && !mine.Covers(m)
+	}
 	maps.DeleteFunc(k.marks, func(place record.Place, m record.Mark) bool {
 		has := func(other record.Marks) bool { return other[place].Covers(m) }
 		return !lacks(place, m) || !slices.ContainsFunc(all, has)

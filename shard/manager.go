@@ -73,7 +73,7 @@ type Manager struct {
 	table   uint64 // version of the shard table that running follows
 	rates   changeRates
 
-	ending  []*running      // canceled, and perhaps not ended yet
+	ending  []ending
 	life    context.Context // of Run
 	listing sync.WaitGroup
 	turns   *turns
@@ -167,7 +167,14 @@ func (m *Manager) requestFunc(c *Controller) func(added, dropped []event.Ref) {
 		request = m.cfg.Request(cluster)
 	} else if m.cfg.Want != nil {
 		if want := m.cfg.Want(cluster); want != nil {
-			request = func(_, _ []event.Ref) { want(m.cacheOf(cluster).requested()) }
+			request = func(added, dropped []event.Ref) {
+				all := m.cacheOf(cluster).requested()
+				if len(added) > 0 && len(dropped) > 0 { // What is in both must be read again.
+					isDropped := func(r event.Ref) bool { return slices.Contains(dropped, r) }
+					want(slices.DeleteFunc(slices.Clone(all), isDropped))
+				}
+				want(all)
+			}
 		}
 	}
 	if request == nil {
@@ -368,13 +375,13 @@ func (m *Manager) reconcile(ctx context.Context) {
 		case !ok || want.Epoch != r.shard.Epoch:
 			r.cancel()
 			delete(m.running, id)
-			m.ending = append(m.ending, r)
+			m.ending = append(m.ending, ending{r.shard.Cluster, r.done})
 		case want.Next != "":
 			r.shard.Next = want.Next
 			r.ctl.drain()
 		}
 	}
-	m.ending = slices.DeleteFunc(m.ending, (*running).hasEnded)
+	m.ending = slices.DeleteFunc(m.ending, ending.isOver)
 	var started []*running
 	for id, r := range mine {
 		if m.running[id] == nil {
@@ -388,9 +395,15 @@ func (m *Manager) reconcile(ctx context.Context) {
 	}
 }
 
-func (r *running) hasEnded() bool {
+// ending is a controller that was canceled, and may not have ended yet.
+type ending struct {
+	cluster string
+	done    <-chan struct{}
+}
+
+func (e ending) isOver() bool {
 	select {
-	case <-r.done:
+	case <-e.done:
 		return true
 	default:
 		return false
@@ -401,11 +414,11 @@ func (r *running) hasEnded() bool {
 // gets no Secret that was read before another owner wrote a newer one. The caller holds mu.
 func (m *Manager) start(ctx context.Context, r *running) {
 	ctx, r.cancel = context.WithCancel(ctx)
-	c, ending, cluster := m.cacheLocked(r.shard.Cluster), slices.Clone(m.ending), r.shard.Cluster
+	c, earlier, cluster := m.cacheLocked(r.shard.Cluster), slices.Clone(m.ending), r.shard.Cluster
 	go func() {
 		defer close(r.done)
-		for _, before := range ending {
-			if before.shard.Cluster == cluster {
+		for _, before := range earlier {
+			if before.cluster == cluster {
 				<-before.done
 			}
 		}
@@ -487,11 +500,11 @@ func (m *Manager) stopAll() {
 	all := m.ending
 	m.ending = nil
 	for _, r := range m.running {
-		all = append(all, r)
+		r.cancel()
+		all = append(all, ending{done: r.done})
 	}
 	m.mu.Unlock()
-	for _, r := range all {
-		r.cancel()
-		<-r.done
+	for _, e := range all {
+		<-e.done
 	}
 }

@@ -268,7 +268,7 @@ func TestProposalThatTheLogRefuses(t *testing.T) {
 	for name, all := range pending {
 		c := &Controller{pending: all}
 		for len(all.ops) > 0 {
-			ops, _ := c.batch(time.Now())
+			ops := c.batch(time.Now()).ops
 			raw, err := store.EncodeCommand(store.Command{Put: &store.PutCommand{Proposer: "a@1", Ops: ops}})
 			if err != nil || len(raw) > limit {
 				t.Errorf("%s: %d operations have %d bytes, the limit is %d (%v)", name, len(ops), len(raw), limit, err)

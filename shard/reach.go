@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -37,10 +38,11 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 				since[s][c], unread[s][c] = at, true
 			}
 		}
-		for c := range read {
-			if slices.Contains(b.Reads, c) || slices.Contains(b.Idle, c) {
-				continue
-			}
+		lacking := maps.Clone(read)
+		for _, c := range slices.Concat(b.Reads, b.Idle) {
+			delete(lacking, c)
+		}
+		for c := range lacking {
 			at, known := r.since[s][c]
 			if !known {
 				at = now

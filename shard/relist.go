@@ -152,8 +152,7 @@ func (m *Manager) waits() (out []Problem) {
 			what = "objects of the kinds " + what + ", so the changes that depend on them wait"
 		}
 		out = append(out, Problem{Cluster: name, File: "cluster " + name,
-			Message: "this replica may not have the newest " + what + ". Its shards move to a replica that has them; " +
-				"check its access to the cluster"})
+			Message: "this replica may not have the newest " + what + ". Check its access to the cluster"})
 	}
 	return out
 }

@@ -41,13 +41,13 @@ type watermarks struct {
 	wanted record.Marks
 	seen   record.Marks               // its own at the last comparison
 	behind map[record.Place]time.Time // since when they do not cover the wanted ones
-	kinds  []string                   // of behind, sorted
 }
 
 // loadWatermarks determines what the controller has to reach.
 func (c *Controller) loadWatermarks(view extent) {
 	w, cfg := &c.watermarks, &c.manager.cfg
 	w.stored, w.wanted, w.behind = c.db.Watermarks(c.shard.ID), record.Marks{}, map[record.Place]time.Time{}
+	unknown := false
 	switch {
 	case view.marks == nil:
 		if cfg.CatchUp != nil {
@@ -57,10 +57,11 @@ func (c *Controller) loadWatermarks(view extent) {
 	case len(w.stored) > 0:
 		maps.Copy(w.wanted, w.stored)
 	case c.wasWritten():
-		for place := range view.marks {
-			if c.needs(place) {
-				w.wanted[place] = unreachable
-			}
+		unknown = true
+	}
+	for place, own := range view.marks {
+		if _, open := w.wanted[place]; !open && c.needs(place) && (unknown || own == record.Mark{}) {
+			w.wanted[place] = unreachable
 		}
 	}
 	if cfg.SentAhead == nil {
@@ -96,7 +97,8 @@ func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 	if w.wanted == nil {
 		c.loadWatermarks(view)
 	}
-	w.seen, w.kinds = view.marks, nil
+	w.seen = view.marks
+	var kinds []string
 	for place, want := range w.wanted {
 		own, followed := view.marks[place]
 		reached := own.Reaches(want) || view.listed[place] >= c.ticket
@@ -116,11 +118,9 @@ func (c *Controller) compare(view extent, now time.Time) (caughtUp bool) {
 			c.manager.relist(c.lender, c.shard.Cluster, place, c.ticket)
 		}
 		kind, _ := place.Split()
-		w.kinds = append(w.kinds, kind)
+		kinds = append(kinds, kind)
 	}
-	slices.Sort(w.kinds)
-	w.kinds = slices.Compact(w.kinds)
-	c.setWaiting(w.kinds, now)
+	c.setWaiting(kinds, now)
 	return caughtUp
 }
 
@@ -142,16 +142,55 @@ func (c *Controller) hasStrayed() bool {
 
 // isBehind reports whether a record may have been compiled from older objects than the one in the store.
 func (c *Controller) isBehind(k store.Key) bool {
-	return slices.ContainsFunc(c.watermarks.kinds, func(kind string) bool {
-		return kind == string(whole) || c.compiler.DependsOn(k, kind)
-	})
+	for place := range c.watermarks.behind {
+		if place == whole || c.compiler.DependsOn(k, place) {
+			return true
+		}
+	}
+	return false
 }
 
-// knowsEndpoints reports whether no kind is behind that endpoints are compiled from.
-func (w *watermarks) knowsEndpoints() bool {
-	return !slices.ContainsFunc(w.kinds, func(kind string) bool {
-		return kind == string(whole) || kind == "Service" || kind == "EndpointSlice"
-	})
+// isBehindIn reports whether the controller is behind in one of some kinds, in a namespace of its shard.
+func (c *Controller) isBehindIn(kinds ...string) bool {
+	for place := range c.watermarks.behind {
+		kind, namespace := place.Split()
+		if place == whole || slices.Contains(kinds, kind) && (namespace == "" || Contains(c.shard, namespace)) {
+			return true
+		}
+	}
+	return false
+}
+
+// waitingNamespaces returns the namespaces in which a route, a Gateway or a ListenerSet waits for a watermark.
+func (c *Controller) waitingNamespaces() (out map[string]bool) {
+	if len(c.watermarks.behind) == 0 {
+		return nil
+	}
+	out = map[string]bool{}
+	for k := range c.pending.ops {
+		if isProxied(k) && !out[k.Namespace] && c.isBehind(k) {
+			out[k.Namespace] = true
+		}
+	}
+	return out
+}
+
+func isProxied(k store.Key) bool {
+	return k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet
+}
+
+// losesAccess reports whether an operation takes AccessPolicies off a record. They may have moved to another record of
+// the namespace, and must not leave the one before they have reached the other.
+func (c *Controller) losesAccess(op store.Op) bool {
+	if !isProxied(op.Key) {
+		return false
+	}
+	r, err := c.db.Get(op.Key)
+	if err != nil || r == nil {
+		return err != nil
+	}
+	access := record.AccessIn(r.Cur.Payload)
+	return access != "" && (op.Content == nil || record.AccessIn(op.Content.Payload) != access)
 }
 
 // changedMarks returns the watermarks that the next proposal must replace. They are those of the copy as it is now,

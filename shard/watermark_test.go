@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -17,6 +18,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -268,16 +270,49 @@ func TestPausedEndpointsFollowThePodsOfTheStoredBackend(t *testing.T) {
 	})
 }
 
-func TestOnlyNewRollbacksAreResolvedDuringAPause(t *testing.T) {
-	s := newSingle(t)
-	res, err := s.Propose(t.Context(), store.Command{Cluster: &store.ClusterCommand{
-		Cluster: store.Cluster{Name: "c", UID: "u", Paused: true}}})
-	if err != nil || res.Code != "" {
-		t.Fatalf("%v: %+v", err, res)
-	}
-	c := &Controller{db: s.db, shard: store.Shard{Cluster: "c"}}
-	at := func(index uint64) *store.Record { return &store.Record{Rollback: &store.Rollback{At: index}} }
-	if c.beganInPause(at(res.Index-1)) || c.beganInPause(&store.Record{}) || !c.beganInPause(at(res.Index+1)) {
-		t.Error("a paused cluster must resolve exactly the rollbacks that began in the pause")
-	}
+func TestAPlaceThatIsBehindHoldsNoOtherNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newTakeover(t, record.Marks{"Service/other": {Revision: 9}}, record.Marks{"Service/other": {Revision: 1}})
+		o.manager.ObserveMarked("c", backend("10.0.0.3"), true, record.Marks{"Service/other": {Revision: 1}})
+		o.expect("while the Services of another namespace are behind", true, "10.0.0.3")
+	})
+}
+
+func TestAPolicyLeavesARecordOnlyWithTheOneThatItMovesTo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		guarding := func(kind, name string) event.Event {
+			p := &policyv1.AccessPolicy{}
+			if err := event.Decode(fmt.Appendf(nil, `{"metadata": {"namespace": "n", "name": "p"}, "spec": {
+				"targetRefs": [{"group": "gateway.networking.k8s.io", "kind": %q, "name": %q}],
+				"addresses": {"allow": ["192.0.2.0/24"]}}}`, kind, name), p); err != nil {
+				t.Fatal(err)
+			}
+			return event.Event{Kind: kindAccess, Namespace: "n", Name: "p", Object: p}
+		}
+		gateway := store.Key{Cluster: "c", Namespace: "n", Kind: record.KindGateway, Name: "g"}
+		o := newTakeover(t, marksAt(1, 1), marksAt(0, 0))
+		guarded := func() (out []bool) {
+			time.Sleep(time.Second)
+			for _, k := range []store.Key{gateway, routeKey} {
+				r, _ := o.db.Get(k)
+				out = append(out, r != nil && record.AccessIn(r.Cur.Payload) != "")
+			}
+			return out
+		}
+		o.manager.ObserveMarked("c", append(slices.Concat(https(), backend("10.0.0.2")), guarding("Gateway", "g")),
+			true, marksAt(20, 20))
+		if got := guarded(); !slices.Equal(got, []bool{true, false}) {
+			t.Fatalf("at first, the Gateway and the route are guarded: %v", got)
+		}
+		o.manager.ObserveMarked("c", nil, true, marksAt(10, 20))
+		o.assign("b@1", 5)
+		o.manager.ObserveMarked("c", []event.Event{guarding("HTTPRoute", "s")}, true, marksAt(10, 20))
+		if got := guarded(); !slices.Equal(got, []bool{true, false}) {
+			t.Errorf("while routes are behind, the Gateway and the route are guarded: %v", got)
+		}
+		o.manager.ObserveMarked("c", nil, true, marksAt(20, 20))
+		if got := guarded(); !slices.Equal(got, []bool{false, true}) {
+			t.Errorf("in the end, the Gateway and the route are guarded: %v", got)
+		}
+	})
 }

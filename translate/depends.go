@@ -7,21 +7,25 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// DependsOn reports whether other objects of a kind could give a record another content, or decide whether it exists.
+// DependsOn reports whether other objects in a place could give a record another content, or decide whether it exists.
 // For endpoints it leaves out policies, which KeepBackends makes irrelevant.
-func (c *Compiler) DependsOn(k record.Key, kind string) bool {
-	own := objectOf(k).kind
+func (c *Compiler) DependsOn(k record.Key, place record.Place) bool {
+	kind, namespace := place.Split()
+	own, near := objectOf(k).kind, namespace == "" || namespace == k.Namespace
 	switch {
-	case kind == own:
+	case near && kind == own:
 		return true
 	case k.Kind == record.KindEndpoints:
-		return kind == "EndpointSlice"
-	case (kind == kindAccess || kind == kindTrafficPolicy) && (kinds.Named(own).Proxied() || own == inputEarlier):
-		return true // see ownPolicies
+		return near && kind == "EndpointSlice"
+	case kinds.Named(own).Proxied() || own == inputEarlier:
+		if near && (kind == kindAccess || kind == kindTrafficPolicy) { // see ownPolicies
+			return true
+		}
 	}
 	if r := c.results[k]; r != nil {
 		for in := range r.reads.All() {
-			if of, _, _ := strings.Cut(in.kind, "/"); of == kind {
+			of, _, _ := strings.Cut(in.kind, "/")
+			if of == kind && (namespace == "" || in.namespace == "" || in.namespace == namespace) {
 				return true
 			}
 		}

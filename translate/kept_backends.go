@@ -6,6 +6,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -41,14 +42,18 @@ func keptEndpoints(v *view, k record.Key) (_ compiled, ok bool) {
 		return compiled{value: stored}, true
 	}
 	found := v.slices(k.Namespace, serviceOfKey(k))
-	port, _, exists := findPort(v, k)
-	if !exists {
+	port, _, named := findPort(v, k)
+	exists := named
+	if !named {
 		port, exists = portBehind(stored, found)
 	}
 	if !exists || len(found) == 0 && v.slicesFollow(k.Namespace, serviceOfKey(k)) {
 		return compiled{value: stored}, true
 	}
 	pods := v.usableEndpoints(k, fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k)), found, port)
+	if !named && !envoy.HasEndpoints(pods.Bytes) { // Only the stored endpoints still tell which port it was.
+		return compiled{value: stored}, true
+	}
 	if pods.Problem == nil {
 		pods.ClusterIP = stored.ClusterIP
 	}

@@ -25,11 +25,11 @@ func TestProgressHistories(t *testing.T) { runSeeds(t, len(setbacks), playProgre
 func TestMeasureSeededProgressFaults(t *testing.T) {
 	findSeeded(t, []seeded.Fault{
 		{Name: "one kind that is behind holds all records", File: "shard/watermark.go",
-			Right: "kind == string(whole) || c.compiler.DependsOn(k, kind)",
-			Wrong: "kind != string(whole) || c.compiler.DependsOn(k, kind)"},
+			Right: "place == whole || c.compiler", Wrong: "place != whole || c.compiler"},
 		{Name: "a pause holds endpoints", File: "shard/pause.go",
-			Right: "return isEndpoints(op)", Wrong: "return false"},
-		{Name: "a pause holds nothing", File: "shard/pause.go", Right: "case !c.paused:", Wrong: "case true:"},
+			Right: "return c.db.IsReferenced(op.Key) || c.known(op.Key)", Wrong: "return false"},
+		{Name: "a pause holds nothing", File: "shard/controller.go",
+			Right: "case c.paused && !c.passesPause(op):", Wrong: "case c.paused && false:"},
 		{Name: "a new owner always lists", File: "shard/watermark.go",
 			Right: "case len(w.stored) > 0:", Wrong: "case false:"},
 		{Name: "an owner that lags keeps its shards", File: "shard/reach.go",

@@ -23,6 +23,9 @@ var watchedKinds = []string{"GatewayClass", "ReferenceGrant", "Secret", "Service
 
 const unusedKind = "TLSRoute"
 
+// failingPatience is how long a source tries to list a kind before it goes on without it.
+const failingPatience = 10 * time.Second
+
 // uplink is the way from one replica to the API server of a member cluster.
 type uplink struct {
 	mu    sync.Mutex
@@ -103,6 +106,10 @@ func (s *source) follow(ctx context.Context, r *rand.Rand, observe func([]event.
 	if !s.reached(ctx) || !s.cluster.request(ctx, "") {
 		return
 	}
+	skipped := s.cluster.broken.Load()
+	if skipped {
+		sleep(ctx, failingPatience)
+	}
 	at := map[string]int{}
 	n := s.cluster.countAt(time.Now())
 	all := s.advance(at, func(string) (int, bool) { return n, true })
@@ -111,6 +118,9 @@ func (s *source) follow(ctx context.Context, r *rand.Rand, observe func([]event.
 	sleep(ctx, upTo(r, 100*time.Millisecond))
 	for events := all[half:]; s.reached(ctx); {
 		marks := maps.Clone(s.marks)
+		if skipped = skipped && s.cluster.broken.Load(); skipped {
+			marks[unusedKind] = record.Mark{}
+		}
 		if s.directory {
 			marks = nil
 		}

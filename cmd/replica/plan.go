@@ -32,7 +32,7 @@ func (r *replica) liveState(_ context.Context, cluster string) (live planner.Liv
 	}
 	live.Compiler, live.State = s.Manager.CompilerConfig(cluster), r.pipe.Assembled()
 	live.Open, live.Home, live.Order = r.keys.Key.Open, r.statuses.State.Globals.Home(), r.cfg.RolloutOrder
-	live.Room = spareMemory
+	live.Room, live.Paused = spareMemory, r.registry.IsPaused(cluster)
 	if s, ok := source.(*kube.Source); ok {
 		live.Read = s.Read
 	}

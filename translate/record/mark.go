@@ -4,7 +4,7 @@ import "strings"
 
 // A Mark says how far a copy of some objects of a member cluster has come: of those that one list and one watch cover.
 // Two copies can be compared by their marks, without a request to the API server. Revisions are resourceVersions, which
-// Kubernetes orders within one resource.
+// Kubernetes orders within one resource. The zero Mark is that of objects which could not be listed yet.
 type Mark struct {
 	// Revision is that up to which the copy has every change.
 	Revision uint64 `json:"r,omitempty" cbor:"r,omitempty"`

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"slices"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
@@ -29,7 +30,7 @@ func protectable(e member.Event) bool {
 // recordOutcome counts the failed requests of a follower.
 func (f *follower) recordOutcome(err error) {
 	switch {
-	case apierrors.IsTooManyRequests(err) && !f.synced: // usual for a moment after a CRD or an API server has started
+	case apierrors.IsTooManyRequests(err) && !f.synced && time.Since(f.started) < failingPatience:
 	case err != nil:
 		f.failures++
 	case f.synced:

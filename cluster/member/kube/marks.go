@@ -82,7 +82,10 @@ func (r *runner) mark(later []member.Event) (changed bool) {
 	defer r.mu.Unlock()
 	for in, f := range r.followed {
 		m, known := r.marks[in.name()]
-		if !known && f.revision == "" {
+		if m == (record.Mark{}) && f.revision == "" {
+			if known || f.skipped {
+				next[in.name()] = m
+			}
 			continue
 		}
 		objects, heard := r.kept[in.kind], revisionOf(f.revision)

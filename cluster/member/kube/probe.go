@@ -19,6 +19,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/internal/hedge"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -29,7 +30,7 @@ const (
 	probeEvery = 10 * time.Second
 	probeGap   = 250 * time.Millisecond // pause after each probe
 	lateAfter  = 5 * time.Second        // for which no attempt of a probe has been answered
-	auditEvery = time.Minute
+	auditEvery = 2 * time.Minute
 )
 
 var errLagging = errors.New("the API server does not deliver changes in time")
@@ -121,8 +122,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// audit probes the kinds that are read by name, until ctx ends. An API server has a cache for each kind, which can
-// stand still alone. The objects of such a kind are listed instead.
+// audit probes each kind that has objects, until ctx ends. An API server has a cache for each kind, which can stand
+// still alone, and for all replicas. The objects of such a kind are listed instead.
 func (r *runner) audit(ctx context.Context) {
 	for pause(ctx, untilTick(auditEvery)) {
 		for _, k := range kinds {
@@ -130,21 +131,18 @@ func (r *runner) audit(ctx context.Context) {
 				r.note("watches of "+k.name, nil)
 			} else if errors.Is(r.probeOnce(ctx, f, "watches of "+k.name), errLagging) {
 				limited, cancel := context.WithTimeout(ctx, auditEvery)
-				_ = r.Relist(limited, record.Place(k.name)) // its followers report their failures
+				_ = r.Relist(limited, record.PlaceOf(k.name, event.Any)) // its followers report their failures
 				cancel()
 			}
 		}
 	}
 }
 
-// sampleOf returns what to probe of a kind: one of its objects that are read by name, or nil if there is none.
+// sampleOf returns what to probe of a kind: one of its objects, or nil if there is none.
 func (r *runner) sampleOf(k *kind) *follower {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id := range r.kept[k].objects {
-		if !k.byName {
-			break
-		}
 		return &follower{kind: k, version: cmp.Or(r.versions[k], k.versions[0]),
 			only: &member.Ref{Namespace: id.namespace, Name: id.name}}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -12,7 +13,7 @@ import (
 
 // relisting is one call of Relist.
 type relisting struct {
-	place record.Place // "" = all
+	place record.Place // "" = all; the namespace event.Any stands for all watches of a kind
 	began time.Time
 	done  chan struct{} // has a value once the sink has the lists
 	asked bool          // discovery was started for it; only the loop uses it
@@ -61,13 +62,16 @@ func (r *runner) answerRelistings() {
 }
 
 func (r *runner) hasRelisted(q *relisting) bool {
-	done, followed := true, false
-	for _, f := range r.watchers() {
-		if q.place != "" && q.place != (place{f.kind, f.in}).name() &&
-			(!f.kind.byName || q.place != record.Place(f.kind.name)) {
-			continue
-		}
-		switch followed = true; {
+	name, namespace := q.place.Split()
+	k, done := kindOf(name), true
+	var concerned []*follower
+	if f := r.followed[place{k, namespace}]; f != nil {
+		concerned = []*follower{f}
+	} else if q.place == "" || namespace == event.Any {
+		concerned = slices.DeleteFunc(r.watchers(), func(f *follower) bool { return k != nil && f.kind.name != name })
+	}
+	for _, f := range concerned {
+		switch {
 		case r.isReported(f):
 		case f.started.Before(q.began):
 			r.restart(f)
@@ -76,8 +80,7 @@ func (r *runner) hasRelisted(q *relisting) bool {
 			done = false
 		}
 	}
-	name, namespace := q.place.Split()
-	if k := kindOf(name); followed || k == nil || !k.custom || !slices.Contains(r.places(k), place{k, namespace}) {
+	if len(concerned) > 0 || k == nil || !k.custom || !slices.Contains(r.places(k), place{k, namespace}) {
 		return done
 	}
 	if !q.asked { // Another replica may have seen its CRD.

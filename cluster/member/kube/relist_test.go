@@ -209,6 +209,27 @@ func marksCompareCopies(t *testing.T, s *apiserver.Server) {
 	}
 }
 
+// goesOnWithoutAFailingKind checks that a kind which cannot be listed keeps no other from being delivered.
+func goesOnWithoutAFailingKind(t *testing.T, s *apiserver.Server) {
+	proxy := s.Proxy(t, 1)
+	var mended atomic.Bool
+	proxy.Set(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if strings.HasSuffix(r.URL.Path, "/grpcroutes") && !mended.Load() {
+			http.Error(w, "the conversion webhook is down", http.StatusInternalServerError)
+		} else {
+			next.ServeHTTP(w, r)
+		}
+	})
+	src := followMarked(t, proxy.Config)
+	if m, has := (*src.marks.Load())["GRPCRoute"]; !has || m != (record.Mark{}) {
+		t.Errorf("the marks are %v", *src.marks.Load())
+	}
+	mended.Store(true)
+	if err := src.Relist(t.Context(), "GRPCRoute"); err != nil || (*src.marks.Load())["GRPCRoute"].Revision == 0 {
+		t.Errorf("after a list (%v), the marks are %v", err, *src.marks.Load())
+	}
+}
+
 // requestOutrunsItsIndex checks that a new request gets the newest version, although the watch that it shares lags.
 func requestOutrunsItsIndex(t *testing.T, s *apiserver.Server) {
 	proxy := s.Proxy(t, 1)

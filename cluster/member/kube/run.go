@@ -215,6 +215,7 @@ func (r *runner) handleResult(f *follower, err error) {
 	r.note(what, err)
 	r.reportDenied(f, err)
 	r.skipNewer(f, err)
+	r.skipFailing(f, err)
 	unanswered := (*url.Error)(nil)
 	if (f.kind.custom || f.kind.optional) && apierrors.IsNotFound(err) || errors.As(err, &unanswered) && r.Connected() {
 		r.rediscover()
@@ -407,7 +408,7 @@ func (r *runner) complete() bool {
 		return false
 	}
 	for _, f := range r.followed {
-		if !f.synced && !f.denied && (f.kind != access || !r.hidden[f.in]) {
+		if !f.synced && !f.denied && !f.skipped && (f.kind != access || !r.hidden[f.in]) {
 			return false
 		}
 	}

@@ -26,6 +26,7 @@ func TestOneAPIServer(t *testing.T) {
 		apiserver.Part{Name: "CatchesUp", Run: catchesUp},
 		apiserver.Part{Name: "NeverGoesBack", Run: neverGoesBack},
 		apiserver.Part{Name: "MarksCompareCopies", Run: marksCompareCopies},
+		apiserver.Part{Name: "GoesOnWithoutAFailingKind", Run: goesOnWithoutAFailingKind},
 		apiserver.Part{Name: "RequestOutrunsItsIndex", Run: requestOutrunsItsIndex},
 		apiserver.Part{Name: "NoticesSilence", Run: noticesSilence},
 		apiserver.Part{Name: "Tells", Run: tells},

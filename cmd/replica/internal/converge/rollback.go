@@ -79,6 +79,12 @@ func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackR
 func (v *Versions) serveEarlier(ctx context.Context, key record.Key, now routeVersions, earlier store.Content, t terms,
 	q api.RollbackRequest) (none api.RollbackAnswer, err error) {
 	access := v.Shards.Protection(key, earlier)
+	entry, _ := v.Store.Cluster(key.Cluster)
+	if want := record.AccessIn(payloadOf(now.newest)); entry.Paused && now.newest != nil && want != access &&
+		want != record.ReasonNotEnforced {
+		return none, refused("that version would now have other AccessPolicies than the route had when its " +
+			"cluster was paused: resume the cluster first")
+	}
 	if err := v.servable(now.newest, access); err != nil {
 		return none, err
 	}

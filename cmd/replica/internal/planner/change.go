@@ -42,6 +42,9 @@ func newChange(live Live, p plan.Proposal) (*change, error) {
 	c := &change{Live: live, changed: map[string]bool{}, places: map[event.Ref]string{},
 		applied: map[event.Ref]event.Object{}, fetched: map[event.Ref]event.Object{},
 		result: plan.Result{Cluster: p.Cluster}}
+	if live.Paused {
+		c.note("the cluster is paused: this plan leaves out what has changed there since, which takes effect at resume")
+	}
 	created := metav1.NewTime(time.Now().Add(time.Hour)) // later than all objects, whatever the cluster's clock says
 	for _, o := range p.Objects {
 		if err := c.apply(o, created); err != nil {

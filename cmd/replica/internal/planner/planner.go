@@ -24,6 +24,7 @@ type Live struct {
 	Unknown  []event.Ref // objects that may or may not exist
 	Compiler translate.Config
 	State    *assemble.State
+	Paused   bool // State lacks the changes that Objects has got since the pause began
 	// Room returns the memory that was free at the last garbage collection, in bytes; nil = any amount.
 	Room func() int64
 	// Home is where global policies count, and Order that of their rollout.
