@@ -38,7 +38,7 @@ type kind struct {
 	previous bool // it needs a rig that runs the previous release
 
 	ofCluster bool // it hits only the member cluster, so the leader and the quiet cluster must not notice it
-	unmoved   bool // it hits all readers alike, so no shard may move
+	harmless  bool // watches still deliver, so no shard may move, and changes take at most promptly
 
 	// named matches the finding of status that names the fault. VICTIM stands for the replica, and POD for the Envoy a.
 	// It is empty for faults that are over at once, or that leave everything working.
@@ -69,6 +69,9 @@ var (
 	restarted = excuse{judge.Lost, noEnvoy, "an Envoy answers nothing while it restarts"}
 	lastCopy  = excuse{judge.WentBack, noEnvoy, "without a majority, it may start without the last changes"}
 )
+
+// promptly is the time that a change may take during a harmless fault.
+const promptly = 3 * time.Second
 
 // Patterns of findings.
 const (

@@ -25,7 +25,7 @@ var apiBlip = &kind{name: "api-blip", about: "the leader loses one member cluste
 var memberKinds = []*kind{
 	apiBlip,
 	{name: "api-slow", about: "for a minute, a fifth of all new requests to the API server wait 5 to 15 s",
-		target: onGroup, weight: 1, lasts: longFault, ofCluster: true, unmoved: true, inject: (*fault).slowDown},
+		target: onGroup, weight: 1, lasts: longFault, ofCluster: true, harmless: true, inject: (*fault).slowDown},
 	{name: "api-kind-fails", about: "the API server refuses all lists and watches of Secrets, and an owner stops",
 		target: onGroup, weight: 1, lasts: 20 * time.Second, named: "(?i)secret",
 		excuses: []excuse{{judge.Late, noEnvoy, "those that need a Secret, until it ends"}}, inject: (*fault).failSecrets},
@@ -56,8 +56,6 @@ func (f *fault) slowDown() {
 	var mu sync.Mutex
 	var delayed atomic.Bool
 	random := rand.New(rand.NewPCG(f.random.Uint64(), 0))
-	restore := f.judge.Tighten(3 * time.Second)
-	f.untilEnd(func() error { restore(); return nil }, nil)
 	f.untilEnd(f.apiServers.intercept(func(_ http.ResponseWriter, r *http.Request) bool {
 		mu.Lock()
 		slow, wait := random.IntN(5) == 0, time.Duration(5000+random.IntN(10000))*time.Millisecond

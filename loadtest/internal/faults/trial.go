@@ -155,13 +155,14 @@ func (r *rig) run(ctx context.Context, p plan) result.Trial {
 	return out
 }
 
-// judgeChurn returns what was counted since the first injection.
+// judgeChurn judges and returns what was counted since the first injection.
 func (t *trial) judgeChurn() judge.Churn {
 	c := t.churn.take()
 	if t.plan.hitsOneCluster() {
 		t.judge.Contained(time.Now(), c, clusterName)
 	}
-	if t.plan.kinds[0].unmoved {
+	if t.plan.kinds[0].harmless {
+		t.judge.Within(time.Now(), promptly)
 		t.judge.Unmoved(time.Now(), c, clusterName)
 	}
 	return c

@@ -75,8 +75,9 @@ type Verdict struct {
 
 // Judge may be used by several goroutines. The requests to one Envoy must be sent one after another.
 type Judge struct {
+	limit time.Duration
+
 	mu      sync.Mutex
-	limit   time.Duration
 	written map[Fact][]time.Time // when each version was written; zero while that is in progress
 	envoys  map[string]*envoy
 	holds   map[Setting]*excuse // from Late, at all Envoys
@@ -226,16 +227,12 @@ func (j *Judge) Freeze(settings ...Setting) (thaw func()) {
 	return func() { set(nil) }
 }
 
-// Tighten lowers the time after which a change is late, until restore is called. A judge without a limit gets none.
-func (j *Judge) Tighten(limit time.Duration) (restore func()) {
+// Within judges the slowest change since the last verdict by a tighter limit, unless the judge has no limit at all.
+func (j *Judge) Within(now time.Time, limit time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	before := j.limit
-	j.limit = min(before, limit)
-	return func() {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		j.limit = before
+	if j.limit > 0 && j.verdict.Wait > limit {
+		j.violate(now, Late, "the slowest", "it has taken %.1f s, want at most %v", j.verdict.Wait.Seconds(), limit)
 	}
 }
 

@@ -172,10 +172,10 @@ func TestRules(t *testing.T) {
 			s.site("a", 1, 1)
 		}},
 		{"late by a tighter limit", Late, func(s *script) {
-			s.Tighten(3 * time.Second)
 			s.write(Route)
 			s.wait(4)
-			s.site("a", 1, 1)
+			s.site("a", 2, 1)
+			s.Within(s.now, 3*time.Second)
 		}},
 		{"route changes during a pause", NotPaused, func(s *script) {
 			s.Freeze(Route)
