@@ -47,6 +47,7 @@ func (s *stream) handleAck(r *response, now time.Time) {
 		s.pace.pauseAfter(r, now)
 	}
 	if r.typ == resource.Listener && len(r.items) > 0 {
+		s.listened = max(s.listened, r.index)
 		s.repeatScopes(r.sent)
 	}
 	s.settleOverdue()
@@ -382,16 +383,7 @@ func (s *stream) advance(now time.Time) {
 		mark = min(mark, s.agent.floor)
 	}
 	for t := range s.types {
-		sub := &s.types[t]
-		if !sub.started {
-			continue
-		}
-		if !sub.due.empty() || len(sub.inflight) >= maxAnswers {
-			mark = min(mark, sub.floor)
-		}
-		for _, r := range sub.inflight {
-			mark = min(mark, r.floor)
-		}
+		mark = min(mark, s.types[t].answered())
 	}
 	if !s.types[resource.Listener].started {
 		// the proxy serves nothing yet: it requests listeners once its clusters are warm, which may take long

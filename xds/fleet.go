@@ -101,6 +101,7 @@ type item struct {
 	seq      uint64
 	fresh    uint64 // seq of the last update that delivered this version past the log; 0 = none did
 	index    uint64
+	absent   uint64 // the resource did not exist at this index, and has existed ever since the next change
 	uses     bitset // cluster ids
 	parts    resource.Parts
 	listener *listener // nil = it is none, or it does not exist
@@ -228,6 +229,10 @@ func (f *fleet) put(t resource.Type, it *item, uses []string, floor uint64) {
 	table := &f.tables[t]
 	it.id, it.seq = table.intern(it.name), f.seq
 	old := table.items[it.id]
+	it.absent = floor
+	if old.exists() {
+		it.absent = old.absent
+	}
 	for _, name := range uses {
 		it.uses.add(f.tables[resource.Cluster].intern(name))
 	}

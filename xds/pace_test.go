@@ -109,3 +109,46 @@ func TestListenerWaitsWhileTheLastOneWarms(t *testing.T) {
 		p.expect(resource.Listener, "l")
 	})
 }
+
+// TestWatermarkFollowsABurstOfTenants: the next listener and its directory always wait. A tenant counts as soon as its
+// listener is in service, and no sooner.
+func TestWatermarkFollowsABurstOfTenants(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Gate: true, GateTimeout: time.Hour})
+		directory := resource.DirectoryName("l")
+		put(s, 1, chained(1, 1000), routeOf(directory, "1"))
+		p := openCurrent(t, s)
+		p.ask(resource.Listener)
+		p.expect(resource.Listener, "l")
+		p.ask(resource.Route, directory)
+		p.expect(resource.Route, directory)
+		acked := func(want int) {
+			t.Helper()
+			if r := settle(s); r.Acked != uint64(want) {
+				t.Fatalf("reported %+v, want index %d", r, want)
+			}
+		}
+		add := func(n int) {
+			put(s, uint64(n), chained(n, 1000), routeOf(directory, fmt.Sprint(n)), extensionOf(tenantName(n)),
+				routeOf(tenantName(n), "1"))
+		}
+		acked(1)
+		add(2)
+		for n := 2; n < 6; n++ {
+			listener := p.next()
+			p.expect(resource.Route, directory)
+			p.ask(resource.Extension, tenantName(n))
+			extension := p.next()
+			p.ack(listener)
+			acked(n - 1)
+			add(n + 1)
+			acked(n - 1)
+			p.ask(resource.Route, tenantName(n))
+			route := p.next()
+			p.ack(extension)
+			acked(n - 1)
+			p.ack(route)
+			acked(n)
+		}
+	})
+}

@@ -48,7 +48,7 @@ func (s *stream) planType(t resource.Type, now time.Time) []*response {
 	if (t == resource.Extension || t == resource.Route) && len(sub.inflight) >= maxAnswers {
 		return nil
 	}
-	floor := sub.floor
+	floor := min(sub.floor, sub.asked)
 	var b batch
 	sub.forced.each(func(id uint32) {
 		if s.incomplete != nil && !table.items[id].exists() {
@@ -59,6 +59,9 @@ func (s *stream) planType(t resource.Type, now time.Time) []*response {
 		}
 		sub.forced.remove(id)
 		s.answer(t, table.items[id], &b, now)
+		if sub.due.has(id) {
+			sub.lowerFloor(sub.asked)
+		}
 	})
 	until, busy := sub.busy(now, s.srv.cfg.GateTimeout)
 	if !busy {
@@ -67,8 +70,11 @@ func (s *stream) planType(t resource.Type, now time.Time) []*response {
 	} else if !sub.due.empty() {
 		s.wakeAt(until)
 	}
-	if sub.due.empty() && (t != resource.Extension || sub.forced.empty()) {
-		sub.floor = noFloor
+	if t != resource.Extension || sub.forced.empty() {
+		sub.asked = noFloor
+		if sub.due.empty() {
+			sub.floor = noFloor
+		}
 	}
 	if t == resource.Cluster {
 		s.followWithEndpoints(b.items)
@@ -433,7 +439,7 @@ func split(t resource.Type, b batch, floor uint64) (out []*response) {
 
 // register adds a response to those in flight.
 func (s *stream) register(r *response, now time.Time) {
-	r.sent, r.nonce = now, s.nextNonce()
+	r.sent, r.index, r.nonce = now, s.index, s.nextNonce()
 	s.listening = s.listening || r.typ == resource.Listener
 	s.types[r.typ].inflight = append(s.types[r.typ].inflight, r)
 }

@@ -52,6 +52,7 @@ type stream struct {
 	types     [resource.NumTypes]subscription
 	nonces    uint64
 	index     uint64             // the fleet's index at the last plan
+	listened  uint64             // the index at which the last listeners that the client has ACKed were sent
 	deadline  time.Time          // when to plan again if nothing happens before
 	alarm     time.Time          // when timer fires; zero = it is stopped
 	settled   time.Time          // until then the client may hold listeners or routes that it has not reported yet

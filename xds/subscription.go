@@ -25,6 +25,7 @@ type subscription struct {
 	sent     uint64  // changes up to this seq were collected
 	due      bitset  // to be sent, or held back by the gate
 	floor    uint64  // the client has everything up to this index, whatever is in due
+	asked    uint64  // the same for what is in forced; unlike floor, it is not kept while something else is due
 	late     bitset  // deleted, but the client may still use it: to be removed later
 	present  bitset  // the client may hold it
 	acked    bitset  // the client has ACKed a version of it since it was last added
@@ -66,6 +67,7 @@ type response struct {
 	stray      bool     // names are strays
 	superseded bool     // items are superseded RouteConfigurations, which hold up no others
 	floor      uint64
+	index      uint64 // of the fleet when it was sent
 	sent       time.Time
 	trial      *rejection // the rejection that it helps to narrow down; nil = it is not a trial
 }
@@ -77,6 +79,21 @@ func refers(t resource.Type) bool { return t == resource.Listener || t == resour
 
 // lowerFloor records that the client lacks something that is due, and so has everything only up to index floor.
 func (sub *subscription) lowerFloor(floor uint64) { sub.floor = min(sub.floor, floor) }
+
+// answered returns the index up to which the client has answered all that it needs of this type.
+func (sub *subscription) answered() uint64 {
+	index := noFloor
+	if !sub.started {
+		return index
+	}
+	if !sub.due.empty() || len(sub.inflight) >= maxAnswers {
+		index = min(sub.floor, sub.asked)
+	}
+	for _, r := range sub.inflight {
+		index = min(index, r.floor)
+	}
+	return index
+}
 
 // collect adds the changes since the last call to due.
 func (sub *subscription) collect(t *table, seq, acked uint64) {
@@ -138,7 +155,7 @@ const maxInflight = 4
 // start handles the first request for a type on a stream. It reports whether the client holds versions that this
 // replica does not know.
 func (sub *subscription) start(typ resource.Type, t *table, r *request, seq, acked uint64) (unknownVersions bool) {
-	sub.started, sub.sent, sub.floor = true, seq, noFloor
+	sub.started, sub.sent, sub.floor, sub.asked = true, seq, noFloor, noFloor
 	sub.began, sub.resumed = seq, len(r.initial) > 0
 	sub.held = map[uint32]*item{}
 	if len(r.subscribe) == 0 {
@@ -245,7 +262,7 @@ func (sub *subscription) subscribe(t *table, names []string, acked uint64) {
 		sub.named.add(it.id)
 		sub.forced.add(it.id)
 		if it.exists() {
-			sub.lowerFloor(acked)
+			sub.asked = min(sub.asked, acked)
 		}
 	}
 }

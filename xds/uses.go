@@ -94,21 +94,25 @@ func (s *stream) uses(t resource.Type, it *item, cluster uint32) bool {
 }
 
 // expectsMore reports whether the client, which has listeners, still has to request some of the Extensions or routes.
-// It requests the secrets of a listener together with its Extensions.
+// It requests the secrets of a listener together with its Extensions. What came after a listener that the client still
+// lacks does not count: that listener holds the watermark back, and in a burst of tenants there always is one.
 func (s *stream) expectsMore() bool {
 	s.fleet.mu.RLock()
 	defer s.fleet.mu.RUnlock()
-	return s.extended && s.hasUnrequested(resource.Extension) || s.hasUnrequested(resource.Route)
+	index := max(s.types[resource.Listener].answered(), s.listened)
+	return s.extended && s.hasUnrequested(resource.Extension, index) || s.hasUnrequested(resource.Route, index)
 }
 
-// hasUnrequested reports whether the listeners that the client is served refer to a resource that it has not requested.
-func (s *stream) hasUnrequested(t resource.Type) (found bool) {
+// hasUnrequested reports whether the listeners that the client is served refer to a resource that existed at an index,
+// and that it has not requested.
+func (s *stream) hasUnrequested(t resource.Type, index uint64) (found bool) {
 	sub, table := &s.types[t], s.table(t)
 	if sub.wildcard {
 		return false
 	}
 	table.existing.eachExcept(sub.named, func(id uint32) {
-		found = found || t != resource.Route || !s.isOfOtherForm(table.items[id])
+		it := table.items[id]
+		found = found || it.absent < index && (t != resource.Route || !s.isOfOtherForm(it))
 	})
 	return found
 }
