@@ -116,6 +116,13 @@ func (c *tenants) ListenerSet(k record.Key) (s assemble.ListenerSetStatus, ok bo
 	return s, ok
 }
 
+// Gateway counts the tenants.
+func (c *tenants) Gateway(record.Key) (assemble.GatewayStatus, bool) {
+	s := assemble.GatewayStatus{Object: record.Object{Kind: "Gateway", Namespace: "ns", Generation: 1}, Valid: true}
+	c.locked(func() { s.AttachedListenerSets = int32(len(c.indexes)) })
+	return s, true
+}
+
 func (c *tenants) Route(k record.Key) (assemble.RouteStatus, bool) {
 	s, ok := c.world.Route(k)
 	s.Object.Namespace = k.Namespace
@@ -267,5 +274,60 @@ func TestReviewYieldsToChanges(t *testing.T) {
 		if visits != 2_401 || writes != 1 {
 			t.Errorf("one of 2,400 statuses is wrong: %d were composed and %d written", visits, writes)
 		}
+	})
+}
+
+// TestBurstIsOneWriteForEachObject: 20 tenants come each second, and the proxy ACKs them every 5 s, with a lag of 2 s.
+func TestBurstIsOneWriteForEachObject(t *testing.T) {
+	const n = 400
+	gateway := []record.Key{{Cluster: "c", Namespace: "ns", Kind: record.KindGateway, Name: "gw"}}
+	withTenants(t, func(c *tenants) {
+		_, writes := c.cost(2*time.Second, func() {
+			for i := range n {
+				c.change(tenantKeys(i, i+1))
+				c.writer.Touch(gateway)
+				time.Sleep(time.Second / 20)
+				if i%100 == 99 {
+					c.ack(uint64(i - 40))
+				}
+			}
+			time.Sleep(2 * time.Second)
+			c.ack(n)
+		})
+		if writes > 2*n+5 {
+			t.Errorf("%d writes for %d tenants and their Gateway", writes, n)
+		}
+		for _, k := range tenantKeys(0, n) {
+			if !c.programmed("ListenerSet", k.Namespace) || !c.programmed("HTTPRoute", k.Namespace) {
+				t.Fatalf("%s is not programmed", k.Namespace)
+			}
+		}
+		c.locked(func() {
+			if got := c.statuses["Gateway"+"ns"]; !strings.Contains(got, fmt.Sprint(`"attachedListenerSets":`, n)) {
+				t.Errorf("the Gateway has %s", got)
+			}
+		})
+	})
+}
+
+// TestBurstGetsStatusesWithoutACKs: its objects become pending, and then no longer delay a lone change. What a Gateway
+// says apart from its counts never waits for a burst.
+func TestBurstGetsStatusesWithoutACKs(t *testing.T) {
+	withTenants(t, func(c *tenants) {
+		expect := func(want int, after time.Duration, keys []record.Key) {
+			t.Helper()
+			if _, writes := c.cost(after+time.Millisecond, func() { c.change(keys) }); writes != want {
+				t.Fatalf("%d writes after %v, want %d", writes, after, want)
+			}
+		}
+		expect(0, 2*ackTimeout, tenantKeys(0, 50))
+		_, writes := c.cost(settleDelay, func() {
+			c.writer.Touch([]record.Key{{Cluster: "c", Namespace: "ns", Kind: record.KindGateway, Name: "gw"}})
+		})
+		if writes != 1 {
+			t.Errorf("%d writes of a new Gateway", writes)
+		}
+		expect(100, burstTimeout-2*ackTimeout, nil)
+		expect(2, ackTimeout, tenantKeys(50, 51))
 	})
 }

@@ -29,6 +29,10 @@ const (
 	// How long the status of a route, a ListenerSet or a policy waits for ACKs, so that a healthy change causes only
 	// one write even if proxies or replicas are busy.
 	ackTimeout = time.Second
+	// How long the status of a route or a ListenerSet waits instead in a burst, which is when at least burstSize others
+	// wait for the same fleet. The proxies then get the changes in batches, which are seconds apart.
+	burstTimeout = 15 * time.Second
+	burstSize    = 16
 	// How long an object whose generation is programmed stays so while proxies lag. They ACK a renewed certificate only
 	// with all earlier changes, and a listener with 12,000 tenants is sent about twice a minute.
 	lagTimeout = 45 * time.Second
@@ -226,6 +230,7 @@ type job struct {
 type outcome struct {
 	waits []wait        // when one of them ends
 	again time.Duration // and after this time; 0 = never
+	held  bool          // its write is put off for these waits, so it counts towards a burst
 }
 
 // next waits for an object to process. It returns false if ctx ends.
@@ -299,30 +304,37 @@ func (w *Writer) process(ctx context.Context, l *lane, j job) outcome {
 	if !j.due && len(want.waits) > 0 && !want.rejected { // a changed number of ACKs alone causes no write
 		return outcome{waits: want.waits}
 	}
-	if pause := w.delay(j, want); pause > 0 {
-		return outcome{want.waits, pause}
+	if pause := w.delay(l, j, want); pause > 0 {
+		return outcome{waits: want.waits, again: pause, held: j.due}
 	}
-	patience := lagTimeout - w.Now().Sub(j.since)
-	want.lags = want.lags && patience > 0
+	waited := w.Now().Sub(j.since)
+	want.lags = want.lags && waited < lagTimeout
+	want.counting = k.Kind == record.KindGateway && j.due && waited < burstTimeout &&
+		w.inBurst(l, wait{fleet: record.FleetName(k.Cluster, k.Namespace, k.Name)})
 	wrote, err := w.write(ctx, k, want)
-	if errors.Is(err, errLagging) {
-		return outcome{want.waits, patience}
+	switch {
+	case errors.Is(err, errLagging):
+		return outcome{waits: want.waits, again: lagTimeout - waited}
+	case errors.Is(err, errCounting):
+		return outcome{waits: want.waits, again: interval}
 	}
 	w.noteWrite(l, j.mark, wrote, err)
 	if errors.Is(err, member.ErrHidden) {
 		return outcome{again: repairDelay}
 	}
 	if err != nil {
-		return outcome{want.waits, interval}
+		return outcome{waits: want.waits, again: interval}
 	}
 	return outcome{waits: want.waits}
 }
 
 // delay returns how long a write is put off, so that it includes what is about to follow, and keeps the object's pace.
-func (w *Writer) delay(j job, want composed) (pause time.Duration) {
+func (w *Writer) delay(l *lane, j job, want composed) (pause time.Duration) {
 	now, kind := w.Now(), j.mark.key.Kind
 	switch {
 	case !j.due || want.rejected:
+	case want.lags && kind != record.KindGateway && w.inBurst(l, want.waits...):
+		pause = burstTimeout - now.Sub(j.since)
 	case len(want.waits) > 0 && (kind == record.KindRoute || kind == record.KindListenerSet ||
 		kind == record.KindPolicy):
 		pause = ackTimeout - now.Sub(j.since)
@@ -333,6 +345,13 @@ func (w *Writer) delay(j job, want composed) (pause time.Duration) {
 		pause = max(pause, time.Duration(lack*float64(interval)))
 	}
 	return pause
+}
+
+// inBurst reports whether the writes of many objects are put off for the fleet of one of the waits.
+func (w *Writer) inBurst(l *lane, waits ...wait) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(waits, func(x wait) bool { return l.held[x.fleet] >= burstSize })
 }
 
 // noteWrite records the result of a write.
@@ -367,7 +386,7 @@ func (w *Writer) release(l *lane, j job, o outcome) {
 		l.enqueue(m)
 		return
 	}
-	l.await(m, o.waits, j.seen.all)
+	l.await(m, o, j.seen.all)
 	refill := time.Duration((burst - m.pace.TokensAt(w.Now())) * float64(interval))
 	switch {
 	case m.due:
@@ -399,6 +418,7 @@ type composed struct {
 	waits     []wait // fleets that do not run it yet
 	lags      bool   // the fleets in waits have proxies, and only their ACKs are missing
 	pending   bool   // objects that belong to it are missing, and may follow at once
+	counting  bool   // it is a Gateway whose counts of routes and ListenerSets are about to change again
 	finalizer string // finalizer that protects the object while it is used, "" = none
 	used      bool
 	rejected  bool // a proxy rejects it, which is reported without waiting for the others
@@ -564,6 +584,9 @@ func (w *Writer) updateFor(ctx context.Context, src member.Source, c composed) (
 // errLagging means that a status was not written, because the ACKs that keep it programmed may still arrive.
 var errLagging = errors.New("the proxies lag")
 
+// errCounting means that a Gateway's status was not written, because only its counts differ, and they still change.
+var errCounting = errors.New("the counts still change")
+
 // writeStatus replaces the status if it differs.
 func (w *Writer) writeStatus(ctx context.Context, src member.Source, c composed) (bool, error) {
 	u, err := w.updateFor(ctx, src, c)
@@ -572,6 +595,9 @@ func (w *Writer) writeStatus(ctx context.Context, src member.Source, c composed)
 	}
 	if c.lags && turnsPending(u.present, u.want, w.isOurs) {
 		return false, errLagging
+	}
+	if c.counting && withoutCounts(u.present) == withoutCounts(u.want) {
+		return false, errCounting
 	}
 	_, err = src.WriteStatus(ctx, member.Status{Kind: c.object.Kind, Namespace: c.object.Namespace, Name: c.object.Name,
 		UID: c.object.UID, ResourceVersion: u.version, Status: u.want})
@@ -583,6 +609,19 @@ func (w *Writer) writeStatus(ctx context.Context, src member.Source, c composed)
 	}
 	w.notify(src, c.object, u.present, u.want)
 	return true, nil
+}
+
+// withoutCounts returns the status of a Gateway without its numbers of routes and ListenerSets.
+func withoutCounts(status []byte) string {
+	var s gatewayv1.GatewayStatus
+	if json.Unmarshal(status, &s) != nil {
+		return string(status)
+	}
+	s.AttachedListenerSets = nil
+	for i := range s.Listeners {
+		s.Listeners[i].AttachedRoutes = 0
+	}
+	return asJSON(s)
 }
 
 // turnsPending reports whether a condition that was True becomes pending for the same generation.
