@@ -19,7 +19,7 @@ type saas struct {
 	Rounds    int   // for each kind of change, and at rest
 	Changes   int   // in a round, at most
 	Additions int   // tenants that are added one by one, each in a round of its own
-	Early     int   // tenants that are added one by one soon after those that come at once
+	Early     int   // tenants that are added one by one soon after those that come at once, and again at rest
 	// Round is the unit of a round's length. With 5 s, every round has the same share of Envoy's flushes of statistics.
 	Round    time.Duration
 	Patience time.Duration // how long a subject may take to serve after the last write, and again to settle
@@ -40,7 +40,7 @@ func (s *saas) Estimate() time.Duration {
 	most := time.Duration(slices.Max(s.Tenants))
 	sum := clusterStart + most*tenantLoad + time.Duration(len(s.Tenants)*(5*s.Rounds+s.Additions))*s.Round
 	if s.Early > 0 {
-		sum += time.Duration(len(s.Tenants)*(4+s.Early)) * s.Round
+		sum += time.Duration(len(s.Tenants)*(4+2*s.Early)) * s.Round
 	}
 	if s.Faults {
 		sum += faultTime + most*tenantLoad/6
@@ -53,9 +53,10 @@ func (s *saas) check() error {
 	for _, n := range s.Tenants {
 		if n < least {
 			return fmt.Errorf("tenants: want at least %d instead of %d: the first number is at least %d, and each "+
-				"further one exceeds the one before by more than additions and early", least, n, 2*openConnections)
+				"further one exceeds the one before by more than additions and twice early", least, n,
+				2*openConnections)
 		}
-		least = n + s.Additions + s.Early + 1
+		least = n + s.Additions + 2*s.Early + 1
 	}
 	if len(s.Tenants) == 0 || s.Rounds < 1 || s.Changes < 1 || min(s.Additions, s.Early) < 0 || s.Round <= 0 ||
 		s.Patience <= 0 {
@@ -109,6 +110,9 @@ func (p *platform) measure(ctx context.Context, n int) error {
 		return err
 	}
 	if err := p.excuse(ctx, p.rounds(ctx, p.addition(), p.plan.Additions, 1)); err != nil {
+		return err
+	}
+	if err := p.excuse(ctx, p.addRested(ctx)); err != nil {
 		return err
 	}
 	return p.excuse(ctx, p.changePolicies(ctx))

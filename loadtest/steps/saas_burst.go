@@ -31,7 +31,7 @@ func (p *platform) burst(ctx context.Context, total int) error {
 			return err
 		}
 	}
-	began := time.Now()
+	began, writes := time.Now(), p.statuses.writes.Load()
 	if err := p.createAll(ctx, added); err != nil {
 		return err
 	}
@@ -42,6 +42,7 @@ func (p *platform) burst(ctx context.Context, total int) error {
 		return err
 	}
 	p.record("burst", time.Since(began).Seconds())
+	p.record("burst-statuses-left", float64(p.statuses.countOutdated(added)))
 	if err := errors.Join(p.includeBystanders(ctx), p.checkRedirect(ctx, added[0])); err != nil {
 		return err
 	}
@@ -56,7 +57,11 @@ func (p *platform) burst(ctx context.Context, total int) error {
 		return err
 	}
 	p.doing("waiting for statuses")
-	return p.excuse(ctx, p.settle(ctx, p.tenants[first:]...))
+	if err := p.settle(ctx, p.tenants[first:]...); err != nil {
+		return p.excuse(ctx, err)
+	}
+	p.record("writes-per-burst-tenant", float64(p.statuses.writes.Load()-writes)/float64(len(p.tenants)-first))
+	return nil
 }
 
 // tenantWriters is the number of tenants that are created concurrently. It is high because the API server delays the

@@ -17,6 +17,21 @@ func (p *platform) addEarly(ctx context.Context) error {
 		p.doing("one more tenant, soon after")
 		sleep(ctx, 4*p.plan.Round)
 	}
+	return p.addSingly(ctx, "early")
+}
+
+// addRested adds as many tenants in the same way once the subject has settled, for comparison.
+func (p *platform) addRested(ctx context.Context) error {
+	p.doing("one more tenant, at rest")
+	first := len(p.tenants)
+	if err := p.addSingly(ctx, "rested"); err != nil {
+		return err
+	}
+	return p.settle(ctx, p.tenants[first:]...)
+}
+
+// addSingly adds tenants that bring their certificates, one by one. when is a part of the names of the metrics.
+func (p *platform) addSingly(ctx context.Context, when string) error {
 	for range p.plan.Early {
 		t, err := p.newTenant(len(p.tenants))
 		if err != nil {
@@ -35,14 +50,14 @@ func (p *platform) addEarly(ctx context.Context) error {
 		if err := p.untilServed(ctx, t, outcome{}, anew(p.https, t), p.plan.Patience); err != nil {
 			return err
 		}
-		p.record("early-tenant-ready", time.Since(written).Seconds())
+		p.record(when+"-tenant-ready", time.Since(written).Seconds())
 		sleep(ctx, p.plan.Round/2)
 		used, _, err := m.read(ctx)
 		if err != nil {
 			return err
 		}
-		p.record("cpu-per-early-tenant", used[study.ControlPlane].CPU.Seconds())
-		p.record("writes-per-early-tenant", float64(p.statuses.writes.Load()-writes))
+		p.record("cpu-per-"+when+"-tenant", used[study.ControlPlane].CPU.Seconds())
+		p.record("writes-per-"+when+"-tenant", float64(p.statuses.writes.Load()-writes))
 	}
 	return nil
 }

@@ -122,3 +122,13 @@ func (s *statuses) outdated(t tenant) string {
 	}
 	return ""
 }
+
+// countOutdated returns how many tenants have statuses that do not say yet that they are served as desired.
+func (s *statuses) countOutdated(tenants []tenant) (n int) {
+	for _, t := range tenants {
+		if s.outdated(t) != "" {
+			n++
+		}
+	}
+	return n
+}

@@ -4,7 +4,8 @@
 #
 # The tenants up to each number are created at once, and 20 s later a few early ones, one by one. Then come rounds at
 # rest, of renewals, of changed routes and of changed endpoints, then single new tenants, whose Secret is written
-# when the subject has settled without it, and last the changes of one tenant's list of addresses.
+# when the subject has settled without it, then a few that are added like the early ones, and last the changes of one
+# tenant's list of addresses.
 #
 # Times begin when the write of the last object has returned. CPU covers all objects of a change until the subject has
 # settled, statuses included, less its CPU at rest.
