@@ -22,6 +22,7 @@ func TestOneAPIServer(t *testing.T) {
 		apiserver.Part{Name: "ManySecretsRestricted", Run: manySecretsRestricted},
 		apiserver.Part{Name: "AuthorityInSecret", Run: authorityInSecret},
 		apiserver.Part{Name: "StatusOfOthersSurvives", Run: statusOfOthersSurvives},
+		apiserver.Part{Name: "FirstStatusIsOneRequest", Run: firstStatusIsOneRequest},
 		apiserver.Part{Name: "BackendBeforeItsRoute", Run: backendBeforeItsRoute},
 		apiserver.Part{Name: "CatchesUp", Run: catchesUp},
 		apiserver.Part{Name: "NeverGoesBack", Run: neverGoesBack},

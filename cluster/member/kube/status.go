@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -86,9 +88,11 @@ func (s *Source) WriteStatus(ctx context.Context, want member.Status) (resourceV
 // write reads the current object, and replaces its status if the UID and the resourceVersion are the expected ones.
 func (s *Source) write(ctx context.Context, k *kind, version string, want member.Status) (base string, written object,
 	err error) {
-	now, err := s.api.get(ctx, k, version, want.Namespace, want.Name)
-	if err != nil {
-		return "", object{}, err
+	now, known := s.unwritten(k, want)
+	if !known {
+		if now, err = s.api.get(ctx, k, version, want.Namespace, want.Name); err != nil {
+			return "", object{}, err
+		}
 	}
 	switch {
 	case want.UID != "" && want.UID != string(now.Metadata.UID):
@@ -102,6 +106,32 @@ func (s *Source) write(ctx context.Context, k *kind, version string, want member
 	}
 	written, err = s.api.putStatus(ctx, k, version, now, status)
 	return now.Metadata.ResourceVersion, written, err
+}
+
+// unwritten returns the expected version of an object from the watch, if no controller has written its status yet. Such
+// a status has no fields to keep, so the first write needs no read. The API server still checks the version.
+func (s *Source) unwritten(k *kind, want member.Status) (object, bool) {
+	s.mu.Lock()
+	kept := s.kept[k].objects[key{want.Namespace, want.Name}]
+	s.mu.Unlock()
+	if kept == nil || kept.ResourceVersion != want.ResourceVersion || string(kept.UID) != want.UID ||
+		unreadableOf(kept) != "" || laterFieldsOf[k.name] != nil { // Only a read shows whether a field is lost.
+		return object{}, false
+	}
+	o, err := kept.Object()
+	return object{Metadata: metav1.ObjectMeta{Namespace: want.Namespace, Name: want.Name, UID: kept.UID,
+		ResourceVersion: kept.ResourceVersion}}, err == nil && hasInitialStatus(o)
+}
+
+// hasInitialStatus reports whether an object has the status with which the API server has created it. The CRD of
+// ListenerSets gives them conditions that date from 1970.
+func hasInitialStatus(o member.Object) bool {
+	if set, ok := o.(*gatewayv1.ListenerSet); ok {
+		return len(set.Status.Listeners) == 0 && !slices.ContainsFunc(set.Status.Conditions,
+			func(c metav1.Condition) bool { return c.LastTransitionTime.Unix() != 0 })
+	}
+	f := reflect.ValueOf(o).Elem().FieldByName("Status")
+	return f.IsValid() && f.IsZero()
 }
 
 // sentinel wraps an error in the error of package member that callers check for.
