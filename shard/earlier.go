@@ -70,7 +70,7 @@ func (c *cache) referable(namespace string) (events []event.Event, synced bool) 
 
 // referable is cache.referable, but known is false if this session may have missed changes.
 func (m *Manager) referable(k store.Key) (events []event.Event, known bool) {
-	events, synced := m.cacheOf(k.Cluster).referable(k.Namespace)
+	events, synced := m.peek(k.Cluster).referable(k.Namespace)
 	return events, synced && (m.cfg.Hears == nil || m.cfg.Hears(k.Cluster)) && !m.IsUnproven(k.Cluster)
 }
 

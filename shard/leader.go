@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -84,7 +85,8 @@ type Leader struct {
 	Expect func() int // number of replicas in the group; the first cut waits briefly for them
 	Logger *slog.Logger
 	Now    func() time.Time
-	// HandOver transfers leadership to another replica if this one, whose session is Session, is drained. nil = never.
+	// HandOver transfers leadership to another replica if this one, whose session is Session, is drained. Below
+	// format.Writers, it also does so for one that reads more member clusters. nil = never.
 	HandOver func(ctx context.Context, replica string) error
 	Session  string
 	// Former returns the ID of the replica that led before, "" = unknown. nil = never known.
@@ -411,21 +413,44 @@ func (l *Leader) vacated(live map[string]Heartbeat) map[string]bool {
 // handOverPause is the least time between two attempts to hand over leadership.
 const handOverPause = 2 * time.Second
 
-// handOver hands leadership to another replica if this one is drained for maintenance. No fault of a member cluster
-// moves the leadership, because that would disturb all other clusters.
+// handOver hands leadership to another replica if this one is drained for maintenance. The fault of a member cluster
+// moves it only below format.Writers, where no other replica can write to that cluster.
 func (l *Leader) handOver(ctx context.Context, live map[string]Heartbeat, v View) {
-	if l.HandOver == nil || !v.Vacated[l.Session] || l.Now().Sub(l.lastHandOver) < handOverPause {
+	if l.HandOver == nil || l.Now().Sub(l.lastHandOver) < handOverPause {
 		return
 	}
-	to := successor(live, v)
+	var to, why string
+	if v.Vacated[l.Session] {
+		to, why = successor(live, v), "is drained"
+	} else if len(v.Unread[l.Session]) > 0 && l.Store.Level() < format.Writers {
+		to, why = successor(betterReaders(l.Session, live, v), v), "cannot read a member cluster"
+	}
 	if to == "" {
 		return
 	}
 	l.lastHandOver = l.Now()
-	l.Logger.Warn("another replica should lead: this one is drained", "replica", ReplicaOf(to))
+	l.Logger.Warn("another replica should lead: this one "+why, "replica", ReplicaOf(to))
 	if err := l.HandOver(ctx, ReplicaOf(to)); err != nil {
 		l.Logger.Warn("handing over leadership failed, retrying", "err", err)
 	}
+}
+
+// betterReaders returns the sessions that read all clusters that the leader reads, and one that it has failed to read.
+// The leadership thus cannot go round in circles.
+func betterReaders(leader string, live map[string]Heartbeat, v View) map[string]Heartbeat {
+	own, better := live[leader], map[string]Heartbeat{}
+	failed := func(cluster string) bool { // With crews, a new leader has many clusters to list, which is no fault.
+		return v.Unread[leader][cluster] &&
+			(v.crews == nil || slices.Contains(own.Lost, cluster) || slices.Contains(own.Reads, cluster))
+	}
+	for s, b := range live {
+		lacks := func(cluster string) bool { return !slices.Contains(b.Reads, cluster) || v.Unread[s][cluster] }
+		if slices.ContainsFunc(b.Reads, func(cluster string) bool { return failed(cluster) && !lacks(cluster) }) &&
+			!slices.ContainsFunc(own.Reads, func(cluster string) bool { return !failed(cluster) && lacks(cluster) }) {
+			better[s] = b
+		}
+	}
+	return better
 }
 
 // successor returns the healthy voter that reads the most member clusters, or "" if there is none.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // single is a group of one replica: it applies each proposal at once, and records it.
@@ -224,7 +225,11 @@ func TestDrainedLeaderHandsOver(t *testing.T) {
 	if got := successor(live, View{Vacated: vacated}); got != "d@1" {
 		t.Errorf("a drained leader hands over to %q, want the one that reads as much and is not drained", got)
 	}
-	l := &Leader{Session: "b@1", Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+	s := newSingle(t)
+	if _, err := s.Propose(t.Context(), store.Command{Level: &store.LevelCommand{Level: format.Writers}}); err != nil {
+		t.Fatal(err)
+	}
+	l := &Leader{Session: "b@1", Store: s.db, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
 		HandOver: func(_ context.Context, to string) error {
 			t.Errorf("a leader that is not drained hands over to %q", to)
 			return nil

@@ -189,7 +189,7 @@ func (m *Manager) requestFunc(c *Controller) func(added, dropped []event.Ref) {
 
 // Object returns the last known state of an object, or nil if there is none.
 func (m *Manager) Object(cluster, kind, namespace, name string) *event.Compact {
-	return m.cacheOf(cluster).get(event.Ref{Kind: kind, Namespace: namespace, Name: name})
+	return m.peek(cluster).get(event.Ref{Kind: kind, Namespace: namespace, Name: name})
 }
 
 // Weights returns the number of objects in each namespace of each synced cluster. With many namespaces, it
@@ -214,7 +214,7 @@ func (m *Manager) Weights() map[string]map[string]uint64 {
 func (m *Manager) ChangeRates() map[string]map[string]uint64 { return m.rates.perMinute(time.Now()) }
 
 // Synced reports whether a cluster has been read completely.
-func (m *Manager) Synced(cluster string) bool { return m.cacheOf(cluster).isSynced() }
+func (m *Manager) Synced(cluster string) bool { return m.peek(cluster).isSynced() }
 
 // Drained returns the shards that are ready to move, because their last proposal has returned, with their epochs.
 func (m *Manager) Drained() map[uint64]uint64 {
@@ -233,6 +233,16 @@ func (m *Manager) cacheOf(cluster string) *cache {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.cacheLocked(cluster)
+}
+
+// peek returns the cache of a cluster, or an empty one that it does not keep: the name may come from any request.
+func (m *Manager) peek(cluster string) *cache {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if c := m.caches[cluster]; c != nil {
+		return c
+	}
+	return newCache()
 }
 
 // cacheLocked is cacheOf for a caller that holds mu.

@@ -356,3 +356,15 @@ func TestObjectsLostWithTheirCRDAreReleased(t *testing.T) {
 		m.Observe("c", nil, true)
 	}
 }
+
+func TestAQuestionAboutAClusterLeavesNoTrace(t *testing.T) {
+	m := NewManager(Config{Store: newSingle(t).db, Hears: func(string) bool { return false }})
+	_, listed := m.Objects("a")
+	_, _, live := m.Live("b")
+	if listed || live || m.Synced("c") || m.IsUnproven("d") || m.Object("e", "Service", "n", "s") != nil {
+		t.Error("it knows something of a cluster that it has never read")
+	}
+	if lost := m.Heartbeat().Lost; len(lost) > 0 {
+		t.Errorf("heartbeats list %v", lost)
+	}
+}

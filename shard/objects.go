@@ -11,7 +11,7 @@ import (
 // Objects returns the last known objects of a member cluster, and false unless it has been read completely. An object
 // that may or may not exist is nil.
 func (m *Manager) Objects(cluster string) (map[event.Ref]*event.Compact, bool) {
-	c := m.cacheOf(cluster)
+	c := m.peek(cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make(map[event.Ref]*event.Compact, c.objects.Len())
@@ -27,7 +27,7 @@ func (m *Manager) Objects(cluster string) (map[event.Ref]*event.Compact, bool) {
 // Live is like Objects, but copies nothing: the caller reads objects while they change, and must not change them.
 // unknown has those that may or may not exist.
 func (m *Manager) Live(cluster string) (objects *translate.Objects, unknown []event.Ref, synced bool) {
-	c := m.cacheOf(cluster)
+	c := m.peek(cluster)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return &c.objects, slices.Collect(maps.Keys(c.unknown)), c.synced

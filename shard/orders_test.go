@@ -31,6 +31,7 @@ type led struct {
 	synced    map[reader]bool
 	needed    map[reader]time.Time // when it last had to read the cluster
 	lists     map[string]int       // by cluster
+	handedTo  string               // The first replica goes on leading nevertheless.
 }
 
 func newLed(t *testing.T, replicas, clusters, level int) *led {
@@ -57,7 +58,10 @@ func newLed(t *testing.T, replicas, clusters, level int) *led {
 		Weights: func() map[string]map[string]uint64 { return maps.Clone(weights) },
 		Guarded: func() bool { return true },
 		HandOver: func(_ context.Context, to string) error {
-			t.Errorf("the leadership goes to %s", to)
+			if level >= format.Writers || !g.cutOff[reader{"r0-disk", "c0"}] || g.cutOff[reader{to, "c0"}] {
+				t.Errorf("the leadership goes to %s", to)
+			}
+			g.handedTo = to
 			return nil
 		}}
 	g.Begin()
@@ -248,6 +252,21 @@ func TestWhoWrites(t *testing.T) {
 		if g.Begin(); (g.writer("c0") == before) != (c.replicas > smallGroup && !c.leads) {
 			t.Errorf("%+v: in the next term, %+v follows %+v", c, g.writer("c0"), before)
 		}
+	}
+}
+
+func TestALeaderThatAloneCanWriteHandsOverAfterALastingLoss(t *testing.T) {
+	g := newLed(t, 3, 2, format.Writers-1)
+	g.cutOff[reader{"r0-disk", "c0"}], g.cutOff[reader{"r1-disk", "c1"}] = true, true
+	if g.run(3); g.handedTo != "" {
+		t.Errorf("after three seconds, the leadership goes to %s", g.handedTo)
+	}
+	if g.run(10); g.handedTo != "r2-disk" {
+		t.Errorf("the leadership goes to %q, not to the replica that reads both clusters", g.handedTo)
+	}
+	g.cutOff[reader{"r2-disk", "c1"}], g.handedTo = true, ""
+	if g.run(20); g.handedTo != "" {
+		t.Errorf("the leadership goes to %s, which lacks another cluster", g.handedTo)
 	}
 }
 

@@ -111,7 +111,7 @@ func (c *cache) failure() error {
 }
 
 // IsUnproven reports whether the source of a cluster has no marks, and has failed to catch up (Config.CatchUp).
-func (m *Manager) IsUnproven(cluster string) bool { return m.cacheOf(cluster).failure() != nil }
+func (m *Manager) IsUnproven(cluster string) bool { return m.peek(cluster).failure() != nil }
 
 // waiting says for which kinds a controller has been holding records.
 type waiting struct {

@@ -21,7 +21,7 @@ type Report struct {
 	Held     []Held
 	Problems []Problem
 
-	FleetImage string // the image that the replica gives to Envoys if it leads
+	FleetImage string // the image that the replica gives to Envoys
 
 	Edges []EdgeReport `json:",omitempty"`
 
@@ -48,11 +48,13 @@ type ClusterReport struct {
 	Idle         bool `json:",omitempty"` // the replica need not read it, and does not
 	// Spare means that the replica lists it in a large group, and that neither shards nor statuses wait for that.
 	Spare bool `json:",omitempty"`
+	// Holding means that a GatewayClass in the replica's copy has our finalizer. Releases before format.Writers omit it.
+	Holding bool `json:",omitempty"`
 }
 
 // state returns the part of the report that Since refers to. Another reason does not make it another state.
 func (c ClusterReport) state() ClusterReport {
-	c.Since, c.Fixed, c.Home, c.Spare = time.Time{}, false, false, false
+	c.Since, c.Fixed, c.Home, c.Spare, c.Holding = time.Time{}, false, false, false, false
 	if c.Reason != "" {
 		c.Reason = "some"
 	}

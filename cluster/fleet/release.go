@@ -29,7 +29,7 @@ var revisions = []func(*corev1.PodTemplateSpec, Gateway){suitPlatforms, tellLoca
 // annotationRollout holds the mark of a workload, as JSON. It is not in the pod template, so it replaces no pod.
 const annotationRollout = "fleetgate.io/rollout"
 
-// mark is the state of a fleet in a rollout. It is stored only in the fleet's workload, where each leader finds it.
+// mark is the state of a fleet in a rollout. It is stored only in the fleet's workload, where each writer finds it.
 type mark struct {
 	Release
 	Previous Release `json:"previous,omitzero"` // the fleet may return to this release without waiting for its turn

@@ -142,6 +142,8 @@ func (n *reader) heartbeat() shard.Heartbeat {
 		if c.Idle {
 			b.Idle = append(b.Idle, name)
 			b.Lost = slices.DeleteFunc(b.Lost, func(lost string) bool { return lost == name })
+		} else if !n.sources[name].seemsWell() && !slices.Contains(slices.Concat(b.Lost, b.Reads), name) {
+			b.Lost = append(b.Lost, name) // The Manager does not know a cluster that was never reached.
 		}
 		c.Disconnected = slices.Contains(b.Lost, name)
 		b.Report.Clusters = append(b.Report.Clusters, c)

@@ -1,4 +1,4 @@
-// Package workqueue implements the queue of objects that a leader has to reconcile in a member cluster. It holds the
+// Package workqueue implements the queue of objects that a writer has to reconcile in a member cluster. It holds the
 // objects that have changed, and retries failures with exponential backoff.
 package workqueue
 

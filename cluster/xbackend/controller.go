@@ -42,7 +42,7 @@ type Config struct {
 	Log  *slog.Logger
 }
 
-// Controller reconciles the Services of one member cluster. It only runs on the leader.
+// Controller reconciles the Services of one member cluster. It only runs on that cluster's writer.
 type Controller struct {
 	Config
 	*workqueue.Queue

@@ -3,13 +3,13 @@
 // An XBackend of type EndpointSelector (GEP-4894) selects pods by their labels and needs their addresses. Watching all
 // Pods of a cluster would cost more than everything else that Fleetgate watches. A watch for each XBackend would be ten
 // thousand watches for ten thousand tenants. In both cases, Fleetgate would also have to determine which endpoints are
-// ready, serving or terminating. For a Service, Kubernetes' endpoint controller does all this. So the leader creates
+// ready, serving or terminating. For a Service, Kubernetes' endpoint controller does all this. So the writer creates
 // one for each XBackend that a Fleetgate route refers to, as the GEP suggests until Kubernetes has EndpointSelectors
 // (KEP-6116).
 //
 // The Service is headless, because its address is not needed. It has a generated name, so that users do not come to
 // rely on one in DNS. The XBackend owns it, so both are deleted together. The EndpointSlices inherit the Service's
-// labels, so the compiler finds them by the XBackend's UID, without this package. If two leaders at once create a
+// labels, so the compiler finds them by the XBackend's UID, without this package. If two writers at once create a
 // Service for the same XBackend, both have the same endpoints, and the younger one is deleted.
 package xbackend
 

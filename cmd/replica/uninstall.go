@@ -6,6 +6,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/uninstall"
+	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // holdCall asks the leader whether a writer may add a finalizer to a GatewayClass. The leader releases the installation
@@ -22,14 +24,7 @@ func (r *replica) mayHold(ctx context.Context) (bool, error) {
 // openInstall finds the Kubernetes objects that this replica was installed with, if it runs as a Pod.
 func (r *replica) openInstall() error {
 	r.uninstall = uninstall.Watcher{Voter: r.cfg.VoterIn != "", Pod: r.cfg.Pod, Controllers: r.cfg.ControllerNames,
-		Log: r.log, Clusters: func() (out []uninstall.Cluster) {
-			for _, c := range r.registry.List() {
-				if s, ok := c.Source.(*kube.Source); ok {
-					out = append(out, s)
-				}
-			}
-			return out
-		}}
+		Log: r.log, Clusters: r.heldClusters}
 	if !r.cfg.atHome() { // The replicas at home hold the finalizers.
 		return nil
 	}
@@ -40,4 +35,20 @@ func (r *replica) openInstall() error {
 	r.installed = home.Lifecycle(r.cfg.Pod)
 	r.uninstall.Installation = r.installed
 	return nil
+}
+
+// heldClusters returns the member clusters in which GatewayClasses may have our finalizer.
+func (r *replica) heldClusters() []uninstall.Cluster {
+	all := map[string]uninstall.Cluster{}
+	for _, c := range r.registry.List() {
+		if s, ok := c.Source.(*kube.Source); ok {
+			all[c.Name] = s
+		}
+	}
+	return uninstall.WithReports(all, func() map[string]shard.Report {
+		if r.db.Level() < format.Writers { // The leader reads all clusters, and others may not say what they hold.
+			return nil
+		}
+		return r.membership.Reports()
+	})
 }

@@ -20,7 +20,7 @@ type Identifier interface {
 var errStale = errors.New("the objects have changed in the meantime")
 
 // identifyUnlessStale requests identities, and keeps processing file events while it waits. The answer may never come:
-// a follower waits until the leader has committed the version that the follower sees, but the leader may already have
+// a replica waits until the writer has committed the version that this replica sees, but the writer may already have
 // read the next version and never see this one. A stale request is therefore cancelled after a delay. The delay doubles
 // each time, so that even objects that change constantly get an identity.
 func (r *runner) identifyUnlessStale(ctx context.Context, plan []step) (identities []store.Identity, err error) {

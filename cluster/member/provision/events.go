@@ -26,7 +26,7 @@ var telling = []string{"involvedObject.kind=Service", "involvedObject.kind=Daemo
 const (
 	// Events have a budget of their own, so that a flood of them cannot stop provisioning.
 	maxEvents, maxEventBytes = 20_000, 64 << 20
-	// eventsWait is how long a new leader waits for them. Until it has them, it reports no trouble that only they show.
+	// eventsWait is how long a new writer waits for them. Until it has them, it reports no trouble that only they show.
 	eventsWait = 3 * time.Second
 )
 

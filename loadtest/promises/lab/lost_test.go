@@ -123,7 +123,7 @@ func (y yard) scales() {
 			y.serves(fmt.Sprint("scaled-", changes))
 			if n > 3 {
 				out, _ := y.replica("fleetgate-0", "cluster", "list", "-o", "json")
-				return len(idleEntry.FindAllString(out, -1)) == 2*len(y.r.State().Clusters)
+				return len(idleEntry.FindAllString(out, -1)) == (n-2)*len(y.r.State().Clusters)
 			}
 			out, _ := y.replica("fleetgate-0", "shard", "list")
 			owners := map[string]bool{}

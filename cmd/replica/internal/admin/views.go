@@ -28,6 +28,13 @@ type Views struct {
 // ViewCall is the name of the call between replicas that Views.Answer answers.
 const ViewCall = "view"
 
+const (
+	// PartTimeout limits the leader's wait for the part of a view that another replica has.
+	PartTimeout = 3 * time.Second
+	// leaderTimeout lets the leader answer without such a part. It is less than the five seconds that clients wait.
+	leaderTimeout = PartTimeout + time.Second
+)
+
 // viewRequest is a follower's request for the leader's view. The answer consists of the view's revision, a newline, and
 // the view, which is omitted if the client already has this revision.
 type viewRequest struct {
@@ -143,7 +150,7 @@ func waitOf(h http.Header) time.Duration {
 
 // askLeader returns the leader's view as encodeView does.
 func askLeader(ctx context.Context, g Group, v viewRequest) (body []byte, revision string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, v.Wait+2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, v.Wait+leaderTimeout)
 	defer cancel()
 	request, err := json.Marshal(v)
 	if err != nil {

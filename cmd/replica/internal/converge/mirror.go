@@ -23,9 +23,11 @@ type Excerpt struct {
 	Uptime   time.Duration `json:",omitempty"` // Uptime is the leader's.
 	Proxies  []ProxyRecord `json:",omitempty"`
 	// Fleets has the index of each fleet's last change on the leader, which serves at least the index Served. Proxies
-	// acknowledge those indexes, and the writer's may be higher: see serving.AlignCall.
+	// acknowledge those indexes, and the writer's may be higher: see serving.AlignCall. 0 means that a fleet is gone.
 	Fleets map[string]uint64 `json:",omitempty"`
 	Served uint64
+	// Aligned means that the indexes of all other fleets are unchanged. Otherwise Fleets has only those of Proxies.
+	Aligned bool `json:",omitempty"`
 }
 
 // A ProxyRecord is the leader's record of one proxy.
@@ -45,7 +47,9 @@ type Subscription struct {
 
 	taken  bool
 	fleets map[string]uint64
-	served uint64
+	// served and aligned are the index and the time of the last excerpt that was Aligned.
+	served  uint64
+	aligned time.Time
 }
 
 // Subscribe follows the records of some clusters, in place of any earlier Subscription for them. wake is called after
@@ -93,29 +97,47 @@ func (s *Subscription) Close() {
 	maps.DeleteFunc(a.subscriptions, func(_ string, other *Subscription) bool { return other == s })
 }
 
-// Take returns the next excerpt, or nil if no record has changed. With align, a higher served index is a change too. It
-// must not be called concurrently.
+// Take returns the next excerpt, or nil if no record has changed. With align, a higher served index is a change too.
+// Without it, the indexes of all fleets are compared only once a second. It must not be called concurrently.
 func (s *Subscription) Take(align bool) *Excerpt {
 	if s == nil {
 		return nil
 	}
-	e, pipe := s.takeRecords(), s.progress.Pipeline
-	if !e.Full && len(e.Proxies) == 0 && (!align || len(s.fleets) == 0 || pipe.ServedIndex() == s.served) {
+	e, pipe, now := s.takeRecords(), s.progress.Pipeline, s.progress.Acks.now()
+	e.Served, e.Fleets = pipe.ServedIndex(), map[string]uint64{}
+	e.Aligned = e.Served != s.served && len(s.fleets) > 0 &&
+		(align || len(e.Proxies) > 0 && now.Sub(s.aligned) >= time.Second)
+	if !e.Full && len(e.Proxies) == 0 && !e.Aligned {
 		return nil
 	}
 	for _, r := range e.Proxies {
-		if _, known := s.fleets[r.Report.Fleet]; !known {
-			s.fleets[r.Report.Fleet] = 0
-		}
+		last := pipe.Due(r.Report.Fleet, math.MaxUint64)
+		s.fleets[r.Report.Fleet], e.Fleets[r.Report.Fleet] = last, last
 	}
-	s.served = pipe.ServedIndex()
-	e.Served, e.Fleets = s.served, map[string]uint64{}
-	for fleet, sent := range s.fleets {
-		if last := pipe.Due(fleet, math.MaxUint64); last != sent {
-			s.fleets[fleet], e.Fleets[fleet] = last, last
-		}
+	if e.Aligned {
+		s.served, s.aligned = e.Served, now
+		s.align(e.Fleets)
 	}
 	return e
+}
+
+// align adds the indexes that differ from those that were sent, and forgets the fleets of which nothing is left.
+func (s *Subscription) align(changed map[string]uint64) {
+	for fleet, sent := range s.fleets {
+		last := s.progress.Pipeline.Due(fleet, math.MaxUint64)
+		if last != sent {
+			s.fleets[fleet], changed[fleet] = last, last
+		}
+		if last == 0 && !s.progress.Acks.hasRecords(fleet) {
+			delete(s.fleets, fleet)
+		}
+	}
+}
+
+func (a *Acks) hasRecords(fleet string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return len(a.proxies[fleet]) > 0
 }
 
 func (s *Subscription) takeRecords() *Excerpt {
@@ -138,15 +160,18 @@ func (s *Subscription) takeRecords() *Excerpt {
 // mirror says which records of a replica are copies of the leader's. The zero value has none.
 type mirror struct {
 	clusters map[string]bool
-	fleets   map[string]uint64 // see Excerpt.Fleets
-	served   uint64
+	fleets   map[string]leaderIndex
+	served   uint64 // served is that of the last excerpt that was Aligned.
 }
+
+// leaderIndex is an entry of Excerpt.Fleets, with Excerpt.Served.
+type leaderIndex struct{ last, served uint64 }
 
 // Mirror applies an excerpt of the leader of a term, unless this replica has been elected since.
 func (p *Progress) Mirror(term uint64, e *Excerpt) {
 	fleets, indexes := p.Acks.applyExcerpt(term, e)
-	for fleet, last := range indexes {
-		if _, reported := fleets[fleet]; !reported && p.Pipeline.Due(fleet, math.MaxUint64) > last {
+	for fleet, index := range indexes {
+		if _, reported := fleets[fleet]; !reported && p.Pipeline.Due(fleet, math.MaxUint64) > index.last {
 			fleets[fleet] = false
 		}
 	}
@@ -159,8 +184,8 @@ func (p *Progress) Mirror(term uint64, e *Excerpt) {
 }
 
 // applyExcerpt returns the fleets whose proxies have changed, and whether their rejections have. It also returns the
-// leader's indexes.
-func (a *Acks) applyExcerpt(term uint64, e *Excerpt) (fleets map[string]bool, indexes map[string]uint64) {
+// leader's indexes, if the excerpt is Aligned.
+func (a *Acks) applyExcerpt(term uint64, e *Excerpt) (fleets map[string]bool, indexes map[string]leaderIndex) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if term < max(a.term, a.addressed) || !e.Full && a.mirror.clusters == nil {
@@ -177,14 +202,21 @@ func (a *Acks) applyExcerpt(term uint64, e *Excerpt) (fleets map[string]bool, in
 		next := proxyReport{Report: r.Report, session: r.Session, silent: r.Silent, at: now.Add(-r.Age)}
 		fleets[r.Report.Fleet] = a.set(next) || fleets[r.Report.Fleet]
 	}
-	maps.Copy(a.mirror.fleets, e.Fleets)
+	for fleet, last := range e.Fleets {
+		if a.mirror.fleets[fleet] = (leaderIndex{last, e.Served}); last == 0 {
+			delete(a.mirror.fleets, fleet)
+		}
+	}
+	if !e.Aligned {
+		return fleets, nil
+	}
 	a.mirror.served = e.Served
 	return fleets, maps.Clone(a.mirror.fleets)
 }
 
 // resetMirror drops the records of the clusters that were mirrored, and of those that are to be. The caller holds mu.
 func (a *Acks) resetMirror(clusters []string) {
-	next := mirror{clusters: map[string]bool{}, fleets: map[string]uint64{}}
+	next := mirror{clusters: map[string]bool{}, fleets: map[string]leaderIndex{}}
 	for _, cluster := range clusters {
 		next.clusters[cluster] = true
 	}
@@ -203,8 +235,8 @@ func (p *Progress) due(fleet string, index uint64) uint64 {
 	index = p.Pipeline.Due(fleet, index)
 	p.Acks.mu.Lock()
 	defer p.Acks.mu.Unlock()
-	if last := p.Acks.mirror.fleets[fleet]; last > 0 && index <= p.Acks.mirror.served {
-		return min(index, last)
+	if leader, known := p.Acks.mirror.fleets[fleet]; known && index <= max(leader.served, p.Acks.mirror.served) {
+		return min(index, leader.last)
 	}
 	return index
 }

@@ -94,6 +94,33 @@ func TestAWriterWaitsForNoIndexThatProxiesNeverGet(t *testing.T) {
 	}
 }
 
+func TestABatchSaysNothingOfOtherFleets(t *testing.T) {
+	c := replicatest.NewCommitted(t)
+	c.Put(replicatest.GatewayWith("8080"))
+	c.Swept()
+	p := &Progress{Store: c.DB, Pipeline: pipelineOf(t, c), Acks: newAcks()}
+	fleet := record.FleetName(replicatest.Cluster, "default", "gw")
+	own := p.Pipeline.Due(fleet, math.MaxUint64)
+	p.Mirror(1, &Excerpt{Full: true, Clusters: []string{replicatest.Cluster}, Served: own - 1,
+		Fleets: map[string]uint64{fleet: own - 1}})
+	if p.Mirror(1, &Excerpt{Served: own}); p.due(fleet, own) != own {
+		t.Error("an older ACK suffices, although the leader has not said so")
+	}
+	if p.Mirror(1, &Excerpt{Served: own, Aligned: true}); p.due(fleet, own) != own-1 {
+		t.Error("the writer waits for an index that the leader does not have")
+	}
+	s := p.Subscribe([]string{replicatest.Cluster}, func() {})
+	s.Take(false)
+	s.fleets[fleet] = own - 1
+	if p.Mirror(1, &Excerpt{Fleets: map[string]uint64{"deleted": 1}}); len(p.Acks.mirror.fleets) != 2 {
+		t.Fatalf("the writer has %v", p.Acks.mirror.fleets)
+	}
+	s.fleets["deleted"] = 1
+	if p.Mirror(1, transmit(t, s.Take(true))); len(s.fleets) != 1 || len(p.Acks.mirror.fleets) != 1 {
+		t.Errorf("after a deletion the leader keeps %v, and the writer %v", s.fleets, p.Acks.mirror.fleets)
+	}
+}
+
 func TestALateExcerptDoesNotReachANewLeader(t *testing.T) {
 	p := &Progress{Acks: newAcks()}
 	p.Acks.receive(reportBatch{Session: "a@1", Term: 2, Reports: []xds.Report{{Fleet: "c/n/gw", Connected: true}}})

@@ -131,7 +131,7 @@ func (e *envoyRollout) grant(steps map[string]fleet.Step) {
 }
 
 // replicasDiffer returns why the replicas are not known to be upgraded, with the remedy, or "" if they are. New Envoys
-// may connect to any of them, and any may become the leader, and roll out its own image.
+// may connect to any of them, and any may become a writer, and roll out its own image.
 func replicasDiffer(all []store.Replica, reported map[string]shard.Report, image string) string {
 	const upgrade = ": upgrade all replicas, including voters"
 	for _, rep := range all {

@@ -58,7 +58,7 @@ func (o *Operator) accept(ctx context.Context, change func(context.Context, *ses
 }
 
 // SetFleet sets which proxies count for a Gateway in a directory of manifests; `fleetgate dev` calls it. It does not
-// accept fleets that the leader provisions.
+// accept fleets that a writer provisions.
 func (o *Operator) SetFleet(ctx context.Context, f api.FleetRequest) (none admin.None, err error) {
 	if f.Name == "" || len(f.Name) > 1<<10 { // The names of clusters, namespaces and Gateways are much shorter.
 		return none, admin.Errorf(http.StatusBadRequest,

@@ -37,7 +37,7 @@ type planOutcome struct {
 // PlanElsewhere implements planner.Handler.Elsewhere.
 func (o *Operator) PlanElsewhere(cluster string) planner.Remote {
 	s := o.Membership.Session()
-	if s == nil || s.Relay.Reader(cluster) == s.Relay.Self {
+	if s == nil || o.Registry.Get(cluster) == nil || s.Relay.Reader(cluster) == s.Relay.Self {
 		return nil
 	}
 	return func(ctx context.Context, body io.Reader) (json.RawMessage, error) {

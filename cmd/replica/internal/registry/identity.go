@@ -55,7 +55,7 @@ func (i identifier) Identify(ctx context.Context, cluster string, seen []store.I
 		case <-events:
 		case <-retry.C:
 		case <-long:
-			i.r.Log.Warn("changes of manifests wait, because the leader has not read the same version of an object; "+
+			i.r.Log.Warn("changes of manifests wait, because the writer has not read the same version of an object; "+
 				"give all replicas the same files, or save that one with a change", "cluster", cluster, "object",
 				member.Ref{Kind: missing[0].Kind, Namespace: missing[0].Namespace, Name: missing[0].Name}.String())
 		}
@@ -72,7 +72,7 @@ func (i identifier) known(cluster string, seen []store.IdentityObservation) (ids
 			return nil, nil, err
 		}
 		if o.SpecHash == "" && !i.r.identifies(cluster) {
-			continue // do not wait: a leader that never saw the object will not delete its identity
+			continue // do not wait: a writer that never saw the object will not delete its identity
 		}
 		if ok != (o.SpecHash != "") || id.SpecHash != o.SpecHash {
 			missing = append(missing, o)

@@ -7,6 +7,7 @@ package relay
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
@@ -46,7 +47,7 @@ type Answer[A any] struct {
 }
 
 // Gather is Ask for many clusters, on the leader. It asks their readers at once, each with one request for all its
-// clusters. It stops waiting for a reader that the leader replaces.
+// clusters. It stops waiting for a reader that the leader replaces in all of them.
 func Gather[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], clusters []string,
 	request func(clusters []string) Q) []Answer[A] {
 	byReader := map[string][]string{}
@@ -69,16 +70,17 @@ func Gather[Q, A any](ctx context.Context, r *Relay, c call.Call[Q, A], clusters
 		})
 		asking.Go(func() {
 			defer cancel()
-			contain.Do(nil, "following a reader", func() { r.awaitReplacement(ctx, reader, own[0]) })
+			contain.Do(nil, "following a reader", func() { r.awaitReplacement(ctx, reader, own) })
 		})
 	}
 	asking.Wait()
 	return out
 }
 
-// awaitReplacement returns when a cluster has another reader, or ctx is done.
-func (r *Relay) awaitReplacement(ctx context.Context, reader, cluster string) {
-	for renamed := r.Renamed(); r.Reader(cluster) == reader; {
+// awaitReplacement returns when a reader has none of some clusters left, or ctx is done.
+func (r *Relay) awaitReplacement(ctx context.Context, reader string, clusters []string) {
+	keeps := func(cluster string) bool { return r.Reader(cluster) == reader }
+	for renamed := r.Renamed(); slices.ContainsFunc(clusters, keeps); {
 		select {
 		case <-ctx.Done():
 			return

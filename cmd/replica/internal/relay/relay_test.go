@@ -70,3 +70,25 @@ func TestGatherGivesUpOnAReaderThatIsReplaced(t *testing.T) {
 		}
 	})
 }
+
+func TestGatherWaitsForAReaderThatKeepsACluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count call.Call[[]string, int] = "count"
+		all, moved, renamed := replicas{}, atomic.Bool{}, group.Signal{}
+		count.Handle(all, func(ctx context.Context, clusters []string) (int, error) {
+			moved.Store(true)
+			renamed.Fire()
+			synctest.Wait()
+			return len(clusters), ctx.Err()
+		})
+		r := &Relay{Group: all, Renamed: renamed.Wait, Reader: func(cluster string) string {
+			if cluster == "a" && moved.Load() {
+				return "other"
+			}
+			return "well"
+		}}
+		if got := Gather(t.Context(), r, count, []string{"a", "b"}, slices.Clone); got[0].Err != nil {
+			t.Errorf("the answers are %+v", got)
+		}
+	})
+}

@@ -74,13 +74,20 @@ func (s *Session) heartbeat() shard.Heartbeat {
 	b.Proxies, b.Report, b.Level = s.Pipeline.Server().Stats().Streams, s.report(), format.Newest
 	b.Revision, b.Compiler = b.Compiler, min(b.Compiler, lastVacatingRevision)
 	b.NoVote = s.Group.ServesWithoutVote()
-	for _, c := range b.Report.Clusters {
+	b.Idle, b.Lost = idleAndLost(b.Report.Clusters, b.Reads)
+	return b
+}
+
+// idleAndLost returns those fields of a heartbeat. The Manager does not know a cluster that was never reached.
+func idleAndLost(clusters []shard.ClusterReport, reads []string) (idle, lost []string) {
+	for _, c := range clusters {
 		if c.Idle {
-			b.Idle = append(b.Idle, c.Name)
+			idle = append(idle, c.Name)
+		} else if c.Disconnected && !slices.Contains(reads, c.Name) {
+			lost = append(lost, c.Name)
 		}
 	}
-	b.Lost = slices.DeleteFunc(b.Lost, func(cluster string) bool { return slices.Contains(b.Idle, cluster) })
-	return b
+	return idle, lost
 }
 
 // withTrouble returns a heartbeat that says why this replica gets no changes. The rest of it may be old, because a

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
@@ -41,7 +42,11 @@ func (s *Session) report() *shard.Report {
 	}
 	for _, c := range s.Registry.List() {
 		state := shard.ClusterReport{Name: c.Name, Synced: s.Manager.Synced(c.Name),
-			Fixed: !c.Registered(), Home: c.InCluster, Idle: c.IsIdle()}
+			Fixed: !c.Registered(), Home: c.InCluster}
+		if source, ok := c.Source.(*kube.Source); ok && state.Synced {
+			state.Holding = source.Holding(s.Translate.ControllerNames)
+		}
+		state.Idle = c.IsIdle() // This comes last, so that a copy that was dropped meanwhile does not count.
 		state.Disconnected = !state.Idle && (!s.Registry.IsFollowing(c.Name) || s.Manager.IsUnproven(c.Name))
 		if s.Feed != nil {
 			state.Edges = s.Feed.Followers(c.Name)

@@ -36,3 +36,11 @@ func TestUnreadableRecordIsReported(t *testing.T) {
 		t.Errorf("problems: %+v", problems)
 	}
 }
+
+func TestAClusterThatWasNeverReachedIsLost(t *testing.T) {
+	idle, lost := idleAndLost([]shard.ClusterReport{{Name: "read", Synced: true}, {Name: "listing"},
+		{Name: "idle", Idle: true}, {Name: "unreached", Disconnected: true}}, []string{"read"})
+	if len(idle) != 1 || idle[0] != "idle" || len(lost) != 1 || lost[0] != "unreached" {
+		t.Errorf("%v are idle, and %v lost", idle, lost)
+	}
+}

@@ -45,8 +45,10 @@ func (s *Session) Weights() map[string]map[string]uint64 {
 	s.reported.mu.Lock()
 	defer s.reported.mu.Unlock()
 	for cluster, w := range s.reported.all {
-		if out[cluster] == nil && s.Registry.Get(cluster) != nil {
+		if open := s.Registry.Get(cluster) != nil; open && out[cluster] == nil {
 			out[cluster] = w
+		} else if entry, _ := s.Store.Cluster(cluster); !open && !entry.Registered() {
+			delete(s.reported.all, cluster)
 		}
 	}
 	return out
@@ -73,8 +75,9 @@ func (s *Session) SendWeights(ctx context.Context) {
 
 // sendWeights sends the weights that differ from sent, and updates that.
 func (s *Session) sendWeights(ctx context.Context, sent weights) {
-	changed, size := weights{}, 0
-	for cluster, w := range s.Manager.Weights() {
+	changed, size, own := weights{}, 0, s.Manager.Weights()
+	maps.DeleteFunc(sent, func(cluster string, _ map[string]uint64) bool { return own[cluster] == nil })
+	for cluster, w := range own {
 		if size < maxWeights && !maps.Equal(w, sent[cluster]) {
 			changed[cluster], size = w, size+len(w)
 		}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/fleetgate/fleetgate/shard"
 )
 
 type fakeInstallation struct {
@@ -107,6 +109,30 @@ func TestALeaderKeepsTheRightsUntilItHasReadAllClusters(t *testing.T) {
 		err := (&Watcher{Installation: installation, Clusters: clusters}).reconcile(t.Context())
 		if err != nil || installation.released == unread {
 			t.Errorf("a cluster is unread: %t; the rights are released: %t (%v)", unread, installation.released, err)
+		}
+	}
+}
+
+func TestALeaderDecidesFromTheReportsOfReaders(t *testing.T) {
+	for name, c := range map[string]struct {
+		reader        shard.ClusterReport
+		before, after bool // They say whether the rights are released.
+	}{
+		"the last Gateway is gone":  {shard.ClusterReport{Synced: true}, false, true},
+		"it was installed again":    {shard.ClusterReport{Synced: true, Holding: true}, true, false},
+		"the reader still lists":    {shard.ClusterReport{}, false, false},
+		"the reader has lost it":    {shard.ClusterReport{Synced: true, Disconnected: true}, false, false},
+		"the reader has dropped it": {shard.ClusterReport{Synced: true, Idle: true}, false, false},
+	} {
+		c.reader.Name = "c"
+		installation := &fakeInstallation{stays: true, released: c.before}
+		w := Watcher{Installation: installation, Clusters: func() []Cluster {
+			return WithReports(map[string]Cluster{"c": &fakeCluster{unread: true}}, func() map[string]shard.Report {
+				return map[string]shard.Report{"reader": {Clusters: []shard.ClusterReport{c.reader}}}
+			})
+		}}
+		if err := w.reconcile(t.Context()); err != nil || installation.released != c.after {
+			t.Errorf("%s: the rights are released: %t (%v)", name, installation.released, err)
 		}
 	}
 }

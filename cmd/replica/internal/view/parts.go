@@ -5,12 +5,16 @@ package view
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/relay"
 )
@@ -21,12 +25,9 @@ import (
 // partCall asks a writer for its part.
 const partCall call.Call[partRequest, part] = "view-part"
 
-const (
-	// partTimeout limits the wait for a writer that still sends heartbeats.
-	partTimeout = 30 * time.Second
-	// catchUpTimeout is how long a writer may take to learn that it is one, and to serve the leader's index.
-	catchUpTimeout = time.Second
-)
+// catchUpTimeout is how long a writer may take to learn that it is one, and to serve the leader's index. Together with
+// the time of findUnread, it is less than admin.PartTimeout.
+const catchUpTimeout = time.Second
 
 type partRequest struct {
 	Query    api.Query
@@ -41,6 +42,7 @@ type part struct {
 	LiveRoutes int        // LiveRoutes is api.View.LiveRoutes, if the view has no pages.
 	RouteCount *api.Count // see api.View
 	More       bool       // More means that there may be objects beyond the page.
+	Behind     []string   // Behind has the clusters that are left out, because the writer is not ready for them.
 }
 
 // entry is one object. Exactly one of the fields from Gateway to LiveParents is set.
@@ -150,22 +152,34 @@ func (b *Builder) addObjects(v *api.View, q api.Query, writers map[string]string
 	if b.Statuses.Leading() {
 		own.basis = fmt.Sprint("all but ", slices.Sorted(maps.Keys(others)))
 	}
+	var answers []relay.Answer[part]
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		contain.Do(b.Log, "asking the writers for a view", func() {
+			answers = b.askWriters(q, slices.Sorted(maps.Keys(others)), detached)
+		})
+	})
 	parts := []part{own.list(q)}
-	for _, answer := range b.askWriters(q, slices.Sorted(maps.Keys(others)), detached) {
+	asking.Wait()
+	for _, answer := range answers {
 		if answer.Err != nil {
 			answer.Value = b.standIn(v, q, answer.Clusters, answer.Err)
+		} else if len(answer.Value.Behind) > 0 {
+			parts = append(parts, b.standIn(v, q, answer.Value.Behind, errBehind))
 		}
 		parts = append(parts, answer.Value)
 	}
 	merge(v, q, parts)
 }
 
+var errBehind = errors.New("its writer has not caught up with the leader")
+
 func (b *Builder) askWriters(q api.Query, clusters, detached []string) []relay.Answer[part] {
 	clusters = slices.DeleteFunc(clusters, func(c string) bool { return cmp.Or(q.Cluster, c) != c })
 	if len(clusters) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), partTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), admin.PartTimeout)
 	defer cancel()
 	index := b.Pipeline.ServedIndex()
 	return relay.Gather(ctx, b.Membership.Session().Relay, partCall, clusters, func(own []string) partRequest {
@@ -200,10 +214,17 @@ func (b *Builder) Handle(m call.Mux) { partCall.Handle(m, b.answerPart) }
 func (b *Builder) answerPart(ctx context.Context, q partRequest) (part, error) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if err := cmp.Or(b.Statuses.AwaitWriting(ctx, q.Clusters), b.Pipeline.Await(ctx, q.Index)); err != nil {
-		return part{}, fmt.Errorf("it has not caught up with the leader: %w", err)
+	var ready, behind []string
+	for _, cluster := range q.Clusters {
+		if b.Statuses.AwaitWriting(ctx, []string{cluster}) == nil && b.Pipeline.AwaitCluster(ctx, cluster, q.Index) == nil {
+			ready = append(ready, cluster)
+		} else {
+			behind = append(behind, cluster)
+		}
 	}
-	has := inList(q.Clusters)
+	has := inList(ready)
 	detached := slices.DeleteFunc(q.Detached, func(cluster string) bool { return !has(cluster) })
-	return statusView{Builder: b, detached: detached, has: has, basis: fmt.Sprint(q.Clusters)}.list(q.Query), nil
+	p := statusView{Builder: b, detached: detached, has: has, basis: fmt.Sprint(ready)}.list(q.Query)
+	p.Behind = behind
+	return p, nil
 }

@@ -6,7 +6,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
@@ -24,7 +23,7 @@ const alignInterval = time.Second
 type feed struct {
 	wake group.Signal
 
-	taking  sync.Mutex // taking guards the fields of this group.
+	// term.taking guards these fields.
 	last    Position
 	named   map[string]shard.Writer
 	proxies *converge.Subscription // proxies is nil for the leader itself.
@@ -52,8 +51,8 @@ func (t *term) nextUpdate(ctx context.Context, q feedRequest) (*Update, error) {
 	f, deadline := t.feedOf(q.Session), time.After(feedWait)
 	for align := false; ; {
 		wake := f.wake.Wait()
-		named, renamed := t.namedFor(q.Session)
-		if u := t.take(f, q, named, align); u != nil {
+		u, named, renamed := t.take(f, q, align)
+		if u != nil {
 			return u, nil
 		}
 		var tick <-chan time.Time
@@ -73,17 +72,18 @@ func (t *term) nextUpdate(ctx context.Context, q feedRequest) (*Update, error) {
 	}
 }
 
-// take returns the next update of a feed, or nil if it would be empty.
-func (t *term) take(f *feed, q feedRequest, named map[string]shard.Writer, align bool) *Update {
-	f.taking.Lock()
-	defer f.taking.Unlock()
+// take returns the next update of a feed, or nil if it would be empty, and the results of namedFor.
+func (t *term) take(f *feed, q feedRequest, align bool) (*Update, map[string]shard.Writer, <-chan struct{}) {
+	t.taking.Lock()
+	defer t.taking.Unlock()
+	named, renamed := t.namedFor(q.Session)
 	u := &Update{Full: q.Has != f.last || !maps.Equal(named, f.named)}
 	t.mu.Lock()
 	u.Review, u.Verdicts = slices.Collect(maps.Keys(f.review)), f.verdicts
 	f.review, f.verdicts = nil, nil
 	t.mu.Unlock()
 	if u.Full {
-		u.Named, u.Index, f.named = named, t.Applied(), named
+		u.Named, f.named = named, named
 	}
 	if u.Full && q.Session != t.Session && t.life.Err() == nil {
 		clusters := slices.Collect(maps.Keys(named))
@@ -93,21 +93,21 @@ func (t *term) take(f *feed, q feedRequest, named map[string]shard.Writer, align
 	}
 	u.Proxies = f.proxies.Take(align)
 	if !u.Full && u.Proxies == nil && len(u.Review)+len(u.Verdicts) == 0 {
-		return nil
+		return nil, named, renamed
 	}
 	f.last.Seq++
-	u.Position = f.last
-	return u
+	u.Position, u.Index = f.last, t.Applied() // The index is read after the records, so that it covers them.
+	return u, named, renamed
 }
 
 func (t *term) closeFeeds() {
 	t.mu.Lock()
 	all := slices.Collect(maps.Values(t.feeds))
 	t.mu.Unlock()
+	t.taking.Lock()
+	defer t.taking.Unlock()
 	for _, f := range all {
-		f.taking.Lock()
 		f.proxies.Close()
-		f.taking.Unlock()
 	}
 }
 

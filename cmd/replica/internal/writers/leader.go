@@ -44,6 +44,9 @@ type term struct {
 	number uint64
 	began  time.Time
 
+	// taking lets writers subscribe in the order in which they were named, since the last subscription wins.
+	taking sync.Mutex
+
 	mu     sync.Mutex
 	grants map[string]grant // grants has the last confirmation, by cluster.
 	feeds  map[string]*feed // feeds has one entry for each replica.

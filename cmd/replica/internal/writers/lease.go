@@ -41,6 +41,7 @@ func (l *lease) await(ctx context.Context, cluster string, w shard.Writer) error
 }
 
 // askedAfter returns the writers of a confirmation that was asked for after a time, or nil if it gets none.
+// One that is older than shard.Silence does not count, because the leader may have replaced a silent writer by then.
 func (l *lease) askedAfter(ctx context.Context, since time.Time) map[string]shard.Writer {
 	select {
 	case l.asking <- struct{}{}:
@@ -48,18 +49,20 @@ func (l *lease) askedAfter(ctx context.Context, since time.Time) map[string]shar
 	case <-ctx.Done():
 		return nil
 	}
-	if l.last.asked.After(since) {
-		return l.last.writers
+	if !l.last.asked.After(since) {
+		ctx, cancel := context.WithTimeout(ctx, shard.Silence)
+		defer cancel()
+		asked := time.Now()
+		writers, err := l.confirm(ctx)
+		if err != nil {
+			return nil
+		}
+		l.last = confirmation{asked, writers}
 	}
-	ctx, cancel := context.WithTimeout(ctx, feedWait)
-	defer cancel()
-	asked := time.Now()
-	writers, err := l.confirm(ctx)
-	if err != nil {
+	if time.Since(l.last.asked) > shard.Silence {
 		return nil
 	}
-	l.last = confirmation{asked, writers}
-	return writers
+	return l.last.writers
 }
 
 // FenceLeader returns a context for the leader's own writes, such as those of DNSEndpoints. Each write to a member

@@ -22,7 +22,7 @@ import (
 type LocalParts struct {
 	Session string
 	Group   Group
-	// Await waits until this replica has assembled a cluster up to an index.
+	// Await waits until this replica has assembled a cluster up to an index. "" stands for all that are loaded.
 	Await func(ctx context.Context, cluster string, index uint64) error
 	// Learn is called with each update, before the tasks of new clusters begin.
 	Learn func(*Update)
@@ -64,6 +64,9 @@ func (l *Local) Follow(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, feedWait+2*shard.Silence)
 		u, err := feedCall.AskLeader(limited, l.Group, feedRequest{l.Session, has})
 		cancel()
+		if err == nil && u != nil {
+			err = l.awaitAcknowledged(ctx, u)
+		}
 		if err != nil {
 			has = Position{}
 			l.endLeading()
@@ -76,6 +79,17 @@ func (l *Local) Follow(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// awaitAcknowledged waits until this replica has assembled what the proxies of an update have acknowledged. It would
+// otherwise take the ACK of a pin for that of the version which they have rejected.
+func (l *Local) awaitAcknowledged(ctx context.Context, u *Update) error {
+	if u.Proxies == nil || len(u.Proxies.Proxies) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, feedWait)
+	defer cancel()
+	return l.Await(ctx, "", u.Index)
 }
 
 func awaitRetry(ctx context.Context, elected <-chan struct{}, err error) {
@@ -161,16 +175,29 @@ func (l *Local) While(ctx context.Context, cluster string, task func(context.Con
 func (l *Local) Each(ctx context.Context, task func(ctx context.Context, cluster string)) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for started := map[string]bool{}; ctx.Err() == nil; {
+	type job struct {
+		of   *appointment
+		done context.Context
+	}
+	for last := map[string]job{}; ctx.Err() == nil; {
 		held, changed := l.appointments()
-		for cluster := range held {
-			if started[cluster] {
+		maps.DeleteFunc(last, func(cluster string, j job) bool { return held[cluster] == nil && j.done.Err() != nil })
+		for cluster, a := range held {
+			before := last[cluster]
+			if before.of == a {
 				continue
 			}
-			started[cluster] = true
+			done, finish := context.WithCancel(context.Background())
+			last[cluster] = job{a, done}
 			running.Go(func() {
+				defer finish()
+				if before.of != nil {
+					<-before.done.Done()
+				}
 				contain.Keep(ctx, l.Log, "writing to member cluster "+cluster, func(ctx context.Context) {
-					l.While(ctx, cluster, func(ctx context.Context) { task(ctx, cluster) })
+					if a.life.Err() == nil {
+						l.run(ctx, a, func(ctx context.Context) { task(ctx, cluster) })
+					}
 				})
 			})
 		}

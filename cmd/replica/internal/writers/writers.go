@@ -58,10 +58,11 @@ type feedRequest struct {
 // An Update is what the leader tells a writer.
 type Update struct {
 	Position
-	// Full means that the update replaces all earlier ones. Only such an update has Named and Index.
+	// Full means that the update replaces all earlier ones. Only such an update has Named.
 	Full  bool                    `json:",omitempty"`
 	Named map[string]shard.Writer `json:",omitempty"` // Named has the clusters of the writer.
-	Index uint64                  `json:",omitempty"` // Index covers all that earlier writers may have described.
+	// Index covers all that earlier writers may have described, and all that Proxies have acknowledged.
+	Index uint64 `json:",omitempty"`
 
 	// The leader sends itself none of these.
 	Proxies  *converge.Excerpt `json:",omitempty"`
