@@ -104,3 +104,17 @@ func TestAClusterIsUnreadIfItsWriterDoesNotReadIt(t *testing.T) {
 		}
 	}
 }
+
+func TestALeaderThatHasLostAClusterIsNamed(t *testing.T) {
+	lost := shard.ClusterReport{Name: "c", Synced: true, Disconnected: true, Reason: "no route to host"}
+	reports := map[string]shard.Report{
+		"leader": {Clusters: []shard.ClusterReport{lost},
+			Problems: []shard.Problem{{Cluster: "c", File: "cluster c", Message: lost.Reason}}},
+		"other": {Clusters: []shard.ClusterReport{{Name: "c", Synced: true}}}}
+	v := api.View{Leader: "leader", Knowledge: api.Knowledge{IsLeader: true}}
+	v.AddReports(reports, nil)
+	addWriters(&v, map[string]string{"c": "other"}, reports)
+	if len(v.Problems) != 1 || v.Problems[0].Message != "replica leader does not read it: no route to host" {
+		t.Errorf("problems: %+v", v.Problems)
+	}
+}

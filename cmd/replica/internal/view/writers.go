@@ -31,7 +31,8 @@ func addWriters(v *api.View, writers map[string]string, live map[string]shard.Re
 		case writer < 0:
 		case !reads(readers[writer]):
 			showAsLeaders(c, v.Leader, readers[writer])
-		case leader >= 0 && !reads(readers[leader]): // Its problem stays in the view.
+		case leader >= 0 && !reads(readers[leader]):
+			addLeadersProblem(v, c.Name, readers[leader])
 			showAsLeaders(c, v.Leader, api.ClusterReplica{Idle: true, Synced: true, Since: readers[leader].Since})
 		}
 	}
@@ -44,4 +45,16 @@ func showAsLeaders(c *api.MemberCluster, leader string, state api.ClusterReplica
 		c.Replicas[i] = state
 		c.Synced = !slices.ContainsFunc(c.Readers(), func(r api.ClusterReplica) bool { return !r.Synced })
 	}
+}
+
+// addLeadersProblem says why the leader does not read a cluster, in place of the leader's entry in that cluster.
+func addLeadersProblem(v *api.View, cluster string, leader api.ClusterReplica) {
+	if leader.Reason == "" { // It is still listing.
+		return
+	}
+	v.Problems = slices.DeleteFunc(v.Problems, func(p api.Problem) bool {
+		return p.Cluster == cluster && p.Message == leader.Reason && slices.Equal(p.Replicas, []string{v.Leader})
+	})
+	v.Problems = append(v.Problems, api.Problem{Cluster: cluster, File: "cluster " + cluster, Since: leader.Since,
+		Message: "replica " + v.Leader + " does not read it: " + leader.Reason, Replicas: []string{v.Leader}})
 }
