@@ -197,7 +197,7 @@ func (p *planner) movePart(r store.Shard, to string, weight uint64) bool {
 	return true
 }
 
-// balance moves load until every session is within a tenth, plus one object, of its share, or until no move helps.
+// balance moves load until every session is near its share, or until no move helps.
 func (p *planner) balance() {
 	if p.view.crews != nil && !p.view.steady {
 		return
@@ -213,6 +213,9 @@ func (p *planner) moveSome() bool {
 	order := slices.DeleteFunc(slices.Clone(p.view.Sessions), func(s string) bool { return p.view.Vacated[s] })
 	slices.SortStableFunc(order, func(a, b string) int { return cmp.Compare(p.load[b], p.load[a]) })
 	slack := p.share/10 + perObject
+	if len(p.view.homes) > 0 { // A fault distorts its cluster's weight, which must not move the shards of others.
+		slack = p.share/2 + perObject
+	}
 	for _, light := range slices.Backward(order) {
 		if p.view.Troubled[light] || p.view.Outdated[light] {
 			continue

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package shard
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestTheWeightOfAFailingClusterMovesNoOtherShard(t *testing.T) {
+	names := func(objects uint64) map[string]uint64 {
+		out := map[string]uint64{}
+		for i := range 64 {
+			out[fmt.Sprint("tenant-", i)] = objects
+		}
+		return out
+	}
+	v := settleTable(t, View{Sessions: []string{"a@1", "b@1", "c@1"},
+		Weights: map[string]map[string]uint64{"failing": names(2), "quiet": names(2)}})
+	v.Changes = map[string]map[string]uint64{"failing": {}}
+	away := map[uint64]home{}
+	for _, r := range v.Shards {
+		if r.Cluster != "failing" {
+			continue
+		}
+		away[r.ID] = home{session: r.Owner}
+		for name := range v.Weights[r.Cluster] {
+			if r.Owner == "a@1" && Contains(r, name) {
+				v.Changes[r.Cluster][name] = 2
+			}
+		}
+	}
+	if Plan(v) == nil {
+		t.Fatal("the changes are too few to upset the balance")
+	}
+	v.homes = away
+	if cmd := Plan(v); cmd != nil {
+		t.Errorf("shards move: %+v", cmd.Shards)
+	}
+}
