@@ -252,6 +252,8 @@ func (p *planner) remoteness(session string, r store.Shard) int {
 	replica := ReplicaOf(session)
 	owner, warm := slices.Contains(c.owners, replica), p.view.warm[replica][r.Cluster]
 	switch {
+	case !crewed && p.isCold(session, r):
+		return 1
 	case !crewed, owner && (warm || r.Owner == ""):
 		return 0
 	case warm && replica != p.view.leader:
@@ -268,8 +270,7 @@ func (p *planner) remoteness(session string, r store.Shard) int {
 
 // belongs reports whether a shard may move to a session for the sake of the balance.
 func (p *planner) belongs(r store.Shard, session string) bool {
-	_, crewed := p.view.crews[r.Cluster]
-	return !crewed || p.remoteness(session, r) == 0 && !p.view.frozen[r.Cluster]
+	return p.remoteness(session, r) == 0 && !p.view.frozen[r.Cluster]
 }
 
 // strays reports whether a shard's owner is not among those of its crew.

@@ -316,6 +316,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	v.Epoch = l.Store.Epoch()
 	v.Troubled = l.recentlyTroubled(shards, v.Stopped)
 	v.Unread = l.unread.update(live, l.lags.update(live, l.Now()), l.Now())
+	v.cold = l.unread.since
 	v.Sick = l.sick.update(live, l.Store.Applied())
 	l.avoidUnresponsive(&v, live)
 	avoidOlderCompilers(&v, live)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
@@ -38,6 +39,9 @@ type View struct {
 	compilers map[string]int  // by session: the revision of its compiler, if some are Outdated
 	unaware   map[string]bool // the Vacated sessions that would serve the targets of AccessPolicies to everybody
 	homes     map[uint64]home // by shard ID
+
+	// cold has, by session, the clusters that it does not read, although another one does.
+	cold map[string]map[string]time.Time
 
 	crewView
 }
@@ -270,7 +274,7 @@ func (p *planner) replaceDead() {
 			continue
 		}
 		to := p.sameReplica(r.Owner)
-		if p.view.Vacated[to] || p.undoes(to, r) {
+		if p.view.Vacated[to] || p.undoes(to, r) || p.isCold(to, r) {
 			to = ""
 		}
 		if to == "" && p.live[r.Next] && !p.undoes(r.Next, r) {
@@ -320,6 +324,12 @@ func (p *planner) unsuitable(session, cluster string) bool {
 // unable reports whether a session is known not to compile the changes of a cluster.
 func (p *planner) unable(session, cluster string) bool {
 	return p.view.Sick[session] || p.view.Unread[session][cluster]
+}
+
+// isCold reports whether a session has still to read the cluster of a shard, while another one could go on at once.
+func (p *planner) isCold(session string, r store.Shard) bool {
+	_, cold := p.view.cold[session][r.Cluster]
+	return cold && r.Owner != ""
 }
 
 // sameReplica returns the current session of the replica that a dead session belonged to, or "".

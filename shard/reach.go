@@ -38,6 +38,9 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 				since[s][c], unread[s][c] = at, true
 			}
 		}
+		if b.assumed { // Nothing is known of it.
+			continue
+		}
 		lacking := maps.Clone(read)
 		for _, c := range slices.Concat(b.Reads, b.Idle) {
 			delete(lacking, c)

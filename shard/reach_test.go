@@ -82,3 +82,15 @@ func TestBalancingSkipsSessionsThatCannotReadTheCluster(t *testing.T) {
 		t.Errorf("shards: %v", owned)
 	}
 }
+
+func TestAReplicaThatRestartsGetsNoShardsBeforeItHasReadTheirCluster(t *testing.T) {
+	v := View{Sessions: []string{"a@2", "b@1"}, Weights: map[string]map[string]uint64{"c": {"n": 1}}, MayMove: true,
+		Shards: []store.Shard{{ID: 1, Cluster: "c", To: 9, Owner: "a@1", Epoch: 1},
+			{ID: 2, Cluster: "c", From: 9, Owner: "b@1", Epoch: 2}},
+		cold: map[string]map[string]time.Time{"a@2": {"c": {}}}}
+	for _, r := range settleTable(t, v).Shards {
+		if r.Owner != "b@1" {
+			t.Errorf("%s has got %+v", r.Owner, r)
+		}
+	}
+}

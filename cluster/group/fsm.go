@@ -7,8 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/hashicorp/raft"
+
+	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
 // configuration is the Raft configuration as the store keeps it, which makes the store a complete snapshot.
@@ -141,6 +142,9 @@ func (m *machine) applyInParts(entries []store.Entry) ([]store.Result, error) {
 		for n < len(entries) && size < maxTransaction {
 			size += len(entries[n].Data)
 			n++
+		}
+		if lazy, ok := m.store.(interface{ Prepare([]store.Entry) }); ok { // That takes CPU, which is no hanging disk.
+			lazy.Prepare(entries[:n])
 		}
 		done := m.watch("applying to the store")
 		part, err := m.store.Apply(entries[:n])

@@ -216,6 +216,7 @@ func (st *step) put(p *PutCommand) (Result, error) {
 			}
 			continue
 		}
+		st.spareIndex(op)
 		old, err := st.get(op.Key)
 		if err != nil {
 			return res, err

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // The keys of records and pins begin with their member cluster, and a record refers only to records of its own cluster.
@@ -88,8 +90,8 @@ func readPart(tx *bolt.Tx, cluster string) (all []*Record, err error) {
 	return all, nil
 }
 
-// indexPart adds all records of a cluster to the index, unless it has them. A cluster is indexed before its first
-// change, so the records are current however long ago they were read.
+// indexPart adds all records of a cluster to the index, unless it has them. A cluster is indexed before the first
+// change of what the index holds, so the records are current however long ago they were read.
 func (m *memory) indexPart(cluster string, all []*Record) {
 	if !m.unindexed[cluster] {
 		return
@@ -114,6 +116,38 @@ func (st *step) needIndex(cluster string) error {
 		st.m.indexPart(cluster, all)
 	}
 	return err
+}
+
+// needsNoIndex reports whether an operation replaces endpoints, as far as it tells. They refer to nothing.
+func needsNoIndex(op Op) bool {
+	return op.Key.Kind == record.KindEndpoints && op.Content != nil && len(op.Content.Refs) == 0
+}
+
+// spareIndex lets the step replace endpoints in a cluster that is not indexed. A replica that has restarted finds such
+// changes in most clusters, and would otherwise decode them all before it has caught up.
+func (st *step) spareIndex(op Op) {
+	if _, seen := st.seen[op.Key]; seen || !st.m.unindexed[op.Key.Cluster] || !needsNoIndex(op) {
+		return
+	}
+	if r, err := readRecord(st.tx, op.Key); err == nil && r != nil && len(slices.Collect(r.Refs())) == 0 {
+		st.seen[op.Key] = r
+	}
+}
+
+// Prepare indexes the clusters whose records some entries change. Apply would do so too, but readers wait meanwhile.
+func (s *Store) Prepare(entries []Entry) {
+	for _, e := range entries {
+		s.mu.RLock()
+		done := len(s.mem.unindexed) == 0
+		s.mu.RUnlock()
+		if done {
+			return
+		}
+		c, err := DecodeCommand(e.Data)
+		if err == nil && c.Put != nil && slices.ContainsFunc(c.Put.Ops, func(op Op) bool { return !needsNoIndex(op) }) {
+			s.needIndex(c.Put.Ops[0].Key.Cluster)
+		}
+	}
 }
 
 // needIndex indexes a cluster for a reader. If that fails, the index lacks the cluster's records: Watch then reports the

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // reopen closes a store, and opens it again lazily.
@@ -45,6 +47,9 @@ func TestLazyStoreAppliesTheLogAlike(t *testing.T) {
 		switch {
 		case seq == 140:
 			c = Command{RemoveCluster: &RemoveClusterCommand{Cluster: shard.Cluster, Limit: 9}}
+		case r.IntN(4) == 0:
+			k := Key{Cluster: shard.Cluster, Namespace: "ns", Kind: record.KindEndpoints, Name: "e"}
+			c.Put.Ops = []Op{{k, content(fmt.Sprint(seq))}}
 		case r.IntN(5) == 0:
 			c = Command{Pin: &Pin{Key: some(), Hash: "h", Fleet: "f"}}
 		}

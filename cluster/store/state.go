@@ -12,8 +12,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/smallset"
 )
 
-// memory is the part of the state that is also held in memory. Opening the store rebuilds it by one scan. Only the
-// goroutine that applies entries changes it, under Store.mu.
+// memory is the part of the state that is also held in memory. Store.mu guards it. The records of a cluster
+// are indexed when they are first needed; see part.go.
 type memory struct {
 	exists smallset.Set[Key]
 	// referrers has, by cluster and record, those that refer to it, in their current or previous content.

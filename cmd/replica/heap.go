@@ -13,7 +13,7 @@ import (
 )
 
 // Garbage is collected when the heap has grown by this percentage since the last time, unless GOGC is set. While a
-// replica starts, and serves no proxy yet, time counts more than memory. Afterwards it allocates little, 0.7 MB for a
+// replica starts, and still loads clusters, time counts more than memory. Afterwards it allocates little, 0.7 MB for a
 // changed route, so that Go's default of 100 would cost much memory and save little time. A large heap gets less, so
 // that it has no more than usualGarbage bytes of garbage.
 const (
@@ -23,7 +23,7 @@ const (
 	usualGarbage    = 128 << 20
 )
 
-// servesProxies is set when this process has begun to serve proxies.
+// servesProxies is set when this process serves the proxies of all clusters.
 var servesProxies atomic.Bool
 
 // gcPercent returns the percentage for a heap.

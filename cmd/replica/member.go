@@ -122,6 +122,9 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	run("following the shard table", loop.Infallible(s.Manager.Run))
 	run("broadcasting endpoints", s.Broadcaster.Run)
 	run("aligning the indexes of fleets", func(ctx context.Context) error { return r.pipe.AlignWithLeader(ctx, g) })
+	if r.cfg.VoterIn == "" { // The Envoys of other clusters cannot move to a voter.
+		g.Handle(serving.ProxyCountCall, r.pipe.HandleProxyCount)
+	}
 	run("spreading proxies", func(ctx context.Context) error { return r.pipe.Spread(ctx, g) })
 	run("checking for deleted pods", r.pods.Run)
 	run("sending heartbeats", loop.Infallible(s.SendHeartbeats))

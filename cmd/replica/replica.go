@@ -185,7 +185,13 @@ func (r *replica) participate(ctx context.Context, port *admin.Server, stopXDS f
 			})
 		})
 	}
-	run("serving committed state", r.pipe.Run)
+	run("serving committed state", func(ctx context.Context) error {
+		err := r.pipe.Run(ctx)
+		if g := r.membership.Group(); g != nil && errors.Is(err, store.ErrCorrupt) { // Its next start may not find it.
+			g.ReplaceState(err)
+		}
+		return err
+	})
 	run("opening the admin port", func(ctx context.Context) error { return r.openOnceLoaded(ctx, port) })
 	run("looking for problems", loop.Infallible(r.onceAssembled(func(ctx context.Context) { _ = r.survey.Run(ctx) })))
 	run("renewing certificates for traffic between clusters", r.pipe.RenewTraffic)

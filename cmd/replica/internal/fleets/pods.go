@@ -71,6 +71,7 @@ const loadTimeout = 5 * time.Second
 func (p *Pods) GatewayOfAccount(cluster, namespace, account string) (string, bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), loadTimeout)
 	defer cancel()
+	p.Pipeline.Hurry(cluster)
 	if p.Pipeline.AwaitCluster(ctx, cluster, 0) != nil {
 		return "", false
 	}

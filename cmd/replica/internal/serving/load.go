@@ -164,6 +164,7 @@ func (p *Pipeline) Load() {
 	for c, _ := p.loading.next(); c != nil; c, _ = p.loading.next() {
 		if err := p.load(context.Background(), c, math.MaxInt); err != nil {
 			p.log.Error("a member cluster is not served", "cluster", c.name, "err", err)
+			c.rest, c.changed = nil, nil // It must be read again.
 			return
 		}
 	}
@@ -266,6 +267,9 @@ func (p *Pipeline) changesOf(records []store.Change) ([]assemble.Change, error) 
 	borrowed, err := p.borrow(records)
 	return newestOf(append(changes, borrowed...)), err
 }
+
+// Hurry makes a cluster the next one to be loaded, because a proxy waits for it.
+func (p *Pipeline) Hurry(cluster string) { p.loading.want(cluster, wantedByProxy) }
 
 // AwaitCluster waits until one member cluster is served up to an index. After a start, that cluster is loaded before
 // those that nobody waits for. With the cluster "", it waits only for the clusters that are loaded already.

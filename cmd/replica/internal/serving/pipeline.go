@@ -211,7 +211,7 @@ func (p *Pipeline) advance(ctx context.Context) error {
 		}
 	}
 	if c, u := p.loading.next(); c != nil {
-		return p.load(ctx, c, u.atOnce())
+		return contain.Call(p.log, "loading a member cluster", func() error { return p.load(ctx, c, u.atOnce()) })
 	}
 	return nil
 }

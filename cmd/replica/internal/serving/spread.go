@@ -12,7 +12,7 @@ import (
 
 // A proxy stays with its replica, so one that has restarted or handed its proxies over would get none back. A replica
 // that has clearly more than its share therefore sends some away, and they connect to the next address. It cannot know
-// which replicas they reach. If sending them away does not lower its count, it waits twice as long each time.
+// which replicas they reach. Unless a quarter of them stays away, it waits twice as long each time.
 
 // ProxyCountCall is the name of the call between replicas that HandleProxyCount answers.
 const ProxyCountCall = "proxy-count"
@@ -27,7 +27,8 @@ const (
 
 // spreader decides how many proxies a replica sends away.
 type spreader struct {
-	before  int // the count when it last sent some away, 0 = that has been judged
+	sent    int // how many it last sent away, 0 = that has been judged
+	before  int // its count then
 	others  int // the number of replicas that took proxies then
 	respite int // intervals to wait after the next attempt that fails
 	wait    int // intervals left to wait
@@ -37,13 +38,13 @@ type spreader struct {
 // be called once in each interval.
 func (s *spreader) surplus(own int, others []int) int {
 	switch {
-	case len(others) > s.others || own < s.before:
+	case len(others) > s.others || s.sent > 0 && own <= s.before-(s.sent+3)/4:
 		s.respite, s.wait = 0, 0
-	case s.before > 0:
+	case s.sent > 0:
 		s.respite = min(max(2*s.respite, 2), longestRespite)
 		s.wait = s.respite
 	}
-	s.before, s.others, s.wait = 0, len(others), max(s.wait-1, 0)
+	s.sent, s.others, s.wait = 0, len(others), max(s.wait-1, 0)
 	total := own
 	for _, n := range others {
 		total += n
@@ -52,8 +53,8 @@ func (s *spreader) surplus(own int, others []int) int {
 	if s.wait > 0 || own <= mean+mean/5+spareProxies {
 		return 0
 	}
-	s.before = own
-	return min(own-mean, mostAtOnce)
+	s.before, s.sent = own, min(own-mean, mostAtOnce)
+	return s.sent
 }
 
 // Spread sends proxies to the other replicas of a group while this one has too many, until ctx is done.

@@ -98,7 +98,6 @@ func (s *Session) Handle(m call.Mux) {
 	m.Handle(serving.EndpointsCall, s.Pipeline.HandleEndpoints)
 	m.Handle(serving.AlignCall, s.Pipeline.HandleAlign)
 	m.Handle(serving.OwnerCall, s.Pipeline.HandleOwner(s.Manager.Current))
-	m.Handle(serving.ProxyCountCall, s.Pipeline.HandleProxyCount)
 }
 
 // LeaderID returns the ID of the leader, or "" if none is known.
