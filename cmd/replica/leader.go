@@ -21,32 +21,33 @@ func (r *replica) lead(ctx context.Context, s *session.Session, rotator *keys.Ro
 	r.statuses.BeginTerm(term)
 	ctx = writers.FenceLeader(ctx, s.Group, term)
 	policies := r.statuses.State.Globals.NewTerm(s.Group.Propose, envoys.HasReports)
+	onceAssembled := afterAssembly(r.pipe, r.db)
 	var wg sync.WaitGroup
 	run := func(what string, task func(context.Context)) { wg.Go(func() { contain.Keep(ctx, r.log, what, task) }) }
 	run("assigning shards", s.Leader.Run)
 	run("watching the progress of replicas", func(ctx context.Context) { progress.Watch(ctx, s.Leader) })
 	run("rolling global policies out", policies.Run)
-	run("maintaining pins and rollbacks", r.onceAssembled(s.Versions.Maintain))
+	run("maintaining pins and rollbacks", onceAssembled(s.Versions.Maintain))
 	run("collecting the reports of replicas", func(ctx context.Context) { r.statuses.CollectReports(ctx, s.Leader) })
 	run("directing the writers", func(ctx context.Context) { r.writers.Lead(ctx, term, leaderParts(r, s)) })
-	run("timing changes", r.onceAssembled(func(ctx context.Context) {
+	run("timing changes", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
 			r.statuses.Tracker.Run(ctx)
 		}
 	}))
 	run("rolling Envoys out", envoys.LeadRollout)
-	run("publishing hostnames", r.onceAssembled(func(ctx context.Context) {
+	run("publishing hostnames", onceAssembled(func(ctx context.Context) {
 		if r.statuses.AwaitReports(ctx) {
 			r.dns.Lead(ctx, r.dnsClient)
 		}
 	}))
-	run("recording crashes of Envoy", r.onceAssembled(func(ctx context.Context) {
+	run("recording crashes of Envoy", onceAssembled(func(ctx context.Context) {
 		r.statuses.RecordCrashes(ctx, s.Group)
 	}))
-	run("rotating keys", r.onceAssembled(rotator.Lead))
+	run("rotating keys", onceAssembled(rotator.Lead))
 	run("following certificates", r.followCertificates)
-	run("holding the installation", r.onceAssembled(r.uninstall.Lead))
-	run("leading member clusters", r.onceAssembled(r.registry.Lead))
+	run("holding the installation", onceAssembled(r.uninstall.Lead))
+	run("leading member clusters", onceAssembled(r.registry.Lead))
 	run("removing former members", s.RemoveNonMembers)
 	wg.Wait()
 	r.statuses.EndTerm()
@@ -65,14 +66,4 @@ func (r *replica) dnsClient() (dns.Client, error) {
 		return nil, err
 	}
 	return endpoint.NewClient(home, r.cfg.installedIn())
-}
-
-// onceAssembled returns a task that begins when all that is in the store has been assembled. Until then, a new leader
-// would act on an older state than its predecessor.
-func (r *replica) onceAssembled(task func(context.Context)) func(context.Context) {
-	return func(ctx context.Context) {
-		if r.pipe.Await(ctx, r.db.Applied()) == nil {
-			task(ctx)
-		}
-	}
 }

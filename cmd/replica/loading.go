@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/fleetgate/fleetgate/cluster/group"
+	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/admin"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/call"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/serving"
@@ -22,6 +23,18 @@ func (r *replica) openOnceLoaded(ctx context.Context, port *admin.Server) error 
 	setGCPercent()
 	port.Open(r.adminTable(), r.journal)
 	return nil
+}
+
+// afterAssembly returns a wrapper for tasks that begin when all that is in the store has been assembled. Until then, a
+// new leader would act on an older state than its predecessor.
+func afterAssembly(pipe *serving.Pipeline, db *store.Store) func(func(context.Context)) func(context.Context) {
+	return func(task func(context.Context)) func(context.Context) {
+		return func(ctx context.Context) {
+			if pipe.Await(ctx, db.Applied()) == nil {
+				task(ctx)
+			}
+		}
+	}
 }
 
 // loadedMux registers handlers that wait until all clusters are loaded.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -71,7 +72,10 @@ func (r *replica) openState(ctx context.Context) ([]*store.Record, error) {
 		if _, err := group.SetAside(ctx, config); err != nil {
 			return nil, err
 		}
-		records, err := r.openLazily(config.StoreDir)
+		db, records, err := openLazily(config.StoreDir, r.log)
+		if err == nil {
+			r.db = db
+		}
 		if err == nil && r.predatesKeys(ctx, config, records) {
 			if err := r.awaitNewerState(ctx, config); err != nil {
 				return nil, err
@@ -88,17 +92,16 @@ func (r *replica) openState(ctx context.Context) ([]*store.Record, error) {
 }
 
 // openLazily opens a store, and decodes only the records of secrets.
-func (r *replica) openLazily(dir string) ([]*store.Record, error) {
-	db, err := store.Open(dir, store.Options{Logger: r.log, Lazy: true})
+func openLazily(dir string, log *slog.Logger) (*store.Store, []*store.Record, error) {
+	db, err := store.Open(dir, store.Options{Logger: log, Lazy: true})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	secrets, err := db.List(record.KindSecret, "")
 	if err != nil {
-		return nil, errors.Join(err, db.Close())
+		return nil, nil, errors.Join(err, db.Close())
 	}
-	r.db = db
-	return secrets, nil
+	return db, secrets, nil
 }
 
 // join joins the group, and starts everything that a member runs.

@@ -193,7 +193,8 @@ func (r *replica) participate(ctx context.Context, port *admin.Server, stopXDS f
 		return err
 	})
 	run("opening the admin port", func(ctx context.Context) error { return r.openOnceLoaded(ctx, port) })
-	run("looking for problems", loop.Infallible(r.onceAssembled(func(ctx context.Context) { _ = r.survey.Run(ctx) })))
+	onceAssembled := afterAssembly(r.pipe, r.db)
+	run("looking for problems", loop.Infallible(onceAssembled(func(ctx context.Context) { _ = r.survey.Run(ctx) })))
 	run("renewing certificates for traffic between clusters", r.pipe.RenewTraffic)
 	if r.cfg.HomeNamespace != "" {
 		run("renewing own certificates", r.keys.RenewOwn)

@@ -112,6 +112,7 @@ loadtest/README.md:
 deploy/docs/troubleshooting.md:
   "## Find the problem": TestPagesFromInstallToUninstall
   "## Look closer": TestReadmeOnALaptop
+  "## No leader can be elected": "not run: it asks on a terminal; TestHomeClusterIsLost runs recover without that"
   "## Report a bug": TestPagesFromInstallToUninstall
 
 deploy/docs/backup.md:

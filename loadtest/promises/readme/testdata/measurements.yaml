@@ -7,7 +7,6 @@ TestMeasureKeysOfVoters: TestMeasureVoters # rotates one key, and restarts no vo
 TestMeasureOldestVersions: TestFirstLab # on the newest versions
 TestMeasurePairs: TestPairs
 TestMeasurePlanTellsTheFuture: TestPlanTellsTheFuture
-TestMeasureProof: TestOneAPIServer
 TestMeasureRestore: TestRestore # without a cluster that a Secret registers
 TestMeasureUpgradeOverARelease: TestMeasureUpgradeWithPolicies # from the last release
 
@@ -20,6 +19,7 @@ TestMeasureSeededFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededLastingFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededLevelFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededNonVoterFaults: "not run: it compiles the simulation for each fault"
+TestMeasureSeededProgressFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededServingFaults: "not run: it compiles the simulation for each fault"
 TestMeasureSeededShardFaults: "not run: it compiles the simulation for each fault"
 TestMeasureStudiesShowFaults: "not run: it compiles the program with faults, and runs every study"
