@@ -32,7 +32,7 @@ func upgradeKinds() (all []*kind) {
 	return all
 }
 
-// beginUpgrade gives the new release to some replicas, of which the victim is the first.
+// beginUpgrade upgrades some replicas to the new release, starting with the victim.
 func (f *fault) beginUpgrade(first int) (finish func()) {
 	f.program = f.programs.fleetgate
 	others := f.others()

@@ -81,8 +81,8 @@ func newWorld(t *testing.T, addresses ...string) *world {
 	return w
 }
 
-// mirrorVerdicts gives the leader a writer on another replica, which must describe each route as the leader does when
-// the test ends.
+// mirrorVerdicts adds a writer on another replica. When the test ends, it checks that this writer and the leader
+// describe each route alike.
 func (w *world) mirrorVerdicts() {
 	writer := &Publisher{source: w}
 	w.Forward = func(_ []record.Key, verdicts []Verdict) { writer.Mirror(verdicts) }

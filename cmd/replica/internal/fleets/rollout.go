@@ -18,7 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// envoyRollout gives the fleets of all member clusters their turns, during one term of this replica as the leader.
+// envoyRollout decides in which order the fleets of all member clusters are updated. It lasts for one leader term.
 type envoyRollout struct {
 	manager *Manager
 	life    context.Context

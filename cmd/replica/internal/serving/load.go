@@ -271,8 +271,8 @@ func (p *Pipeline) changesOf(records []store.Change) ([]assemble.Change, error) 
 // Hurry makes a cluster the next one to be loaded, because a proxy waits for it.
 func (p *Pipeline) Hurry(cluster string) { p.loading.want(cluster, wantedByProxy) }
 
-// AwaitCluster waits until one member cluster is served up to an index. After a start, that cluster is loaded before
-// those that nobody waits for. With the cluster "", it waits only for the clusters that are loaded already.
+// AwaitCluster waits until one member cluster is served up to an index. If the cluster is not loaded yet, the call
+// raises its priority. If cluster is empty, AwaitCluster waits only for the clusters that are loaded already.
 func (p *Pipeline) AwaitCluster(ctx context.Context, cluster string, index uint64) error {
 	if loaded := p.loading.want(cluster, wantedByTask); loaded != nil {
 		select {

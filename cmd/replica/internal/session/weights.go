@@ -17,7 +17,7 @@ import (
 // weights is the number of objects, by member cluster and namespace.
 type weights = map[string]map[string]uint64
 
-// weightsCall gives the leader the weights of clusters, which it may not read itself.
+// weightsCall reports the weights of clusters to the leader, which does not read every cluster itself.
 const weightsCall call.Call[weights, call.Empty] = "weights"
 
 // maxWeights is the number of namespaces from which on further clusters wait for the next call.
