@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/rest"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/client"
@@ -61,15 +62,18 @@ func newWatched(t *testing.T, clusters, tenants int) *watched {
 			})
 			config = p.Config
 		}
-		file := filepath.Join(t.TempDir(), "kubeconfig")
-		if err := os.WriteFile(file, []byte(apiserver.Kubeconfig(config)), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		w.watches = append(w.watches, open)
-		w.clusters = append(w.clusters, map[string]any{"name": local.ClusterName(i), "kubeconfig": file,
-			"read-only": true})
+		w.watches, w.clusters = append(w.watches, open), append(w.clusters, w.cluster(i, config))
 	}
 	return w
+}
+
+// cluster returns the settings with which replicas read a member cluster.
+func (w *watched) cluster(i int, config *rest.Config) any {
+	file := filepath.Join(w.t.TempDir(), "kubeconfig")
+	if err := os.WriteFile(file, []byte(apiserver.Kubeconfig(config)), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+	return map[string]any{"name": local.ClusterName(i), "kubeconfig": file, "read-only": true}
 }
 
 func (w *watched) each(n int, do func(int) error) {
