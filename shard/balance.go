@@ -213,7 +213,8 @@ func (p *planner) moveSome() bool {
 	order := slices.DeleteFunc(slices.Clone(p.view.Sessions), func(s string) bool { return p.view.Vacated[s] })
 	slices.SortStableFunc(order, func(a, b string) int { return cmp.Compare(p.load[b], p.load[a]) })
 	slack := p.share/10 + perObject
-	if len(p.view.homes) > 0 { // A fault distorts its cluster's weight, which must not move the shards of others.
+	// A fault distorts its cluster's weight, and a few objects upset a small load. Neither may move other shards.
+	if len(p.view.homes) > 0 || p.view.resting && p.total <= smallLoad {
 		slack = p.share/2 + perObject
 	}
 	for _, light := range slices.Backward(order) {

@@ -380,7 +380,7 @@ type proposal struct {
 	ops     []store.Op
 	swept   bool        // the batch completes the first sweep
 	all     bool        // the store has every record after the batch, as far as a sweep waits for them (placeholder.go)
-	current bool        // the same, but for what a pause holds; and no endpoints are behind
+	current bool        // the store has all endpoints after the batch, and none of them is behind
 	result  chan result // nil = nothing is in flight
 }
 
@@ -621,10 +621,11 @@ func lostWithCRD(records []store.Key) string {
 // the end of a pause or a requested object, and endpoints that the log committed less than resendEvery ago.
 func (c *Controller) batch(now time.Time) proposal {
 	behind, paused, unanswered, waiting := false, false, false, c.waitingNamespaces()
+	endpointsBehind := c.isBehindIn("Service", "EndpointSlice", "XBackend")
 	ops, left := c.pending.choose(func(op store.Op) bool {
 		switch {
 		case c.isBehind(op.Key) || waiting[op.Key.Namespace] && c.losesAccess(op):
-			behind = true
+			behind, endpointsBehind = true, endpointsBehind || isEndpoints(op)
 		case c.paused && !c.passesPause(op):
 			paused = true
 		case c.onDemand.held[op.Key]:
@@ -638,7 +639,7 @@ func (c *Controller) batch(now time.Time) proposal {
 	if !c.sweepReported {
 		p.all = p.all && !paused && len(c.watermarks.behind) == 0
 	}
-	p.current = p.all && !behind && !c.isBehindIn("Service", "EndpointSlice", "XBackend")
+	p.current = p.all && !endpointsBehind
 	p.all = p.all && !behind && !paused
 	return p
 }

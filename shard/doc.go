@@ -13,7 +13,8 @@
 // one of 256 equal ranges). Ranges are therefore cut at quantiles of the existing namespaces.
 //
 // The load of a shard is the number of its objects plus the measured cost of their changes. Shards move between live
-// sessions until the load of each session is within a tenth of its fair share. At most a tenth of the load moves every
+// sessions until the load of each session is within a tenth of its fair share. Half of the share is near enough while a
+// replica cannot read a cluster, and for a small load that has come to rest. At most a tenth of the load moves every
 // ten seconds, and none while a voter is down. Shards of a dead session are reassigned at once. Operators can override
 // the plan through the replicated state: they can place a shard on a replica (store.Shard.Placed), and drain a replica
 // for maintenance (store.Replica.Drained).

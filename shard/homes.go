@@ -22,7 +22,8 @@ func (l *Leader) addHomes(v *View, live map[string]Heartbeat) {
 		}
 		b, lives := live[session]
 		unread := v.Unread[session][r.Cluster]
-		if !lives || v.Vacated[session] || r.Placed != "" || session == r.Owner && !unread {
+		gone := !lives || v.Vacated[session] || slices.Contains(b.Idle, r.Cluster)
+		if gone || r.Placed != "" || session == r.Owner && !unread {
 			continue
 		}
 		if v.homes == nil {

@@ -37,4 +37,12 @@ func TestTheWeightOfAFailingClusterMovesNoOtherShard(t *testing.T) {
 	if cmd := Plan(v); cmd != nil {
 		t.Errorf("shards move: %+v", cmd.Shards)
 	}
+	v.homes, v.resting = nil, true
+	if cmd := Plan(v); cmd != nil {
+		t.Errorf("before the fault is known, shards move: %+v", cmd.Shards)
+	}
+	v.Sessions = append(v.Sessions, "d@1")
+	if Plan(v) == nil {
+		t.Error("a new replica gets nothing of a table that has rested")
+	}
 }

@@ -325,6 +325,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 		l.version, l.changed = version, l.Now()
 	}
 	v.MayMove, v.Rested = len(absent) == 0, l.Now().Sub(l.changed) >= restTime
+	v.resting = v.Rested
 	l.addCrews(&v, live)
 	l.addHomes(&v, live)
 	defer l.handOver(ctx, live, v) // after the plan: the next leader would wait again before it moves any shard

@@ -16,7 +16,8 @@ const worseFor = 5 * time.Second
 
 // unreadClusters tracks which live sessions cannot read which member clusters.
 type unreadClusters struct {
-	since map[string]map[string]time.Time // session -> member cluster -> since when it has been worse than another
+	since   map[string]map[string]time.Time // session -> member cluster -> since when it has been worse than another
+	lagging map[string]map[string]time.Time // the last result of lags.update
 }
 
 // update takes the current heartbeats, and the result of lags.update. It returns, by session, the clusters for which
@@ -48,6 +49,9 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 		for c := range lacking {
 			at, known := r.since[s][c]
 			if !known {
+				at, known = r.lagging[s][c] // It has lagged before it noticed the loss.
+			}
+			if !known {
 				at = now
 			}
 			since[s][c] = at
@@ -57,5 +61,6 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 		}
 	}
 	r.since = since
+	r.lagging = lagging
 	return unread
 }

@@ -94,3 +94,13 @@ func TestAReplicaThatRestartsGetsNoShardsBeforeItHasReadTheirCluster(t *testing.
 		}
 	}
 }
+
+func TestASessionThatAdmitsALossHasBeenWorseSinceItLagged(t *testing.T) {
+	var u unreadClusters
+	began, reader := time.Now(), Heartbeat{Reads: []string{"c"}}
+	u.update(map[string]Heartbeat{"a": reader, "b": reader}, map[string]map[string]time.Time{"a": {"c": began}},
+		began.Add(worseFor-time.Second))
+	if !u.update(map[string]Heartbeat{"a": {Lost: []string{"c"}}, "b": reader}, nil, began.Add(worseFor))["a"]["c"] {
+		t.Error("its time has begun again")
+	}
+}

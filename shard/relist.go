@@ -78,7 +78,8 @@ func (c *cache) recordList(place record.Place, covers ticket, err error, stopped
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.relistings[place]
-	if r.failure = err; err == nil {
+	r.failure = err
+	if err == nil {
 		c.listed = maps.Clone(c.listed)
 		c.listed[place] = covers
 		for s := range c.subs {

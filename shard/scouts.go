@@ -11,7 +11,7 @@ import (
 const (
 	// scoutTurn is how long one replica tries a cluster, before the next one does.
 	scoutTurn = 10 * time.Second
-	// listPatience is how much longer a turn lasts while a replica that is connected to the cluster lists it.
+	// listPatience is how much longer a turn lasts while a replica lists the cluster, or another one reads it.
 	listPatience = 2 * time.Minute
 )
 
@@ -70,7 +70,7 @@ func nextScouts(scouts map[string]scout, crews map[string]crew, all map[string]a
 		fails := func(replica string) bool { return !slices.Contains(a.reading, replica) }
 		s, known := scouts[cluster]
 		due := s.until
-		if a.listing {
+		if a.listing || len(a.reading) > 0 && s.replica != "" { // A kind that fails for all is no reason to list often.
 			due = due.Add(listPatience)
 		}
 		switch {

@@ -36,8 +36,8 @@ type extent struct {
 // watermarks is what a controller has to reach.
 type watermarks struct {
 	stored record.Marks // as of its last proposal
-	// wanted has those that it has not reached for good: an equal copy may still get older changes that cancel out. It
-	// is nil until the cluster is synced.
+	// wanted has the watermarks that the copy has not reached by revision. An equal sum is not final, because older
+	// changes may still arrive. It is nil until the cluster is synced.
 	wanted record.Marks
 	seen   record.Marks               // its own at the last comparison
 	behind map[record.Place]time.Time // since when they do not cover the wanted ones
@@ -161,14 +161,19 @@ func (c *Controller) isBehindIn(kinds ...string) bool {
 	return false
 }
 
-// waitingNamespaces returns the namespaces in which a route, a Gateway or a ListenerSet waits for a watermark.
+// waitingNamespaces returns the namespaces in which an AccessPolicy, or a record that has one, waits for a watermark.
+// A policy whose target is of a kind that cannot be listed has only its own record.
 func (c *Controller) waitingNamespaces() (out map[string]bool) {
 	if len(c.watermarks.behind) == 0 {
 		return nil
 	}
 	out = map[string]bool{}
-	for k := range c.pending.ops {
-		if isProxied(k) && !out[k.Namespace] && c.isBehind(k) {
+	for k, op := range c.pending.ops {
+		if out[k.Namespace] || !c.isBehind(k) {
+			continue
+		}
+		kind, _, _ := translate.ObjectOf(k)
+		if kind == kindAccess || isProxied(k) && op.Content != nil && record.AccessIn(op.Content.Payload) != "" {
 			out[k.Namespace] = true
 		}
 	}

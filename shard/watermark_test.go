@@ -197,6 +197,9 @@ func TestAKindThatIsBehindHoldsOnlyWhatDependsOnIt(t *testing.T) {
 		}
 		o.manager.ObserveMarked("c", backend("10.0.0.3")[2:], true, marksAt(10, 30))
 		o.expect("with old routes and new slices", true, "10.0.0.3")
+		if shards, _ := o.manager.Current(); len(shards) != 2 {
+			t.Errorf("while only routes are behind, it confirms the endpoints of %v", shards)
+		}
 		if o.calls.Load() > 0 {
 			t.Error("it has listed without waiting for its watches")
 		}
@@ -306,9 +309,11 @@ func TestAPolicyLeavesARecordOnlyWithTheOneThatItMovesTo(t *testing.T) {
 		}
 		o.manager.ObserveMarked("c", nil, true, marksAt(10, 20))
 		o.assign("b@1", 5)
-		o.manager.ObserveMarked("c", []event.Event{guarding("HTTPRoute", "s")}, true, marksAt(10, 20))
-		if got := guarded(); !slices.Equal(got, []bool{true, false}) {
-			t.Errorf("while routes are behind, the Gateway and the route are guarded: %v", got)
+		for _, route := range []string{"unlisted", "s"} {
+			o.manager.ObserveMarked("c", []event.Event{guarding("HTTPRoute", route)}, true, marksAt(10, 20))
+			if got := guarded(); !slices.Equal(got, []bool{true, false}) {
+				t.Errorf("while the route %s is behind, the Gateway and the route are guarded: %v", route, got)
+			}
 		}
 		o.manager.ObserveMarked("c", nil, true, marksAt(20, 20))
 		if got := guarded(); !slices.Equal(got, []bool{false, true}) {

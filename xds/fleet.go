@@ -101,7 +101,7 @@ type item struct {
 	seq      uint64
 	fresh    uint64 // seq of the last update that delivered this version past the log; 0 = none did
 	index    uint64
-	absent   uint64 // the resource did not exist at this index, and has existed ever since the next change
+	absent   uint64 // the index before the update that added the resource on this replica
 	uses     bitset // cluster ids
 	parts    resource.Parts
 	listener *listener // nil = it is none, or it does not exist

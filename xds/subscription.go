@@ -25,7 +25,7 @@ type subscription struct {
 	sent     uint64  // changes up to this seq were collected
 	due      bitset  // to be sent, or held back by the gate
 	floor    uint64  // the client has everything up to this index, whatever is in due
-	asked    uint64  // the same for what is in forced; unlike floor, it is not kept while something else is due
+	asked    uint64  // the client's watermark at its oldest unanswered request
 	late     bitset  // deleted, but the client may still use it: to be removed later
 	present  bitset  // the client may hold it
 	acked    bitset  // the client has ACKed a version of it since it was last added

@@ -301,7 +301,8 @@ func (s *session) send(m feedMessage) error {
 	if s.seen >= applied {
 		s.passed = now
 	}
-	if m.Age = now.Sub(s.passed); s.Age != nil {
+	m.Age = now.Sub(s.passed)
+	if s.Age != nil {
 		m.Age += s.Age()
 	}
 	return s.link.send(m)

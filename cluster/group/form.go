@@ -74,7 +74,7 @@ type hello struct {
 	Damage     *remains  `json:"damage,omitempty"`  // nil = its state is sound
 
 	Quiet time.Duration `json:"quiet,omitempty"` // Group.Quiet; only set with Leader
-	Age   time.Duration `json:"age,omitempty"`   // see Group.ReportAge; the same
+	Age   time.Duration `json:"age,omitempty"`   // see Group.ReportAge; only set with Leader
 }
 
 // position is a place in the log.

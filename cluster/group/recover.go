@@ -58,7 +58,7 @@ type Recovery struct {
 	Index   uint64   // newest entry of its log; 0 = nothing survived, and a new group is bootstrapped
 	Silent  []string // peers that do not answer
 	Members []string // peers that answer, and join as new replicas
-	Ahead   []string // damaged peers that may have committed entries which this replica lacks
+	Ahead   []string // peers that may have committed entries which this replica lacks
 
 	LosesHistory bool // the history of changes is damaged, and is dropped
 }
@@ -85,7 +85,7 @@ func planRecovery(c Config, answers []hello, silent map[string]string) (Recovery
 	}
 	for _, h := range answers {
 		further := self.keeps().olderThan(h.Last) && h.Last.Index > r.Index
-		if h.ID != self.ID && h.isDamaged() && h.Generation >= self.Generation && (further || h.mayOutdo(self)) {
+		if h.ID != self.ID && h.Generation >= self.Generation && (further || h.mayOutdo(self)) {
 			r.Ahead = append(r.Ahead, peer.PodOf(h.ID))
 		}
 		if h.ID != self.ID {

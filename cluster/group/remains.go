@@ -109,8 +109,8 @@ func readTail(d *directory, logs *wal.WAL, applied uint64, visit func(*raft.Log)
 	}
 }
 
-// examineRunning updates what a running replica knows about its damage. While there is a leader, nobody asks what a
-// recovery would keep, so once is enough.
+// examineRunning updates what a running replica knows about its damage. Only a recovery needs current results, so one
+// examination is enough while the group has a leader.
 func (g *Group) examineRunning(hasLeader bool) {
 	if g.damage() == nil {
 		return

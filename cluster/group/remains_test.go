@@ -280,7 +280,7 @@ func TestAStoreWithoutALogMayHoldTheOnlyCommittedEntries(t *testing.T) {
 	all := []hello{
 		{ID: "a-1", Address: "a:1#1", Votes: true, Lends: true, Applied: 50, Last: position{Term: 2, Index: 120}},
 		{ID: "b-1", Address: "b:1#1", Damage: &remains{Checked: true, Keeps: position{Index: 100}}}}
-	for pod, want := range map[string]string{"a": "[b] <nil>", "b": "[] <nil>"} {
+	for pod, want := range map[string]string{"a": "[b] <nil>", "b": "[a] <nil>"} {
 		plan, err := planRecovery(Config{Pod: pod, Advertise: pod + ":1"}, all, nil)
 		if got := fmt.Sprint(plan.Ahead, err); got != want {
 			t.Errorf("on %s: got %s, want %s", pod, got, want)

@@ -1,6 +1,6 @@
 // Package status composes the status of objects in member clusters, and writes it back.
 //
-// Status is a pure function of committed state (translate/assemble) and of the proxies' ACKs. Only the leader writes
+// Status is a pure function of committed state (translate/assemble) and of the proxies' ACKs. One replica writes
 // it. A Gateway's Programmed condition depends on its own records, never on routes; a route has the condition
 // fleetgate.io/Programmed in those entries of status.parents that are ours. Entries of other controllers are kept as
 // they are.

@@ -15,7 +15,6 @@ type lane struct {
 	dirty   map[record.Key]*mark
 	queue   queue
 	waiting map[string]*waiters // by fleet
-	held    map[string]int      // by fleet: how many of its waiters are held
 	// fleets with waiters whose proxies have reported since AckedIndex was called; true = their rejections may have
 	// changed
 	reported map[string]bool
@@ -60,8 +59,7 @@ type wait struct {
 type waiter struct {
 	wait
 	mark *mark
-	held bool // the write of the mark is put off for it
-	at   int  // position in the waiters of the fleet
+	at   int // position in the waiters of the fleet
 }
 
 // waiters is a heap of the waits for one fleet, the lowest index first.
@@ -90,7 +88,7 @@ func (h *waiters) Pop() any {
 
 func newLane() *lane {
 	return &lane{dirty: map[record.Key]*mark{}, waiting: map[string]*waiters{}, reported: map[string]bool{},
-		held: map[string]int{}, wake: make(chan struct{}, 1), review: review{wake: make(chan struct{}, 1)}}
+		wake: make(chan struct{}, 1), review: review{wake: make(chan struct{}, 1)}}
 }
 
 // touch makes an object due.
@@ -115,13 +113,9 @@ func (l *lane) enqueue(m *mark) {
 		m.timer.Stop()
 	}
 	for _, x := range m.waits {
-		if x.held {
-			l.held[x.fleet]--
-		}
 		all := l.waiting[x.fleet]
 		if heap.Remove(all, x.at); all.Len() == 0 {
 			delete(l.waiting, x.fleet)
-			delete(l.held, x.fleet)
 		}
 	}
 	m.timer, m.waits = nil, nil
@@ -131,18 +125,15 @@ func (l *lane) enqueue(m *mark) {
 
 // await makes a mark wait for fleets. seen is the count of reports before the waits were determined: a later report may
 // have ended them already.
-func (l *lane) await(m *mark, o outcome, seen uint64) {
-	for _, x := range o.waits {
-		if o.held {
-			l.held[x.fleet]++
-		}
+func (l *lane) await(m *mark, waits []wait, seen uint64) {
+	for _, x := range waits {
 		if seen != l.reports.all {
 			l.askAgain(x.fleet, false)
 		}
 		if l.waiting[x.fleet] == nil {
 			l.waiting[x.fleet] = &waiters{}
 		}
-		m.waits = append(m.waits, &waiter{wait: x, mark: m, held: o.held})
+		m.waits = append(m.waits, &waiter{wait: x, mark: m})
 		heap.Push(l.waiting[x.fleet], m.waits[len(m.waits)-1])
 	}
 }

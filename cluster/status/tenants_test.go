@@ -310,7 +310,7 @@ func TestBurstIsOneWriteForEachObject(t *testing.T) {
 	})
 }
 
-// TestBurstGetsStatusesWithoutACKs: its objects become pending, and then no longer delay a lone change. What a Gateway
+// TestBurstGetsStatusesWithoutACKs: its objects become pending, and so do those that follow. What a Gateway
 // says apart from its counts never waits for a burst.
 func TestBurstGetsStatusesWithoutACKs(t *testing.T) {
 	withTenants(t, func(c *tenants) {
@@ -328,6 +328,6 @@ func TestBurstGetsStatusesWithoutACKs(t *testing.T) {
 			t.Errorf("%d writes of a new Gateway", writes)
 		}
 		expect(100, burstTimeout-2*ackTimeout, nil)
-		expect(2, ackTimeout, tenantKeys(50, 51))
+		expect(2, burstTimeout, tenantKeys(50, 51))
 	})
 }

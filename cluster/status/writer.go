@@ -138,7 +138,9 @@ func (w *Writer) Acked() {
 	}
 }
 
-// Forget drops all marks after Run has ended, because the next leader checks every object.
+// Forget drops all marks after Run has ended, because the next writer checks every object.
+//
+// Deprecated: RunCluster drops the marks of its cluster when it ends.
 func (w *Writer) Forget() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -230,7 +232,6 @@ type job struct {
 type outcome struct {
 	waits []wait        // when one of them ends
 	again time.Duration // and after this time; 0 = never
-	held  bool          // its write is put off for these waits, so it counts towards a burst
 }
 
 // next waits for an object to process. It returns false if ctx ends.
@@ -305,7 +306,7 @@ func (w *Writer) process(ctx context.Context, l *lane, j job) outcome {
 		return outcome{waits: want.waits}
 	}
 	if pause := w.delay(l, j, want); pause > 0 {
-		return outcome{waits: want.waits, again: pause, held: j.due}
+		return outcome{waits: want.waits, again: pause}
 	}
 	waited := w.Now().Sub(j.since)
 	want.lags = want.lags && waited < lagTimeout
@@ -347,11 +348,14 @@ func (w *Writer) delay(l *lane, j job, want composed) (pause time.Duration) {
 	return pause
 }
 
-// inBurst reports whether the writes of many objects are put off for the fleet of one of the waits.
+// inBurst reports whether many objects wait for the fleet of one of the waits.
 func (w *Writer) inBurst(l *lane, waits ...wait) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.ContainsFunc(waits, func(x wait) bool { return l.held[x.fleet] >= burstSize })
+	return slices.ContainsFunc(waits, func(x wait) bool {
+		all := l.waiting[x.fleet]
+		return all != nil && all.Len() >= burstSize
+	})
 }
 
 // noteWrite records the result of a write.
@@ -386,7 +390,7 @@ func (w *Writer) release(l *lane, j job, o outcome) {
 		l.enqueue(m)
 		return
 	}
-	l.await(m, o, j.seen.all)
+	l.await(m, o.waits, j.seen.all)
 	refill := time.Duration((burst - m.pace.TokensAt(w.Now())) * float64(interval))
 	switch {
 	case m.due:

@@ -105,7 +105,7 @@ func describeRecovery(p group.Recovery) string {
 		b.WriteString("Its history of changes is damaged, and is dropped. Rollbacks that are in force stay.\n")
 	}
 	if len(p.Ahead) > 0 {
-		fmt.Fprintf(&b, "These replicas are damaged, and may have later changes: %s.\n"+
+		fmt.Fprintf(&b, "These replicas may have later changes: %s.\n"+
 			"Changes that only they have are lost. Routes are compiled again from the member clusters.\n",
 			strings.Join(p.Ahead, ", "))
 	}

@@ -24,6 +24,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/contain"
 	"github.com/fleetgate/fleetgate/cluster/edge"
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/installation"
 	"github.com/fleetgate/fleetgate/cluster/pki"
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -187,8 +188,13 @@ func (r *replica) participate(ctx context.Context, port *admin.Server, stopXDS f
 	}
 	run("serving committed state", func(ctx context.Context) error {
 		err := r.pipe.Run(ctx)
-		if g := r.membership.Group(); g != nil && errors.Is(err, store.ErrCorrupt) { // Its next start may not find it.
+		if !errors.Is(err, store.ErrCorrupt) {
+			return err
+		}
+		if g := r.membership.Group(); g != nil { // Its next start would not find the damage before it loads again.
 			g.ReplaceState(err)
+		} else if r.cfg.EdgeOf == "" && len(r.cfg.Peers) > 1 {
+			return errors.Join(err, group.MarkDamaged(r.groupConfig().Dir, err))
 		}
 		return err
 	})

@@ -47,15 +47,15 @@ func TestMeasureRest(t *testing.T) {
 		return out
 	}
 	for range 3 {
-		before, old, now := usage(), requests[0].Load(), requests[1].Load()
+		before, theirs, ours := usage(), requests[0].Load(), requests[1].Load()
 		time.Sleep(period)
 		after := usage()
 		was, is := after[0].CPU-before[0].CPU, after[1].CPU-before[1].CPU
 		t.Logf("%.4f cores and %d MiB, against %.4f cores and %d MiB of %s: %.2f times its CPU",
 			is.Seconds()/period.Seconds(), after[1].Memory>>20, was.Seconds()/period.Seconds(), after[0].Memory>>20,
 			release, is.Seconds()/was.Seconds())
-		t.Logf("%d requests to the API server in %v, against %d", requests[1].Load()-now, period,
-			requests[0].Load()-old)
+		t.Logf("%d requests to the API server in %v, against %d", requests[1].Load()-ours, period,
+			requests[0].Load()-theirs)
 		if is <= 0 || was <= 0 {
 			t.Error("a group uses no CPU time, so it does not run")
 		}

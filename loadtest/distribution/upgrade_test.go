@@ -179,7 +179,8 @@ func TestMeasureUpgradeOfALargeGroup(t *testing.T) {
 			u.group.Replicas[0].Admin).Run() == nil
 	})
 	u.view(u.group, "other writers", api.Query{Only: api.NoObjects}, func(v api.View) bool {
-		return slices.ContainsFunc(v.Clusters, func(c api.MemberCluster) bool { return c.Writer != v.Leader }) ||
+		byAnother := func(c api.MemberCluster) bool { return c.Writer != "" && c.Writer != v.Leader }
+		return slices.ContainsFunc(v.Clusters, byAnother) ||
 			!slices.ContainsFunc(v.Shards, func(s api.Shard) bool { return s.Owner != v.Leader })
 	})
 	u.change(u.group)

@@ -9,10 +9,11 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/contain"
 )
 
-// The pause before each further attempt doubles, so a server that is slow for everybody gets few of them.
+// After the quick attempts, the pause doubles, so a server that is slow for everybody gets few of them.
 const (
-	firstPause   = 250 * time.Millisecond
-	longestPause = 8 * time.Second
+	quickAttempts = 4
+	firstPause    = 250 * time.Millisecond
+	longestPause  = 8 * time.Second
 )
 
 // Do calls try, and again while no call has returned, and returns the first result. The context of that call lasts
@@ -27,7 +28,7 @@ func Do[T any](ctx context.Context, try func(context.Context) (T, error), discar
 	first, over := make(chan result), make(chan struct{})
 	defer close(over)
 	var cancels []context.CancelFunc
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	for pause := firstPause; ; {
 		own, cancel := context.WithCancel(ctx)
 		r := result{of: len(cancels)}
 		cancels = append(cancels, cancel)
@@ -44,6 +45,9 @@ func Do[T any](ctx context.Context, try func(context.Context) (T, error), discar
 				}
 			}
 		}()
+		if len(cancels) >= quickAttempts {
+			pause = min(2*pause, longestPause)
+		}
 		select {
 		case won := <-first:
 			for i, cancel := range cancels {

@@ -20,7 +20,7 @@ func TestASlowAttemptIsOvertaken(t *testing.T) {
 			return ctx, nil
 		}, func(context.Context) { discarded.Add(1) })
 		synctest.Wait()
-		if err != nil || won.Err() != nil || time.Since(began) != 3*firstPause || discarded.Load() != 2 {
+		if err != nil || won.Err() != nil || time.Since(began) != 2*firstPause || discarded.Load() != 2 {
 			t.Errorf("after %s: %v, its context has %v, and %d were discarded", time.Since(began), err, won.Err(),
 				discarded.Load())
 		}
@@ -37,7 +37,7 @@ func TestASilentServerGetsFewAttempts(t *testing.T) {
 			<-ctx.Done()
 			return 0, ctx.Err()
 		}, nil)
-		if !errors.Is(err, context.DeadlineExceeded) || attempts.Load() != 6 {
+		if !errors.Is(err, context.DeadlineExceeded) || attempts.Load() != 8 {
 			t.Errorf("%v after %d attempts", err, attempts.Load())
 		}
 	})

@@ -26,17 +26,20 @@ func (r *runner) discover() {
 		d, wait := delta{served: map[*kind]string{}, began: time.Now()}, untilTick(identifyEvery)
 		if !d.began.Before(due) || r.fails(kindCRD) {
 			var err error
-			if d.served, err = r.api.served(r.ctx); r.ctx.Err() != nil {
+			d.served, err = r.api.served(r.ctx)
+			if r.ctx.Err() != nil {
 				return
 			}
 			// Once the kinds are known, a slow answer is no fault: the probe says whether changes arrive.
 			if before == "" || !errors.Is(err, context.DeadlineExceeded) {
 				r.note(noteDiscovery, err)
 			}
-			if due = d.began.Add(rediscover); err != nil {
+			due = d.began.Add(rediscover)
+			if err != nil {
 				due, wait = d.began, reconfirm
 			} else if r.disagrees(d.served) { // An API server announces a CRD before it serves the kind.
-				if due = d.began; nudged {
+				due = d.began
+				if nudged {
 					wait = reconfirm
 				}
 			}

@@ -76,16 +76,21 @@ func (s *Source) setFinalizer(ctx context.Context, k *kind, version string, o me
 }
 
 // Holding reports whether a known GatewayClass of these controllers carries our finalizer.
-func (s *Source) Holding(controllers []string) bool {
+func (s *Source) Holding(controllers []string) (holding bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	known := s.classes
+	s.classes = make(map[*member.Compact]*gatewayv1.GatewayClass, len(known))
 	for _, kept := range s.kept[classKind].objects {
-		o, _ := kept.Object()
-		if class, ok := o.(*gatewayv1.GatewayClass); ok && heldBy(class, controllers) {
-			return true
+		class, decoded := known[kept]
+		if !decoded {
+			o, _ := kept.Object()
+			class, _ = o.(*gatewayv1.GatewayClass)
 		}
+		s.classes[kept] = class
+		holding = holding || class != nil && heldBy(class, controllers)
 	}
-	return false
+	return holding
 }
 
 // HasListed reports whether Holding knows the GatewayClasses of the cluster.

@@ -52,7 +52,7 @@ type follower struct {
 
 	// Only the loop uses these.
 	failures int       // of requests, since it last worked
-	skipped  bool      // see skipFailing
+	skipped  bool      // the Source has synced without its first list
 	awaited  bool      // it was started for events that wait for its list
 	started  time.Time // for a member of an index: when it was requested
 	revision string    // resourceVersion up to which its changes were processed, "" = none

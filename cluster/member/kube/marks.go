@@ -96,7 +96,8 @@ func (r *runner) mark(later []member.Event) (changed bool) {
 		if newest := max(m.Ahead, heard, t.newest); newest > m.Revision {
 			m.Ahead = newest
 		}
-		if m.Sum = t.sum; lacking[in.kind] || len(objects.gone) > 0 || r.crowded[f] {
+		m.Sum = t.sum
+		if lacking[in.kind] || len(objects.gone) > 0 || r.crowded[f] {
 			m.Sum = 0 // these are not the objects that the cluster had at any time
 		}
 		next[in.name()] = m

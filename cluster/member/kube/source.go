@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/flowcontrol"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -63,6 +64,8 @@ type Source struct {
 	unreadable  map[member.Ref]string    // why objects have stand-ins; only the loop writes it
 	relistings  []*relisting             // calls of Relist that may still wait
 	recorder    events.EventRecorder     // nil = not running
+
+	classes map[*member.Compact]*gatewayv1.GatewayClass // decoded for Holding, which every heartbeat calls
 }
 
 var (

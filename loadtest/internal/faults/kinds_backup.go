@@ -107,6 +107,9 @@ func (t *trial) trimLogs() {
 	t.must(f.victim.Start())
 	t.awaitReady(f.victim)
 	t.endFaults()
+	t.excuse(judge.Late, t.envoys()...) // This only prepares a trial. The kind restore judges these changes.
+	t.awaitReady(t.replicas...)
+	t.endFaults()
 	t.awaitWell()
 	t.judge.ForgetWaits()
 }

@@ -216,6 +216,7 @@ func (f *fault) awaitRepair(sound *replica, damaged []*replica) {
 		for _, finding := range findings {
 			// While a replica is still starting, the advice holds only if its disk is lost for good.
 			if m := recoveryAdvice.FindStringSubmatch(finding); m != nil && !conditional.MatchString(finding) {
+				f.must(expect(f.kind.operator != "", "status advises a recovery: %s", finding))
 				f.finding, named = finding, m[1]
 				return nil
 			}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
@@ -65,6 +66,21 @@ var processKinds = []*kind{
 
 var loggedTimeout = regexp.MustCompile(`replicas answer .* timeout=(\w+)`)
 
+// timeout returns how long a replica waits for the others, or 0 if that has never changed.
+func (p *replica) timeout() time.Duration {
+	log, _ := os.ReadFile(p.Log)
+	var last time.Duration
+	for _, m := range loggedTimeout.FindAllSubmatch(log, -1) {
+		last, _ = time.ParseDuration(string(m[1]))
+	}
+	return last
+}
+
+// waitsLong reports whether delays have made a replica wait several seconds for the others, which lasts two minutes.
+func (r *rig) waitsLong() bool {
+	return slices.ContainsFunc(r.replicas, func(p *replica) bool { return p.timeout() >= 4*time.Second })
+}
+
 // raiseTimeout stalls a follower until the victim waits for the other replicas as long as it ever does.
 func (f *fault) raiseTimeout() {
 	f.confirm("the longest timeout", func() error {
@@ -77,9 +93,7 @@ func (f *fault) raiseTimeout() {
 		pause(f.ctx, 3*time.Second)
 		f.must(resume())
 		pause(f.ctx, time.Second)
-		log, err := os.ReadFile(f.victim.Log)
-		all := loggedTimeout.FindAllSubmatch(log, -1)
-		return errors.Join(err, expect(len(all) > 0 && string(all[len(all)-1][1]) == "8s", "the timeout is shorter"))
+		return expect(f.victim.timeout() == 8*time.Second, "the timeout is shorter")
 	})
 }
 

@@ -41,6 +41,9 @@ type site struct {
 	rigs atomic.Int64 // how many were started
 	keep atomic.Bool  // dir has the logs of a failure
 
+	// alone keeps the starts and faults of other rigs away from a trial that allows a change only a few seconds.
+	alone sync.RWMutex
+
 	mu      sync.Mutex
 	pending []plan
 }
@@ -110,6 +113,11 @@ func (s *site) work(ctx context.Context, report func(result.Trial, string)) {
 	}
 	defer discard()
 	for p, ok := s.next(r); ok && ctx.Err() == nil; p, ok = s.next(r) {
+		turn := s.alone.RLocker()
+		if p.kinds[0].harmless {
+			turn = &s.alone
+		}
+		turn.Lock()
 		var err error
 		if !p.suits(r) {
 			discard()
@@ -121,12 +129,15 @@ func (s *site) work(ctx context.Context, report func(result.Trial, string)) {
 		} else {
 			t.Failures = []string{fmt.Sprint("no rig: ", err)}
 		}
+		turn.Unlock()
 		if ctx.Err() != nil { // the trial was cut short, so it says nothing
 			return
 		}
 		report(t, r.dir)
 		if len(t.Failures) > 0 {
 			s.keep.Store(true)
+			discard()
+		} else if r.waitsLong() { // That would be a further fault of the next trial.
 			discard()
 		}
 	}

@@ -62,7 +62,7 @@ func (b reportBatch) split() []reportBatch {
 	return []reportBatch{b}
 }
 
-// Hooks tell the leader's status writer about proxies. They are called without a lock, and must not block.
+// Hooks tell the status writer about proxies. They are called without a lock, and must not block.
 type Hooks struct {
 	Changed func() // anything may have changed about any proxy
 	// proxies of one fleet have reported, and whether what they reject has changed
@@ -295,7 +295,6 @@ func (a *Acks) receive(b reportBatch) {
 	for _, r := range b.Reports {
 		fleets[r.Fleet] = a.set(a.proxies[r.Fleet][r.Proxy].with(r, b.Session, a.now())) || fleets[r.Fleet]
 		if len(r.Rejected) > 0 {
-			a.rejecting[r.Fleet] = true
 			loop.Notify(a.rejected)
 		}
 	}

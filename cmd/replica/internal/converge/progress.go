@@ -17,7 +17,8 @@ import (
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// Progress compares what the proxies of fleets have ACKed with what is served. Only the leader knows all proxies.
+// Progress compares what the proxies of fleets have ACKed with what is served. The leader knows all proxies, and a
+// writer those of its clusters.
 type Progress struct {
 	Store    *store.Store
 	Pipeline *serving.Pipeline

@@ -84,6 +84,7 @@ func (t *table) evaluate(h *host) {
 	t.judge(h, all, claims, chosen)
 	if len(h.routes) == 0 && h.object == nil && !differs {
 		t.index(h, nil)
+		t.judge(h, nil, nil, nil)
 		delete(t.hosts, endpoint.Name(h.name))
 	}
 }

@@ -71,6 +71,9 @@ func (e *envoyRollout) plan() (unfinished bool) {
 	steps := fleet.PlanRollout(e.surveys(), m.RolloutOrder, differ != "")
 	e.grant(steps)
 	for _, c := range m.Registry.List() {
+		if e.missed[c.Name] { // Its last state stays.
+			continue
+		}
 		state := m.describeStep(c.Name, steps[c.Name], differ)
 		if old := c.Rollout.Swap(state); state != nil && state.State != api.RolloutQueued &&
 			(old == nil || *old != *state) {

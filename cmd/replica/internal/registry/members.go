@@ -164,7 +164,7 @@ func (m *members) Each(ctx context.Context, run func(context.Context, *Cluster))
 // the cluster is followed.
 func (c *Cluster) DeliverTo(f func(events []event.Event, synced bool)) { c.deliver = f }
 
-// Provisioning returns the provisioner of a cluster, which may be nil, or nil unless this replica runs its fleets.
+// Provisioning returns the cluster's provisioner, or nil unless this replica runs its fleets. c may be nil.
 func (c *Cluster) Provisioning() *fleet.Provisioner {
 	if c == nil {
 		return nil

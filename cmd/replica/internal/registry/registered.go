@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/fleetgate/fleetgate/cluster/group"
 	"github.com/fleetgate/fleetgate/cluster/kubeclient"
 	"github.com/fleetgate/fleetgate/cluster/member/kube"
 	"github.com/fleetgate/fleetgate/cluster/seal"
@@ -179,6 +181,9 @@ func (r *Registry) recordIdentity(ctx context.Context, c *Cluster) {
 	}
 	next.Name, next.UID = c.Name, string(uid)
 	err = r.storeCluster(ctx, next)
+	for ctx.Err() == nil && (errors.Is(err, group.ErrNoLeader) || errors.Is(err, group.ErrNotReached)) {
+		err = r.storeCluster(ctx, next) // A writer outlasts elections, and each attempt waits for a leader.
+	}
 	if err != nil && ctx.Err() == nil {
 		c.warning.Store(new(fmt.Sprintf("%v. Give each cluster one name only", err)))
 		r.Log.Warn("cannot record the identity of a member cluster", "cluster", c.Name, "err", err)

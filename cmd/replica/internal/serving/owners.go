@@ -178,7 +178,7 @@ func (p *Pipeline) askOwners(ctx context.Context, shards []store.Shard) (confirm
 	return confirmed
 }
 
-// askOwner serves the endpoints that a replica has as an owner in some clusters, and returns what it confirmed.
+// askOwner fetches the endpoints of a replica's shards in some clusters, serves them, and returns the confirmed shards.
 func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []string) (confirmations, error) {
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()

@@ -25,7 +25,7 @@ const lastVacatingRevision = 4
 
 // probeWithoutMarks is the pause between two probes of an API server while the leader may be of v0.4.0. That leader
 // compares no marks, so only a probe shows it that this replica has lost a cluster.
-const probeWithoutMarks = 2 * time.Second
+const probeWithoutMarks = time.Second
 
 // SendHeartbeats sends the leader the heartbeats of this session. A large change can block the collection of their
 // state for seconds. In that case, SendHeartbeats repeats the previous heartbeat.
@@ -46,7 +46,7 @@ func (s *Session) SendHeartbeats(ctx context.Context) {
 			return s.sendHeartbeat(ctx, b)
 		})
 		s.Registry.Review()
-		if time.Since(probed) >= probeWithoutMarks && s.Store.Level() < format.Watermarks {
+		if time.Since(probed).Round(probeWithoutMarks/2) >= probeWithoutMarks && s.Store.Level() < format.Watermarks {
 			s.startProbes(ctx)
 			probed = time.Now()
 		}

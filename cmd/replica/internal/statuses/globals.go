@@ -42,12 +42,12 @@ func (k *Keeper) answerGlobal(ctx context.Context, q globalRequest) ([]metav1.Co
 	return k.State.Globals.Complete(q.Policy, s).Unserved.Conditions, nil
 }
 
-// AskingLeader returns a Rollout that asks the leader, if this replica is another one that writes the policy's
-// status. If the leader does not answer, the status is queued again.
+// AskingLeader returns a Rollout that asks the leader, unless this replica is the leader and has all reports.
+// If the leader does not answer, the status is queued again.
 func (k *Keeper) AskingLeader(m *session.Membership) Rollout {
 	return func(key record.Key, s assemble.PolicyStatus) (assemble.PolicyStatus, bool) {
 		g := m.Group()
-		if !s.Global || g == nil || k.Leading() || !k.Writes(key.Cluster) || !k.State.Globals.RollsOut(key, s) {
+		if !s.Global || g == nil || k.hasReports() || !k.Writes(key.Cluster) || !k.State.Globals.RollsOut(key, s) {
 			return k.State.Globals.Complete(key, s), true
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -133,6 +133,18 @@ func (k *Keeper) AwaitReports(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
+// hasReports reports whether this replica leads, and AwaitReports would return at once.
+func (k *Keeper) hasReports() bool {
+	if reported := k.reported.Load(); reported != nil {
+		select {
+		case <-*reported:
+			return true
+		default:
+		}
+	}
+	return false
+}
+
 // Write checks all statuses of a member cluster, and keeps them up to date until ctx is done.
 func (k *Keeper) Write(ctx context.Context, cluster string) {
 	k.setWriting(cluster, true)

@@ -8,7 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 )
 
-// WithReports returns some clusters, which it gets by name, with what their readers know: the leader of a large group
+// WithReports returns the clusters, extended by what their readers report, because the leader of a large group
 // does not read them all. It calls reports at most once, and not for Cluster.Release.
 func WithReports(clusters map[string]Cluster, reports func() map[string]shard.Report) (out []Cluster) {
 	readings := sync.OnceValue(func() map[string]reading {

@@ -23,7 +23,7 @@ type statusView struct {
 	has      func(cluster string) bool // has selects the clusters of the part.
 	// basis identifies these clusters, if the routes may be cached. Only their writer learns of all changes.
 	basis string
-	// counts means that routes are counted as with a basis, although they may not be cached.
+	// counts means that routes are counted although they are not cached.
 	counts bool
 }
 

@@ -43,7 +43,7 @@ type Local struct {
 type appointment struct {
 	cluster string
 	writer  shard.Writer
-	index   uint64 // Below index, it would write older statuses and fleets than its predecessor.
+	index   uint64 // index must be assembled first, or the tasks would write older states than the last writer.
 	life    context.Context
 	end     context.CancelFunc
 }
@@ -56,7 +56,7 @@ func NewLocal(p LocalParts) *Local {
 }
 
 // Follow takes the updates of the leader until ctx is done. Without a leader, this replica keeps the clusters that it
-// has as the owner of a shard, so that an election costs no review. Their writes wait.
+// has as the owner of a shard, so that an election does not restart their tasks. Their writes wait.
 func (l *Local) Follow(ctx context.Context) {
 	defer l.hold(nil, 0)
 	for has := (Position{}); ctx.Err() == nil; {
