@@ -169,6 +169,9 @@ var errUnfit = errors.New("this replica does not take part in the group because 
 // AppendEntries implements raft.Transport.
 func (g *guard) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse) error {
+	if last, answered := g.answers.asked.Load(id); answered && isHeartbeat(args) {
+		g.pace.await(last.(time.Time), g.done)
+	}
 	g.notifier.await(id, to, args)
 	g.emptyIfDeposed(args)
 	sent, err := time.Now(), errUnfit

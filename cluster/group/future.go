@@ -34,6 +34,7 @@ const maxVerifying = 16
 // verifyLeader returns nil if a majority of the voters confirms that this replica still leads. Raft (1.7.3) also counts
 // the answers of members without a vote, so its own check is not enough while there are any.
 func (g *Group) verifyLeader(ctx context.Context) error {
+	defer g.guard.pace.hurry()()
 	began, mixed := time.Now(), g.hasNonvoter()
 	if err := g.askFollowers(ctx); err != nil || !mixed && !g.hasNonvoter() {
 		return err

@@ -27,6 +27,7 @@ type guard struct {
 	stream    *stream
 	backoff   *backoff
 	notifier  *notifier
+	pace      pace
 	introduce func(id, address string) error // called before a vote is requested or granted; see boots
 	fit       func() bool                    // reports whether this replica may lead; see Group.Unfit
 	raft      atomic.Pointer[raft.Raft]      // the Raft that uses this transport; nil until it has started
@@ -37,6 +38,7 @@ func newGuard(of *Group) *guard {
 	g := &guard{NetworkTransport: s.transport(of.log), stream: s, backoff: of.backoff, notifier: of.notifier,
 		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
 		fit: func() bool { return of.Unfit() == nil }}
+	g.pace.interval = of.cfg.Heartbeat / heartbeatsPerTimeout
 	g.quiet = func() time.Duration { return of.quiet(g.raft.Load()) }
 	g.work.Go(g.pass)
 	return g

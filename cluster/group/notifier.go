@@ -59,7 +59,7 @@ func (n *notifier) await(id raft.ServerID, to raft.ServerAddress, m *raft.Append
 	if len(m.Entries) > 0 {
 		return
 	}
-	repeat := time.NewTimer(n.repeat)
+	repeat := time.NewTimer(Tick(n.repeat))
 	defer repeat.Stop()
 	for {
 		changed := n.Wait()

@@ -135,7 +135,7 @@ func TestNothingIsHeldDuringATransfer(t *testing.T) {
 				t.Errorf("a message waited for %s", waited)
 			}
 		}
-		time.Sleep(time.Second)
+		time.Sleep(2*time.Second - time.Millisecond) // A repetition ends on the grid of Tick.
 		began = time.Now()
 		if n.await("idle", "f:1", message()); time.Since(began) != time.Second {
 			t.Errorf("a repetition was held back for %s after the transfer", time.Since(began))

@@ -24,7 +24,7 @@ func (g *Group) quiet(r *raft.Raft) time.Duration {
 	if r.State() == raft.Leader {
 		quiet = g.guard.answers.quiet(raft.ServerID(g.id), r.GetConfiguration().Configuration().Servers)
 	}
-	gap := max(g.cfg.Heartbeat-time.Second, 0) * 3 / 10 // See setTimeouts.
+	gap := max(g.cfg.Heartbeat-time.Second, 0) / heartbeatsPerTimeout
 	return max(quiet-gap, 0)
 }
 

@@ -76,20 +76,22 @@ func (g *Group) setTimeouts() {
 	g.timing.Lock()
 	defer g.timing.Unlock()
 	timeout, lease := g.Timeout(), g.backoff.lease(raft.ServerID(g.id), g.servers())
+	var election time.Duration
 	switch _, leader := g.raft.LeaderWithID(); {
 	case string(leader) == g.id:
-		// Raft derives the interval of its heartbeats from this: a tenth to a fifth. They are most of what an idle
-		// group does, so a leader sends them a third less often. It does not back off: some followers may not have.
-		timeout = g.cfg.Heartbeat + g.cfg.Heartbeat/2
+		// Raft offers a heartbeat after a tenth to a fifth of this; see pace. A leader does not back off, because some
+		// followers may not have. The election timeout limits a transfer of leadership.
+		timeout, election = g.cfg.Heartbeat, g.cfg.Heartbeat+g.cfg.Heartbeat/2
 	case g.sawLeader.Load():
 	case timeout == g.cfg.Heartbeat: // see raftConfig
 		return
 	default:
 		timeout = max(timeout, 3*g.cfg.Heartbeat)
 	}
-	if c := g.raft.ReloadableConfig(); c.HeartbeatTimeout != timeout || c.ElectionTimeout != timeout {
+	election = max(election, timeout)
+	if c := g.raft.ReloadableConfig(); c.HeartbeatTimeout != timeout || c.ElectionTimeout != election {
 		setLease(g.raft, min(lease, timeout)) // Raft validates it on a reload
-		c.HeartbeatTimeout, c.ElectionTimeout = timeout, timeout
+		c.HeartbeatTimeout, c.ElectionTimeout = timeout, election
 		g.reload(c)
 	}
 	setLease(g.raft, lease)

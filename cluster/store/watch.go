@@ -8,10 +8,10 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// The pause between two checks of a store grows with its size, so that they take about a thousandth of one core.
+// The pause between two checks of a store grows with its size, so that they take under a thousandth of one core.
 const (
 	shortestPause = 10 * time.Second
-	pausePerMiB   = time.Second
+	pausePerMiB   = 2 * time.Second
 )
 
 // Watch checks the whole file again and again, and at once if a reader has met damage. It returns ErrCorrupt when it
