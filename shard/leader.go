@@ -275,7 +275,7 @@ func (l *Leader) Begin() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seen, l.crews, l.scouts, l.homes, l.writers.named = map[string]Heartbeat{}, nil, nil, nil, nil
-	l.wake = make(chan struct{}, 1)
+	l.wake, l.unread = make(chan struct{}, 1), unreadClusters{elected: l.Now()}
 	l.changed = l.Now() // the predecessor may have begun a move
 	for _, r := range shards {
 		if r.Owner == "" || l.departed[r.Owner] {

@@ -14,10 +14,15 @@ const unreadFor = 10 * time.Second
 // longer than busy replicas differ.
 const worseFor = 5 * time.Second
 
+// inheritedFor replaces worseFor for what a new leader finds when it begins. That may have lasted for long, and changes
+// have waited for the election too.
+const inheritedFor = time.Second
+
 // unreadClusters tracks which live sessions cannot read which member clusters.
 type unreadClusters struct {
 	since   map[string]map[string]time.Time // session -> member cluster -> since when it has been worse than another
 	lagging map[string]map[string]time.Time // the last result of lags.update
+	elected time.Time                       // when the term of this leader began
 }
 
 // update takes the current heartbeats, and the result of lags.update. It returns, by session, the clusters for which
@@ -35,7 +40,7 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 	for s, b := range live {
 		since[s], unread[s] = map[string]time.Time{}, map[string]bool{}
 		for c, at := range lagging[s] {
-			if now.Sub(at) >= worseFor {
+			if r.hasLasted(at, now) {
 				since[s][c], unread[s][c] = at, true
 			}
 		}
@@ -55,7 +60,7 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 				at = now
 			}
 			since[s][c] = at
-			if now.Sub(at) >= unreadFor || now.Sub(at) >= worseFor && slices.Contains(b.Lost, c) {
+			if now.Sub(at) >= unreadFor || r.hasLasted(at, now) && slices.Contains(b.Lost, c) {
 				unread[s][c] = true
 			}
 		}
@@ -63,4 +68,12 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 	r.since = since
 	r.lagging = lagging
 	return unread
+}
+
+// hasLasted reports whether a session that was first seen to be worse at some time has been so for long enough.
+func (r *unreadClusters) hasLasted(since, now time.Time) bool {
+	if since.Before(r.elected.Add(Silence)) {
+		return now.Sub(since) >= inheritedFor
+	}
+	return now.Sub(since) >= worseFor
 }

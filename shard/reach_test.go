@@ -104,3 +104,15 @@ func TestASessionThatAdmitsALossHasBeenWorseSinceItLagged(t *testing.T) {
 		t.Error("its time has begun again")
 	}
 }
+
+func TestANewLeaderDoesNotBeginToWaitAgain(t *testing.T) {
+	elected, reader := time.Now(), Heartbeat{Reads: []string{"c"}}
+	for seen, want := range map[time.Duration]bool{time.Second / 2: true, Silence: false} {
+		u, since := unreadClusters{elected: elected}, elected.Add(seen)
+		unread := u.update(map[string]Heartbeat{"a": reader, "b": reader},
+			map[string]map[string]time.Time{"a": {"c": since}}, since.Add(inheritedFor))
+		if unread["a"]["c"] != want {
+			t.Errorf("a lag that is first seen %v after the election counts a second later: %t", seen, !want)
+		}
+	}
+}
