@@ -109,7 +109,8 @@ func (r *Registry) cleanUp(ctx context.Context, entry store.Cluster) (notes []st
 	note := r.noteIn(&notes, entry.Name)
 	c, err := r.openClients(ctx, entry)
 	if err != nil {
-		note("nothing was cleaned up in the cluster", err)
+		note("its Envoys, finalizers and statuses remain in the cluster; to clean up, add it again once it answers, "+
+			"and remove it", err)
 		return notes
 	}
 	source := c.Source.(*kube.Source)
