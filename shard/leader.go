@@ -56,6 +56,9 @@ type Heartbeat struct {
 	Marks map[string]record.Marks `json:",omitempty"`
 	// NoVote means that its replica has caught up, and is meant to own shards without a vote.
 	NoVote bool `json:",omitempty"`
+	// Slow means that Report.Trouble is only a backlog. The session keeps its shards unless its store stands still,
+	// because compiling them again elsewhere would give the other replicas a backlog too.
+	Slow bool `json:",omitempty"`
 
 	assumed bool // a new leader has made it up for an owner in the table, and knows nothing else about the session
 }

@@ -116,3 +116,18 @@ func TestANewLeaderDoesNotBeginToWaitAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestABacklogCostsNoShardsUnlessTheStoreStandsStill(t *testing.T) {
+	var sick sickSessions
+	began := time.Now()
+	for i := range uint64(3) {
+		beat := func(slow bool, applied uint64) Heartbeat {
+			return Heartbeat{Report: &Report{Trouble: "it is behind"}, Slow: slow, Applied: applied,
+				Taken: began.Add(time.Duration(i) * sickAfter)}
+		}
+		got := sick.update(map[string]Heartbeat{"busy": beat(true, i), "stuck": beat(true, 0), "unfit": beat(false, 9)}, 9)
+		if got["busy"] || got["stuck"] != (i > 0) || !got["unfit"] {
+			t.Errorf("after %d heartbeats, the sick ones are %v", i+1, got)
+		}
+	}
+}

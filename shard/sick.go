@@ -25,7 +25,7 @@ type progress struct {
 func (s *sickSessions) update(live map[string]Heartbeat, applied uint64) map[string]bool {
 	behind, sick := map[string]progress{}, map[string]bool{}
 	for session, b := range live {
-		if b.Report != nil && b.Report.Trouble != "" {
+		if b.Report != nil && b.Report.Trouble != "" && !b.Slow {
 			sick[session] = true
 		}
 		if b.Taken.IsZero() || b.Applied >= applied {

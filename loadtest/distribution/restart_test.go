@@ -19,6 +19,7 @@ import (
 var (
 	restartRelease = flag.String("restart.release", "796809f4", "the commit with which TestMeasureRestart compares")
 	restartRoutes  = flag.Int("restart.routes", 100_000, "the routes of TestMeasureRestart, in 30 clusters")
+	restartRounds  = flag.Int("restart.rounds", 5, "the restarts of each group in TestMeasureRestart")
 )
 
 // restarting is a group of three replicas whose member clusters are directories.
@@ -155,7 +156,7 @@ func (r restarting) restart(clusters int) time.Duration {
 func medianRestart(t *testing.T, name, program string, routes, clusters int) (median time.Duration) {
 	rounds := 1
 	if measuring() {
-		rounds = 5
+		rounds = *restartRounds
 	}
 	if !t.Run(name, func(t *testing.T) {
 		r := startGroup(t, program, routes, clusters)

@@ -95,7 +95,7 @@ func idleAndLost(clusters []shard.ClusterReport, reads []string) (idle, lost []s
 func (s *Session) withTrouble(b shard.Heartbeat) shard.Heartbeat {
 	trouble := s.Group.Unfit()
 	if now := s.Standing.Standing(); trouble == nil && now.Behind { // If no replica has a leader, that is the finding.
-		trouble = now.Trouble
+		trouble, b.Slow = now.Trouble, now.IsSlow()
 	}
 	if trouble != nil && b.Report != nil {
 		report := *b.Report

@@ -143,9 +143,19 @@ func (m *Monitor) measure(ctx context.Context, known *progress) error {
 	case time.Since(at) >= maxAge:
 		return errors.New("this replica has no contact with a leader that a majority follows")
 	case served < applied:
-		return errors.New("this replica assembles its changes too slowly: check its CPU and its log")
+		return errAssembling
 	}
-	return errors.New("this replica applies the log too slowly, or does not receive it")
+	return errApplying
+}
+
+var (
+	errAssembling = errors.New("this replica assembles its changes too slowly: check its CPU and its log")
+	errApplying   = errors.New("this replica applies the log too slowly, or does not receive it")
+)
+
+// IsSlow reports whether the only trouble of a replica is that it has not got through what is committed.
+func (s Standing) IsSlow() bool {
+	return errors.Is(s.Trouble, errAssembling) || errors.Is(s.Trouble, errApplying)
 }
 
 func (m *Monitor) store(s Standing) {
