@@ -125,17 +125,38 @@ func pause(ctx context.Context, d time.Duration) bool {
 // audit probes each kind that has objects, until ctx ends. An API server has a cache for each kind, which can stand
 // still alone, and for all replicas. The objects of such a kind are listed instead.
 func (r *runner) audit(ctx context.Context) {
+	auditKinds(ctx, func(k *kind) bool { return r.lags(ctx, k) }, func(k *kind) {
+		limited, cancel := context.WithTimeout(ctx, auditEvery)
+		defer cancel()
+		_ = r.Relist(limited, record.PlaceOf(k.name, event.Any)) // its followers report their failures
+	})
+}
+
+// auditKinds is the schedule of audit. A kind that lags is listed once for each audit, but probed more often, so that
+// its finding ends soon after the fault.
+func auditKinds(ctx context.Context, lags func(*kind) bool, list func(*kind)) {
 	for pause(ctx, untilTick(auditEvery)) {
+		var lagging []*kind
 		for _, k := range kinds {
-			if f := r.sampleOf(k); f == nil {
-				r.note("watches of "+k.name, nil)
-			} else if errors.Is(r.probeOnce(ctx, f, "watches of "+k.name), errLagging) {
-				limited, cancel := context.WithTimeout(ctx, auditEvery)
-				_ = r.Relist(limited, record.PlaceOf(k.name, event.Any)) // its followers report their failures
-				cancel()
+			if lags(k) {
+				list(k)
+				lagging = append(lagging, k)
 			}
 		}
+		for len(lagging) > 0 && untilTick(auditEvery) > probeEvery && pause(ctx, probeEvery) {
+			lagging = slices.DeleteFunc(lagging, func(k *kind) bool { return !lags(k) })
+		}
 	}
+}
+
+// lags probes a kind, and notes the result.
+func (r *runner) lags(ctx context.Context, k *kind) bool {
+	f := r.sampleOf(k)
+	if f == nil {
+		r.note("watches of "+k.name, nil)
+		return false
+	}
+	return errors.Is(r.probeOnce(ctx, f, "watches of "+k.name), errLagging)
 }
 
 // sampleOf returns what to probe of a kind: one of its objects, or nil if there is none.
