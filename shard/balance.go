@@ -3,6 +3,7 @@ package shard
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 )
@@ -195,6 +196,23 @@ func (p *planner) movePart(r store.Shard, to string, weight uint64) bool {
 	part, _ := p.split(r, at)
 	p.assign(part, to)
 	return true
+}
+
+// rest records whether the table has rested since its sessions last changed. Shards that leave a session and return
+// because of a fault do not end that.
+type rest struct {
+	sessions []string // those that may own shards
+	since    time.Time
+	reached  bool
+}
+
+func (r *rest) update(v View, now time.Time) (reached bool) {
+	sessions := slices.DeleteFunc(slices.Clone(v.Sessions), func(s string) bool { return v.Vacated[s] })
+	if !slices.Equal(sessions, r.sessions) {
+		*r = rest{sessions: sessions, since: now}
+	}
+	r.reached = r.reached || v.Rested && now.Sub(r.since) >= restTime
+	return r.reached
 }
 
 // balance moves load until every session is near its share, or until no move helps.

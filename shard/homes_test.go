@@ -5,6 +5,7 @@ package shard
 import (
 	"fmt"
 	"testing"
+	"time"
 )
 
 func TestTheWeightOfAFailingClusterMovesNoOtherShard(t *testing.T) {
@@ -44,5 +45,26 @@ func TestTheWeightOfAFailingClusterMovesNoOtherShard(t *testing.T) {
 	v.Sessions = append(v.Sessions, "d@1")
 	if Plan(v) == nil {
 		t.Error("a new replica gets nothing of a table that has rested")
+	}
+}
+
+func TestOnlyAChangeOfSessionsEndsARest(t *testing.T) {
+	var r rest
+	two, now := []string{"a@1", "b@1"}, time.Now()
+	for _, step := range []struct {
+		when string
+		view View
+		want bool
+	}{
+		{"at first", View{Sessions: two, Rested: true}, false},
+		{"while shards move", View{Sessions: two}, false},
+		{"after the last move", View{Sessions: two, Rested: true}, true},
+		{"while a fault moves shards", View{Sessions: two}, true},
+		{"after a drain", View{Sessions: two, Vacated: map[string]bool{"a@1": true}, Rested: true}, false},
+	} {
+		now = now.Add(restTime)
+		if got := r.update(step.view, now); got != step.want {
+			t.Errorf("%s, the rest is reached: %t", step.when, got)
+		}
 	}
 }

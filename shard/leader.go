@@ -106,7 +106,8 @@ type Leader struct {
 	checked  uint64               // index of the last comparison of state hashes; used by Run only
 	troubled map[string]time.Time // when a session last failed to compile a shard; used by Run only
 
-	settled      View                         // the last view that needed no change, without Shards; used by Run only
+	settled      View // the last view that needed no change, without Shards; used by Run only
+	rest         rest
 	unread       unreadClusters               // used by Run only
 	homes        map[uint64]string            // see View.homes; used by Run only
 	sick         sickSessions                 // used by Run only
@@ -279,7 +280,7 @@ func (l *Leader) Begin() {
 	defer l.mu.Unlock()
 	l.seen, l.crews, l.scouts, l.homes, l.writers.named = map[string]Heartbeat{}, nil, nil, nil, nil
 	l.wake, l.unread = make(chan struct{}, 1), unreadClusters{elected: l.Now()}
-	l.changed = l.Now() // the predecessor may have begun a move
+	l.changed, l.rest = l.Now(), rest{} // the predecessor may have begun a move
 	for _, r := range shards {
 		if r.Owner == "" || l.departed[r.Owner] {
 			continue
@@ -328,7 +329,6 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 		l.version, l.changed = version, l.Now()
 	}
 	v.MayMove, v.Rested = len(absent) == 0, l.Now().Sub(l.changed) >= restTime
-	v.resting = v.Rested
 	l.addCrews(&v, live)
 	l.addHomes(&v, live)
 	defer l.handOver(ctx, live, v) // after the plan: the next leader would wait again before it moves any shard
@@ -341,6 +341,7 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 		}
 	}
 	v.Sessions = slices.Sorted(maps.Keys(live))
+	v.resting = l.rest.update(v, l.Now())
 	for _, b := range live {
 		maps.Copy(v.Drained, b.Drained)
 	}

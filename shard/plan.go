@@ -36,7 +36,7 @@ type View struct {
 	MayMove  bool                         // shards of live sessions may begin to move
 	Rested   bool                         // the table has rested for restTime; small loads need not wait for that
 
-	resting   bool            // the table has rested, so that only a large imbalance moves a small load
+	resting   bool            // only a large imbalance moves a small load; see rest
 	compilers map[string]int  // by session: the revision of its compiler, if some are Outdated
 	unaware   map[string]bool // the Vacated sessions that would serve the targets of AccessPolicies to everybody
 	homes     map[uint64]home // by shard ID

@@ -110,7 +110,7 @@ func (s *stream) firstEventTimeout(initial bool) time.Duration {
 
 // pass passes on events until the watch ends, is stopped or is silent for too long.
 func (s *stream) pass(w watch.Interface, to chan<- watch.Event, stopped <-chan struct{}, initial bool) {
-	limit := maxSilence
+	limit, listing := maxSilence, initial
 	silence := time.NewTimer(s.firstEventTimeout(initial))
 	defer silence.Stop()
 	for {
@@ -141,7 +141,11 @@ func (s *stream) pass(w watch.Interface, to chan<- watch.Event, stopped <-chan s
 		if e.Type == watch.Error {
 			return
 		}
-		if e.Type == watch.Bookmark {
+		switch {
+		case e.Type != watch.Bookmark:
+		case listing: // This one only ends the list. A kind without a cache, such as events, gets no others.
+			listing = false
+		default:
 			limit = maxBookmarkDelay
 		}
 		silence.Reset(limit) // now, because the receiver may have been busy

@@ -67,6 +67,22 @@ func TestWatchWithBookmarksGoesOn(t *testing.T) {
 	})
 }
 
+func TestTheBookmarkThatEndsAListPromisesNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := watch.NewFake()
+		w, _, err := watchOf(t, true, func(context.Context) (watch.Interface, error) { return server, nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		server.Action(watch.Bookmark, &corev1.Event{})
+		<-w.ResultChan()
+		began := time.Now()
+		if e := <-w.ResultChan(); e.Type != watch.Error || time.Since(began) != maxSilence {
+			t.Errorf("%v after %v", e, time.Since(began))
+		}
+	})
+}
+
 func TestWatchThatIsNotAnsweredIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, _, err := watchOf(t, true, func(ctx context.Context) (watch.Interface, error) {

@@ -118,11 +118,12 @@ func collectionOf(r *http.Request) string {
 }
 
 // isFullList reports whether a request begins to fetch all objects of a kind, as a list or at the start of a watch.
-// The lists of mere metadata with which replicas audit their copies at rest do not count.
+// The lists of mere metadata with which replicas audit their copies at rest do not count. Nor do those of events:
+// their watches get no bookmarks, so they expire at rest too.
 func isFullList(r *http.Request) bool {
 	q := r.URL.Query()
 	switch {
-	case collectionOf(r) == "" || strings.Contains(q.Get("fieldSelector"), "metadata.name="):
+	case collectionOf(r) == "" || collectionOf(r) == "events" || strings.Contains(q.Get("fieldSelector"), "metadata.name="):
 		return false
 	case q.Get("watch") != "true":
 		audit := strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadataList")
