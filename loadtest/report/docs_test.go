@@ -81,9 +81,6 @@ var tenantFigures = []quantity{
 	{"changed endpoint: CPU of one Envoy", "proxy-cpu-per-endpoint", false},
 	{"changed policy: until it is enforced", "policy-enforced", false},
 	{"changed policy: CPU of the control plane", "cpu-per-policy", false},
-	{"one more tenant, soon after many: until it answers", "early-tenant-ready", false},
-	{"CPU of the control plane meanwhile", "cpu-per-early-tenant", false},
-	{"statuses that are written meanwhile", "writes-per-early-tenant", false},
 	{"growing to that size at once: until all answer", "burst", false},
 	{"closed connections of other tenants", "closed-connections", false},
 	{"CPU of the control plane at rest", "cpu", true},
@@ -296,7 +293,6 @@ func killsTable(t *testing.T) string {
 		{"the leader is killed: until the next change is live", largeRun, "leader-recovery"},
 		{"each replica is killed in turn: the same", largeRun, "recovery"},
 		{"each replica is killed in turn: the same", saasLargeRun, "recovery"},
-		{"a replica starts again: until it has configured an Envoy", largeRun, "restart"},
 	} {
 		run := committedRun(t, row[1])
 		for _, at := range run.sizes(row[2]) {
