@@ -125,7 +125,8 @@ func TestABacklogCostsNoShardsUnlessTheStoreStandsStill(t *testing.T) {
 			return Heartbeat{Report: &Report{Trouble: "it is behind"}, Slow: slow, Applied: applied,
 				Taken: began.Add(time.Duration(i) * sickAfter)}
 		}
-		got := sick.update(map[string]Heartbeat{"busy": beat(true, i), "stuck": beat(true, 0), "unfit": beat(false, 9)}, 9)
+		got := sick.update(map[string]Heartbeat{"busy": beat(true, i), "stuck": beat(true, 0),
+			"unfit": beat(false, 9)}, 9)
 		if got["busy"] || got["stuck"] != (i > 0) || !got["unfit"] {
 			t.Errorf("after %d heartbeats, the sick ones are %v", i+1, got)
 		}

@@ -123,7 +123,8 @@ func collectionOf(r *http.Request) string {
 func isFullList(r *http.Request) bool {
 	q := r.URL.Query()
 	switch {
-	case collectionOf(r) == "" || collectionOf(r) == "events" || strings.Contains(q.Get("fieldSelector"), "metadata.name="):
+	case collectionOf(r) == "", collectionOf(r) == "events",
+		strings.Contains(q.Get("fieldSelector"), "metadata.name="):
 		return false
 	case q.Get("watch") != "true":
 		audit := strings.Contains(r.Header.Get("Accept"), "as=PartialObjectMetadataList")
