@@ -163,6 +163,7 @@ func (g *Group) handleIntroduce(_ context.Context, from string, body []byte) ([]
 	members, _ := g.machine.configAt(g.cfg.Store.Applied()) // Raft may not have started yet
 	if i := slices.IndexFunc(members.Servers, func(s raft.Server) bool { return string(s.ID) == from }); i >= 0 &&
 		!wentBack {
+		g.notifier.started(raft.ServerID(from))
 		g.work.Go(func() { g.introduceTo(from, string(members.Servers[i].Address)) })
 	}
 	return json.Marshal(wentBack)

@@ -332,6 +332,7 @@ func (g *Group) start(logs raft.LogStore, stable raft.StableStore) error {
 	g.work.Go(func() { g.watchLeadership(notices) })
 	g.work.Go(func() {
 		g.form(g.ctx)
+		g.work.Go(g.introduceToAll) // The leader then sends what this replica lacks; see notifier.started.
 		g.watchPeers(g.ctx)
 	})
 	g.work.Go(func() { g.becomeReady(g.ctx) })

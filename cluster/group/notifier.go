@@ -103,6 +103,15 @@ func (n *notifier) awaitContact(id raft.ServerID) {
 	}
 }
 
+// started releases the messages to a follower that has just started. Raft's next heartbeat may be most of a second
+// away, and the follower serves no new Envoy until it hears from its leader.
+func (n *notifier) started(id raft.ServerID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.lost, id)
+	n.Fire()
+}
+
 // after returns the entries of the leader's term that follow an index, at most as many as Raft would send. It returns
 // none once another replica leads.
 func (n *notifier) after(index, term uint64) (entries []*raft.Log) {

@@ -113,6 +113,19 @@ func TestMessagesWaitForContact(t *testing.T) {
 	}
 }
 
+func TestAFollowerThatStartsWaitsForNoHeartbeat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &notifier{repeat: time.Second, done: t.Context().Done(), lost: map[raft.ServerID]time.Time{}}
+		n.record("f", "f:1", &raft.AppendEntriesRequest{Term: 2}, false)
+		began := time.Now()
+		time.AfterFunc(time.Millisecond, func() { n.started("f") })
+		n.await("f", "f:1", &raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 6, Entries: []*raft.Log{{Index: 7}}})
+		if waited := time.Since(began); waited != time.Millisecond {
+			t.Errorf("waited for %s", waited)
+		}
+	})
+}
+
 // TestNothingIsHeldDuringATransfer: Raft gives up a transfer of leadership, and in the worst case all later ones, if
 // the goroutine that sends entries does not come back.
 func TestNothingIsHeldDuringATransfer(t *testing.T) {
