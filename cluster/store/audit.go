@@ -66,6 +66,7 @@ func auditFile(f io.ReaderAt) error {
 	if tree.Tx <= 1 { // bbolt has only created the file
 		return asDamage(tree.Walk(func(string, uint64) boltfile.Visitor { return nil }))
 	}
+	tree.Parallel = true // Somebody waits for the result.
 	return audit(tree, allBuckets)
 }
 
@@ -76,16 +77,17 @@ func audit(tree boltfile.Tree, buckets [][]byte) error {
 	if err != nil {
 		return asDamage(err)
 	}
-	var found sums
+	var counts []*sums // one for each Visitor
 	var names []string
 	err = tree.Walk(func(name string, _ uint64) boltfile.Visitor {
 		names = append(names, name)
 		if !includes(buckets, name) {
 			return nil
 		}
-		at := position([]byte(name))
+		at, count := position([]byte(name)), new(sums)
+		counts = append(counts, count)
 		return func(k, v []byte) error {
-			found[at] += hashEntry(at, k, v)
+			count[at] += hashEntry(at, k, v)
 			if at != 0 && !intact(v) {
 				return damage(fmt.Sprintf("%q in bucket %q does not match its checksum", k, name))
 			}
@@ -96,7 +98,11 @@ func audit(tree boltfile.Tree, buckets [][]byte) error {
 		return asDamage(err)
 	}
 	for _, name := range buckets {
-		if at := position(name); at >= len(inv.Sums) || found[at] != inv.Sums[at] {
+		at, found := position(name), uint64(0)
+		for _, count := range counts {
+			found += count[at]
+		}
+		if at >= len(inv.Sums) || found != inv.Sums[at] {
 			return damage(fmt.Sprintf("bucket %q does not hold what was written to it", name))
 		}
 	}
@@ -175,7 +181,7 @@ func auditMetaKeys(values map[string][]byte) error {
 
 // metaOf returns the values and the sequence of the bucket meta.
 func metaOf(tree boltfile.Tree) (values map[string][]byte, sequence uint64, err error) {
-	values = map[string][]byte{}
+	values, tree.Parallel = map[string][]byte{}, false
 	err = tree.Walk(func(name string, n uint64) boltfile.Visitor {
 		if name != string(bucketMeta) {
 			return nil

@@ -52,6 +52,7 @@ type Tree struct {
 	Root     uint64 // the page that lists the buckets
 	Freelist uint64 // the page that lists the free pages; 0 = there is none
 	Tx       uint64 // ID of the transaction
+	Parallel bool   // see Walk
 }
 
 // Read returns the newest tree of a file that is not being written. If only one meta page is intact, it returns that

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"math"
-	"slices"
+	"sync/atomic"
+
+	"github.com/fleetgate/fleetgate/translate/parallel"
 )
 
 // Kinds of pages, and the flag of an element that is a bucket.
@@ -22,11 +24,13 @@ type Visitor func(key, value []byte) error
 
 // Walk calls open for each bucket, and checks the pages of those for which it returns a Visitor. It continues after an
 // error with whatever else it can reach, and returns the first error.
+//
+// With Tree.Parallel, it calls open again for each part of a large bucket, and runs their Visitors at the same time.
 func (t Tree) Walk(open func(name string, sequence uint64) Visitor) error {
 	if t.File == nil {
 		return damage("the file has no intact meta page")
 	}
-	w := &walker{Tree: t, used: make([]bool, t.Pages)}
+	w := &walker{Tree: t, used: make([]atomic.Bool, t.Pages)}
 	w.descend(t.Root, nil, &bucket{flags: bucketElement, visit: func(name, value []byte) error {
 		return w.bucket(name, value, open)
 	}})
@@ -38,16 +42,17 @@ func (t Tree) Walk(open func(name string, sequence uint64) Visitor) error {
 
 type walker struct {
 	Tree
-	used  []bool   // by page
-	spare [][]byte // buffers for pages
-	err   error    // first error of the walk
+	used  []atomic.Bool // by page
+	spare [][]byte      // buffers for pages
+	err   error         // first error of the walk
 }
 
 // bucket is the state of the walk through one bucket, or through the list of buckets.
 type bucket struct {
 	flags uint32 // flags of the bucket's elements
 	visit Visitor
-	last  []byte // the previous key
+	last  []byte         // the previous key
+	part  func() Visitor // returns the Visitor for one part of the bucket; nil = it is walked as a whole
 }
 
 func (w *walker) note(err error) { w.err = cmp.Or(w.err, err) }
@@ -58,6 +63,9 @@ func (w *walker) bucket(name, value []byte, open func(string, uint64) Visitor) e
 		return Damagef("bucket %q has no header", name)
 	}
 	b := &bucket{visit: open(string(name), order.Uint64(value[8:]))}
+	if w.Parallel {
+		b.part = func() Visitor { return open(string(name), order.Uint64(value[8:])) }
+	}
 	root, inline := order.Uint64(value), value[bucketHeader:]
 	switch {
 	case b.visit == nil:
@@ -85,10 +93,37 @@ func (w *walker) descend(id uint64, first []byte, b *bucket) {
 	case kind != leafPage && kind != branchPage, used == 0, uint64(len(page)) > used+w.PageSize,
 		countOf(page) == 0 && (first != nil || kind == branchPage):
 		w.note(Damagef("page %d is malformed", id))
+	case kind == branchPage && b.part != nil:
+		w.parts(page, b)
 	default:
 		w.elements(page, first, b)
 	}
 }
+
+// parts walks the children of a bucket's root page on all cores.
+func (w *walker) parts(page []byte, b *bucket) {
+	type part struct {
+		walker
+		bucket bucket
+		first  []byte
+		child  uint64
+	}
+	var parts []*part
+	for i := range countOf(page) {
+		e := elementOf(page, i)
+		parts = append(parts, &part{walker: walker{Tree: w.Tree, used: w.used}, bucket: bucket{visit: b.part()},
+			first: page[e.key:e.value], child: e.child})
+	}
+	parallel.For(len(parts), func(i int) { parts[i].descend(parts[i].child, parts[i].first, &parts[i].bucket) })
+	for i, p := range parts {
+		if i > 0 && bytes.Compare(parts[i-1].bucket.last, p.first) >= 0 {
+			w.note(outOfOrder(parts[i-1].bucket.last))
+		}
+		w.note(p.err)
+	}
+}
+
+func outOfOrder(after []byte) error { return Damagef("the keys are out of order after %q", after) }
 
 // elements walks the elements of a page that has passed extent.
 func (w *walker) elements(page, first []byte, b *bucket) {
@@ -102,7 +137,7 @@ func (w *walker) elements(page, first []byte, b *bucket) {
 		case kindOf(page) == branchPage:
 			w.descend(e.child, key, b)
 		case e.flags != b.flags || bytes.Compare(b.last, key) >= 0:
-			w.note(Damagef("the keys are out of order after %q", b.last))
+			w.note(outOfOrder(b.last))
 		default:
 			b.last = append(b.last[:0], key...)
 			w.note(b.visit(key, page[e.value:e.end]))
@@ -125,17 +160,27 @@ func (w *walker) read(id uint64) (page []byte, err error) {
 		return nil, err
 	}
 	overflow := uint64(order.Uint32(page[12:]))
-	if order.Uint64(page) != id || id+overflow >= w.Pages || slices.Contains(w.used[id:id+overflow+1], true) {
+	if order.Uint64(page) != id || id+overflow >= w.Pages || !w.claim(id, overflow+1) {
 		return nil, Damagef("page %d has a wrong header, or is used twice", id)
-	}
-	for i := range overflow + 1 {
-		w.used[id+i] = true
 	}
 	if overflow == 0 {
 		return page, nil
 	}
 	page = append(page, make([]byte, overflow*w.PageSize)...)
 	return page, readAt(w.File, page[w.PageSize:], (id+1)*w.PageSize)
+}
+
+// claim marks n pages as used, unless one of them is. A damaged header then hides no page that follows it.
+func (w *walker) claim(id, n uint64) bool {
+	for i := range n {
+		if w.used[id+i].Swap(true) {
+			for j := range i {
+				w.used[id+j].Store(false)
+			}
+			return false
+		}
+	}
+	return true
 }
 
 // freelist checks that no page is listed as free that is in use, because bbolt would overwrite it.
@@ -153,10 +198,9 @@ func (w *walker) freelist() error {
 	}
 	for i := range count {
 		id := order.Uint64(ids[8*i:])
-		if id < 2 || id >= w.Pages || w.used[id] {
+		if id < 2 || id >= w.Pages || !w.claim(id, 1) {
 			return Damagef("page %d is wrongly listed as free", id)
 		}
-		w.used[id] = true
 	}
 	return nil
 }
