@@ -199,7 +199,7 @@ func (p *planner) movePart(r store.Shard, to string, weight uint64) bool {
 }
 
 // rest records whether the table has rested since its sessions last changed. Shards that leave a session and return
-// because of a fault do not end that.
+// because of a cluster's fault do not end that.
 type rest struct {
 	sessions []string // those that may own shards
 	since    time.Time
@@ -207,7 +207,7 @@ type rest struct {
 }
 
 func (r *rest) update(v View, now time.Time) (reached bool) {
-	sessions := slices.DeleteFunc(slices.Clone(v.Sessions), func(s string) bool { return v.Vacated[s] })
+	sessions := slices.DeleteFunc(slices.Clone(v.Sessions), func(s string) bool { return v.Vacated[s] || v.Sick[s] })
 	if !slices.Equal(sessions, r.sessions) {
 		*r = rest{sessions: sessions, since: now}
 	}

@@ -61,6 +61,9 @@ func TestOnlyAChangeOfSessionsEndsARest(t *testing.T) {
 		{"after the last move", View{Sessions: two, Rested: true}, true},
 		{"while a fault moves shards", View{Sessions: two}, true},
 		{"after a drain", View{Sessions: two, Vacated: map[string]bool{"a@1": true}, Rested: true}, false},
+		{"some time after it", View{Sessions: two, Vacated: map[string]bool{"a@1": true}, Rested: true}, true},
+		{"while one is sick", View{Sessions: two, Sick: map[string]bool{"b@1": true}, Rested: true}, false},
+		{"when it is well again", View{Sessions: two, Rested: true}, false},
 	} {
 		now = now.Add(restTime)
 		if got := r.update(step.view, now); got != step.want {

@@ -23,7 +23,11 @@ type unreadClusters struct {
 	since   map[string]map[string]time.Time // session -> member cluster -> since when it has been worse than another
 	lagging map[string]map[string]time.Time // the last result of lags.update
 	elected time.Time                       // when the term of this leader began
+	newest  map[string]newest               // by session
 }
+
+// newest is the last heartbeat of a session that was not a repetition. A busy session repeats its old marks.
+type newest struct{ taken, seen time.Time }
 
 // update takes the current heartbeats, and the result of lags.update. It returns, by session, the clusters for which
 // another session has been better for unreadFor or worseFor. If none is, the shards of a cluster stay where they are.
@@ -37,10 +41,11 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 	}
 	since := map[string]map[string]time.Time{}
 	unread = map[string]map[string]bool{}
+	r.noteNewest(live, now)
 	for s, b := range live {
 		since[s], unread[s] = map[string]time.Time{}, map[string]bool{}
 		for c, at := range lagging[s] {
-			if r.hasLasted(at, now) {
+			if r.hasLasted(s, at, now) {
 				since[s][c], unread[s][c] = at, true
 			}
 		}
@@ -60,7 +65,7 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 				at = now
 			}
 			since[s][c] = at
-			if now.Sub(at) >= unreadFor || r.hasLasted(at, now) && slices.Contains(b.Lost, c) {
+			if now.Sub(at) >= unreadFor || r.hasLasted(s, at, now) && slices.Contains(b.Lost, c) {
 				unread[s][c] = true
 			}
 		}
@@ -70,9 +75,19 @@ func (r *unreadClusters) update(live map[string]Heartbeat, lagging map[string]ma
 	return unread
 }
 
+func (r *unreadClusters) noteNewest(live map[string]Heartbeat, now time.Time) {
+	before := r.newest
+	r.newest = make(map[string]newest, len(live))
+	for s, b := range live {
+		if r.newest[s] = before[s]; !b.Taken.Equal(before[s].taken) {
+			r.newest[s] = newest{b.Taken, now}
+		}
+	}
+}
+
 // hasLasted reports whether a session that was first seen to be worse at some time has been so for long enough.
-func (r *unreadClusters) hasLasted(since, now time.Time) bool {
-	if since.Before(r.elected.Add(Silence)) {
+func (r *unreadClusters) hasLasted(session string, since, now time.Time) bool {
+	if since.Before(r.elected.Add(Silence)) && r.newest[session].seen.After(since) {
 		return now.Sub(since) >= inheritedFor
 	}
 	return now.Sub(since) >= worseFor

@@ -106,13 +106,24 @@ func TestASessionThatAdmitsALossHasBeenWorseSinceItLagged(t *testing.T) {
 }
 
 func TestANewLeaderDoesNotBeginToWaitAgain(t *testing.T) {
-	elected, reader := time.Now(), Heartbeat{Reads: []string{"c"}}
-	for seen, want := range map[time.Duration]bool{time.Second / 2: true, Silence: false} {
-		u, since := unreadClusters{elected: elected}, elected.Add(seen)
-		unread := u.update(map[string]Heartbeat{"a": reader, "b": reader},
-			map[string]map[string]time.Time{"a": {"c": since}}, since.Add(inheritedFor))
-		if unread["a"]["c"] != want {
-			t.Errorf("a lag that is first seen %v after the election counts a second later: %t", seen, !want)
+	for name, c := range map[string]struct {
+		seen, newer time.Duration
+		want        bool
+	}{
+		"a lag that it inherits":          {time.Second / 2, inheritedFor, true},
+		"a later one":                     {Silence, inheritedFor, false},
+		"one of a heartbeat that repeats": {time.Second / 2, 0, false},
+	} {
+		u := unreadClusters{elected: time.Now()}
+		since := u.elected.Add(c.seen)
+		lags := map[string]map[string]time.Time{"a": {"c": since}}
+		live := func(taken time.Time) map[string]Heartbeat {
+			reader := Heartbeat{Reads: []string{"c"}, Taken: taken}
+			return map[string]Heartbeat{"a": reader, "b": reader}
+		}
+		u.update(live(since), lags, since)
+		if got := u.update(live(since.Add(c.newer)), lags, since.Add(inheritedFor))["a"]["c"]; got != c.want {
+			t.Errorf("%s counts a second later: %t", name, got)
 		}
 	}
 }

@@ -109,7 +109,7 @@ func (m *Monitor) Standing() Standing {
 
 // Run checks the standing every second, and passes each referral to handOver, until ctx ends.
 func (m *Monitor) Run(ctx context.Context, handOver func(xds.Referral)) {
-	known := progress{current: time.Now()}
+	known := progress{current: time.Now(), moved: time.Now()}
 	loop.Every(ctx, time.Second, func() {
 		var s Standing
 		if trouble := m.measure(ctx, &known); trouble != nil {
@@ -142,6 +142,8 @@ func (m *Monitor) measure(ctx context.Context, known *progress) error {
 	switch {
 	case time.Since(at) >= maxAge:
 		return errors.New("this replica has no contact with a leader that a majority follows")
+	case served < applied && time.Since(known.moved) >= stuckAfter:
+		return errStuck
 	case served < applied:
 		return errAssembling
 	}
@@ -150,6 +152,7 @@ func (m *Monitor) measure(ctx context.Context, known *progress) error {
 
 var (
 	errAssembling = errors.New("this replica assembles its changes too slowly: check its CPU and its log")
+	errStuck      = errors.New("this replica has stopped assembling its changes: check its log, and restart it")
 	errApplying   = errors.New("this replica applies the log too slowly, or does not receive it")
 )
 

@@ -138,3 +138,19 @@ func TestTheAgeCountsWhatIsServed(t *testing.T) {
 		})
 	}
 }
+
+func TestAnAssemblyThatStandsStillIsNotSlow(t *testing.T) {
+	for every, slow := range map[uint64]bool{20: true, 1000: false} {
+		synctest.Test(t, func(t *testing.T) {
+			from := busy{source{others: group.Outlook{Led: true}, current: time.Now()}}
+			m := &Monitor{Source: from, Served: func() uint64 { return from.Applied() / every * every },
+				Log: slog.New(slog.DiscardHandler)}
+			ctx, cancel := context.WithTimeout(t.Context(), 55*time.Second)
+			defer cancel()
+			m.Run(ctx, func(xds.Referral) {})
+			if s := m.Standing(); !s.Behind || s.IsSlow() != slow {
+				t.Errorf("with a step every %d s: %+v", every, s)
+			}
+		})
+	}
+}
