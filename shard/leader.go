@@ -368,10 +368,10 @@ func (l *Leader) step(ctx context.Context, live map[string]Heartbeat) {
 	l.Logger.Info("shard table changed", "version", res.Table, "shards", len(cmd.Shards), "deleted", len(cmd.Delete))
 }
 
-// avoidUnresponsive keeps further shards away from sessions that are sick or slow, or whose heartbeat is overdue.
+// avoidUnresponsive keeps further shards away from sessions that are sick, or whose heartbeat is overdue.
 func (l *Leader) avoidUnresponsive(v *View, live map[string]Heartbeat) {
 	for s, b := range live {
-		if v.Sick[s] || b.Slow || l.Now().Sub(b.Heard) > overdue+b.Grace {
+		if v.Sick[s] || l.Now().Sub(b.Heard) > overdue+b.Grace {
 			v.Troubled[s] = true
 		}
 	}

@@ -43,7 +43,7 @@ func openFile(path string) (*handle, error) {
 	}
 	var err error
 	h.db, err = bolt.Open(path, 0o600, &bolt.Options{Timeout: time.Second, NoFreelistSync: true,
-		FreelistType: bolt.FreelistMapType, InitialMmapSize: initialMap, MmapFlags: mapAtOnce, OpenFile: open})
+		FreelistType: bolt.FreelistMapType, InitialMmapSize: initialMap, OpenFile: open})
 	if errors.Is(err, berrors.ErrTimeout) {
 		return nil, fmt.Errorf("%s: %w", path, errLocked)
 	}

@@ -16,7 +16,7 @@ type mapped struct {
 
 // withMap calls read with a reader of a file that is not being written.
 func withMap(f *os.File, size int64, read func(io.ReaderAt) error) error {
-	data, err := syscall.Mmap(int(f.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_SHARED|mapAtOnce)
+	data, err := syscall.Mmap(int(f.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_SHARED)
 	if err != nil {
 		return read(f)
 	}
