@@ -60,7 +60,7 @@ func (c *cluster) start(ctx context.Context, m *machine.Machine, p programs, sec
 		return err
 	}
 	err = errors.Join(
-		c.run("etcd", filepath.Join(p.kubernetes, "etcd"), "--data-dir="+filepath.Join(c.dir, "etcd"),
+		c.run("etcd", preferred, filepath.Join(p.kubernetes, "etcd"), "--data-dir="+filepath.Join(c.dir, "etcd"),
 			"--listen-client-urls=http://"+etcdAddress, "--advertise-client-urls=http://"+etcdAddress,
 			"--unsafe-no-fsync", "--log-level=error"),
 		c.runAPIServer(p, firstAPIPort, etcdAddress, clusterName), c.runAPIServer(p, quietAPIPort, etcdAddress, quietName))
@@ -144,10 +144,13 @@ func (c *cluster) writeKeys() error {
 	return os.WriteFile(filepath.Join(c.dir, "tokens.csv"), []byte(c.token+",admin,admin,system:masters\n"), 0o600)
 }
 
-// run starts a part of the control plane. It gets a higher priority, in place of the machine that it would have to
-// itself. Otherwise a rig that starts could stall the API server of all others.
-func (c *cluster) run(name string, args ...string) error {
-	args = append([]string{"nice", "-n", "-10"}, args...)
+// preferred gives a part of the control plane a higher priority, in place of the machine that it would have to itself.
+// Otherwise a rig that starts could stall the API server of all others.
+const preferred = -10
+
+// run starts a part of the control plane.
+func (c *cluster) run(name string, niceness int, args ...string) error {
+	args = append([]string{"nice", "-n", fmt.Sprint(niceness)}, args...)
 	p := &machine.Process{Host: c.host, Args: args, Log: filepath.Join(c.dir, name+".log"), Env: []string{"GOGC=300"}}
 	c.processes = append(c.processes, p)
 	return p.Start()
@@ -155,7 +158,11 @@ func (c *cluster) run(name string, args ...string) error {
 
 func (c *cluster) runAPIServer(p programs, port int, etcd, prefix string) error {
 	cert, key := c.keyFiles()
-	return c.run(fmt.Sprint("apiserver-", port), filepath.Join(p.kubernetes, "kube-apiserver"),
+	niceness := preferred
+	if port == secondAPIPort { // It works off all events of a lag at once, which would stall every replica.
+		niceness = 0
+	}
+	return c.run(fmt.Sprint("apiserver-", port), niceness, filepath.Join(p.kubernetes, "kube-apiserver"),
 		"--etcd-servers=http://"+etcd, "--advertise-address="+c.host.IP.String(), fmt.Sprint("--secure-port=", port),
 		"--etcd-prefix=/"+prefix, "--tls-cert-file="+cert, "--tls-private-key-file="+key,
 		"--token-auth-file="+filepath.Join(c.dir, "tokens.csv"), "--authorization-mode=RBAC",
