@@ -257,7 +257,7 @@ func (g *Group) checkLog(last uint64) error {
 			rejoinAdvice)
 	}
 	if last == 0 || last >= applied && !g.contradictsSnapshot(applied) {
-		return nil
+		return g.checkContinues(applied, last)
 	}
 	// The store was replaced by a snapshot, and the log has not been emptied yet. It allows no gaps, and its entries
 	// may be those of a former leader.
@@ -267,6 +267,18 @@ func (g *Group) checkLog(last uint64) error {
 	}
 	if err := g.wal.DeleteRange(first, last); err != nil {
 		return fmt.Errorf("truncating a log that a snapshot replaced: %w", err)
+	}
+	return nil
+}
+
+// checkContinues checks that the log has every entry that the store lacks. Raft reads them when it starts, and panics
+// if it cannot.
+func (g *Group) checkContinues(applied, last uint64) error {
+	for index := applied + 1; index <= last; index++ {
+		if err := g.wal.GetLog(index, new(raft.Log)); err != nil {
+			return fmt.Errorf("%s: %w: the store ends at index %d, and the log lacks entry %d (%w): %s", g.cfg.Dir,
+				ErrDamaged, applied, index, err, rejoinAdvice)
+		}
 	}
 	return nil
 }

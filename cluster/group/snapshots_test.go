@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -99,5 +100,32 @@ func TestSnapshotReplacesALongerLog(t *testing.T) {
 	})
 	if n := snapshots.Load(); n >= tooMany {
 		t.Errorf("the follower was sent %d snapshots", n)
+	}
+}
+
+func TestAStoreThatTheLogDoesNotContinueIsDamaged(t *testing.T) {
+	n := nodes(t, 1)[0]
+	n.start()
+	leader(t, n).prepare()
+	n.kill()
+	file := filepath.Join(n.dir, "store", store.FileName)
+	old, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	leader(t, n)
+	for seq := range uint64(40) {
+		n.mustWrite(fmt.Sprint("r", seq), seq+1)
+	}
+	shortenLog(t, n)
+	n.kill()
+	for name, content := range map[string][]byte{"an empty file": nil, "an old copy": old} {
+		if err := os.WriteFile(file, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.tryStart(); !errors.Is(err, ErrDamaged) {
+			t.Fatalf("%s: got %v, want %v", name, err, ErrDamaged)
+		}
 	}
 }
