@@ -69,7 +69,7 @@ var damageKinds = []*kind{
 	stopped("empty-file", "the store, `group.json`, `boots.json` or `incarnation` has 0 bytes", func(f *fault) {
 		files := []string{storeFile, "raft/group.json", "raft/boots.json", "raft/incarnation"}
 		f.must(damage.Truncate(f.victim.file(files[f.random.IntN(len(files))]), 0))
-	}),
+	}).afterSnapshot(),
 	{name: "bit-snapshot", about: "a bit flips in a snapshot that a replica has received", weight: 2, weakens: true,
 		loses: true, snapshot: true, inject: func(f *fault) {
 			at, mask := f.random.Float64(), byte(1)<<f.random.IntN(8)
@@ -97,6 +97,12 @@ func stopped(name, about string, change func(*fault)) *kind {
 		f.must(f.victim.Start())
 		f.after = append(f.after, func() { f.inspect(f.victim) })
 	}}
+}
+
+// afterSnapshot lets a kind meet logs that lack their first entries, and so cannot rebuild a store.
+func (k *kind) afterSnapshot() *kind {
+	k.snapshot = true
+	return k
 }
 
 func (f *fault) restartAndInspect() {
