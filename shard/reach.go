@@ -79,9 +79,11 @@ func (r *unreadClusters) noteNewest(live map[string]Heartbeat, now time.Time) {
 	before := r.newest
 	r.newest = make(map[string]newest, len(live))
 	for s, b := range live {
-		if r.newest[s] = before[s]; !b.Taken.Equal(before[s].taken) {
-			r.newest[s] = newest{b.Taken, now}
+		last := before[s]
+		if !b.Taken.Equal(last.taken) {
+			last = newest{b.Taken, now}
 		}
+		r.newest[s] = last
 	}
 }
 

@@ -181,7 +181,8 @@ func auditMetaKeys(values map[string][]byte) error {
 
 // metaOf returns the values and the sequence of the bucket meta.
 func metaOf(tree boltfile.Tree) (values map[string][]byte, sequence uint64, err error) {
-	values, tree.Parallel = map[string][]byte{}, false
+	values = map[string][]byte{}
+	tree.Parallel = false // The Visitors of several parts would share the map.
 	err = tree.Walk(func(name string, n uint64) boltfile.Visitor {
 		if name != string(bucketMeta) {
 			return nil
