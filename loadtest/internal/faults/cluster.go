@@ -159,7 +159,7 @@ func (c *cluster) run(name string, niceness int, args ...string) error {
 func (c *cluster) runAPIServer(p programs, port int, etcd, prefix string) error {
 	cert, key := c.keyFiles()
 	niceness := preferred
-	if port == secondAPIPort { // It works off all events of a lag at once, which would stall every replica.
+	if port == secondAPIPort { // It works off all events of a lag at once, which could stall the replicas.
 		niceness = 0
 	}
 	return c.run(fmt.Sprint("apiserver-", port), niceness, filepath.Join(p.kubernetes, "kube-apiserver"),
