@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
+	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -93,5 +94,24 @@ func TestSnapshotCompletesACluster(t *testing.T) {
 	take(t, p)
 	if !p.complete.has(replicatest.Cluster) {
 		t.Error("proxies still wait after the snapshot was applied")
+	}
+}
+
+// A caller that has waited for the entry that completes a cluster finds the cluster complete.
+func TestCompleteComesBeforeServed(t *testing.T) {
+	for name, step := range map[string]func(*Pipeline){
+		"step":    func(p *Pipeline) { take(t, p) },
+		"rebuild": func(p *Pipeline) { _ = p.rebuild() },
+	} {
+		c, p := bootstrapped(t)
+		c.Put(replicatest.GatewayWith("8080"))
+		take(t, p)
+		c.Swept()
+		served := c.DB.Applied()
+		p.touch = func([]record.Key) { served = p.ServedIndex() } // The last call follows the completion.
+		step(p)
+		if !p.IsComplete(replicatest.Cluster) || served >= c.DB.Applied() {
+			t.Errorf("%s: index %d was served before the cluster was complete", name, served)
+		}
 	}
 }

@@ -105,13 +105,14 @@ func (p *Pipeline) rebuild() error {
 			p.server.Apply([]xds.Update{{Fleet: fleet, Index: index, Deleted: true}})
 		}
 	}
-	p.markServed(index)
 	p.finish(clusters...)
+	p.markServed(index)
 	loop.Notify(p.rebuilt)
 	return nil
 }
 
-// markServed records that everything up to an index is served. The caller holds mu.
+// markServed records that everything up to an index is served. It comes last in a step, because Await returns at once,
+// and does not wait for mu. The caller holds mu.
 func (p *Pipeline) markServed(index uint64) {
 	p.advancing.Lock()
 	defer p.advancing.Unlock()

@@ -84,14 +84,16 @@ func (p *Pipeline) apply(events []store.Event) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := events[len(events)-1]
-	if last.Completed != "" {
-		defer p.finish(last.Completed)
-	}
 	if last.Removed != "" {
 		p.complete.forget(last.Removed)
 		delete(p.loading.complete, last.Removed)
 	}
+	var completed []string
+	if last.Completed != "" {
+		completed = []string{last.Completed}
+	}
 	if last.Index <= p.from {
+		p.finish(completed...)
 		return nil
 	}
 	var records []store.Change
@@ -123,6 +125,7 @@ func (p *Pipeline) apply(events []store.Event) error {
 	if last.TableMoved {
 		p.doubtStale()
 	}
+	p.finish(completed...)
 	p.markServed(last.Index)
 	return nil
 }
