@@ -53,6 +53,9 @@ func prepare(in *rest.Config, userAgent string) *rest.Config {
 	c.QPS = -1
 	c.WarningHandlerWithContext = rest.NoWarnings{} // warnings are meant for interactive users
 	c.UserAgent = userAgent
+	if c.Transport == nil {
+		c.Wrap(dialOnce) // It is innermost, so that a write that waits at the fence holds up no other request.
+	}
 	c.Wrap(func(next http.RoundTripper) http.RoundTripper { return fenced{next} })
 	if c.Transport != nil { // connection sets the rest itself
 		return c
