@@ -131,12 +131,20 @@ func (s *stream) planAgent(now time.Time) {
 // agentTimeouts is for how many times Config.GateTimeout a starting proxy waits for its agent.
 const agentTimeouts = 5
 
-// awaitsAgent reports whether the first listeners must wait, because a proxy is ready as soon as it has them.
+// awaitsAgent reports whether a resource must wait until the agent has its credentials. Routes do, because their
+// requests would otherwise fail if this replica ended in between. So do the first listeners, because a proxy is ready
+// as soon as it has them.
 func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
-	if t != resource.Listener || !s.agent.lags || s.listening || s.types[t].resumed || s.agent.acked.Load() > 0 {
+	var patience time.Duration
+	switch {
+	case !s.agent.lags:
 		return false
+	case t == resource.Route && s.srv.cfg.Gate:
+		patience = s.srv.cfg.GateTimeout
+	case t == resource.Listener && !s.listening && !s.types[t].resumed && s.agent.acked.Load() == 0:
+		patience = agentTimeouts * s.srv.cfg.GateTimeout
 	}
-	end := s.agent.since.Add(agentTimeouts * s.srv.cfg.GateTimeout)
+	end := s.agent.since.Add(patience)
 	if now.Before(end) {
 		s.wakeAt(end)
 	}

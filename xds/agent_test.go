@@ -89,6 +89,40 @@ func TestAckWaitsForTheAgent(t *testing.T) {
 	})
 }
 
+// TestRoutesWaitForTheAgent: Envoy never runs a route whose credentials a working agent lacks.
+func TestRoutesWaitForTheAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Gate: true})
+		put(s, 5, routeOf("rc", "1"))
+		envoy := openWithAgent(t, s)
+		envoy.ask(resource.Route, "rc")
+		envoy.expect(resource.Route, "rc")
+		agent := openAgent(t, s, nil)
+		agent.expect(resource.Secret)
+
+		began := time.Now()
+		put(s, 6, routeOf("rc", "2"), secretOf(users, "1"))
+		credentials := agent.next()
+		if synctest.Wait(); len(envoy.toClient) > 0 {
+			t.Fatalf("before the agent's ACK, Envoy got %v", envoy.next())
+		}
+		agent.ack(credentials)
+		envoy.expect(resource.Route, "rc")
+		if waited := time.Since(began); waited >= time.Second {
+			t.Errorf("the route has waited %v for an agent that answers", waited)
+		}
+
+		began = time.Now()
+		put(s, 7, routeOf("rc", "3"), secretOf(apiKeys, "1"))
+		envoy.expect(resource.Route, "rc")
+		put(s, 8, routeOf("rc", "4"), secretOf(users, "2"))
+		envoy.expect(resource.Route, "rc")
+		if waited := time.Since(began); waited < 2*time.Second || waited >= 3*time.Second {
+			t.Errorf("two routes have waited %v for an agent that hangs", waited)
+		}
+	})
+}
+
 // TestProxiesWaitForNoAgentInVain: not without one, not without credentials, and not for ever to start.
 func TestProxiesWaitForNoAgentInVain(t *testing.T) {
 	for _, c := range []struct {

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// The agent and Envoy get the parts of a change over different streams, so either may be first.
+// The agent and Envoy get the parts of a change over different streams. A replica waits only briefly for the agent,
+// and earlier releases not at all, so either may be first.
 const (
 	// skew is how long a request waits for credentials that Envoy already knows of, and how long deleted ones are left
 	// for the routes that Envoy has yet to replace.
