@@ -93,12 +93,12 @@ func TestAckWaitsForTheAgent(t *testing.T) {
 func TestRoutesWaitForTheAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := plainServer(Config{Gate: true})
-		put(s, 5, routeOf("rc", "1"))
+		put(s, 5, routeOf("rc", "1"), secretOf(users, "0"))
 		envoy := openWithAgent(t, s)
+		agent := openAgent(t, s, nil)
+		agent.expect(resource.Secret, users)
 		envoy.ask(resource.Route, "rc")
 		envoy.expect(resource.Route, "rc")
-		agent := openAgent(t, s, nil)
-		agent.expect(resource.Secret)
 
 		began := time.Now()
 		put(s, 6, routeOf("rc", "2"), secretOf(users, "1"))

@@ -56,6 +56,7 @@ func TestReplayedLogReachesNoProxy(t *testing.T) {
 		l.Endpoints(fleetName, []resource.Resource{endpointsOf("a", "current", 82)})
 		p.expect(resource.Endpoints, "a")
 		put(l.Server, 8, secret("new"), gone(resource.Listener, "deleted since"))
+		synctest.Wait() // The secret would wait for an ACK that the server has not read yet.
 		close(l.caughtUp)
 		p.expect(resource.Secret, "s")
 		p.expect(resource.Route, "rc")
