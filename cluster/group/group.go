@@ -272,8 +272,12 @@ func (g *Group) checkLog(last uint64) error {
 }
 
 // checkContinues checks that the log has every entry that the store lacks. Raft reads them when it starts, and panics
-// if it cannot.
+// if it cannot. If the store ends before the log begins, only the store is damaged.
 func (g *Group) checkContinues(applied, last uint64) error {
+	if first, err := g.wal.FirstIndex(); err == nil && first > applied+1 {
+		return fmt.Errorf("%s: the store ends at index %d, and the log begins at %d: it is replaced as if %w",
+			g.cfg.StoreDir, applied, first, store.ErrCorrupt)
+	}
 	for index := applied + 1; index <= last; index++ {
 		if err := g.wal.GetLog(index, new(raft.Log)); err != nil {
 			return fmt.Errorf("%s: %w: the store ends at index %d, and the log lacks entry %d (%w): %s", g.cfg.Dir,

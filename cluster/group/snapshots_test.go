@@ -124,8 +124,8 @@ func TestAStoreThatTheLogDoesNotContinueIsDamaged(t *testing.T) {
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.tryStart(); !errors.Is(err, ErrDamaged) {
-			t.Fatalf("%s: got %v, want %v", name, err, ErrDamaged)
+		if err := n.tryStart(); !ofStoreAlone(err) {
+			t.Fatalf("%s: got %v, want %v", name, err, store.ErrCorrupt)
 		}
 	}
 }

@@ -214,7 +214,7 @@ func (r *replica) open() (err error) {
 		p.closed()
 		err = errors.Join(err, p.db.Close())
 	}
-	if errors.Is(err, group.ErrDamaged) {
+	if errors.Is(err, group.ErrDamaged) || errors.Is(err, store.ErrCorrupt) {
 		return r.awaitReplacement(config, err)
 	}
 	if err != nil {

@@ -147,14 +147,15 @@ func (r *replica) join(ctx context.Context, run loop.Starter) error {
 	return nil
 }
 
-// openGroup opens the group. If this replica's log is damaged, it returns an error once a restart can replace it.
+// openGroup opens the group. If this replica's log is damaged, or does not continue its store, it returns an error once
+// a restart can repair that.
 func (r *replica) openGroup(ctx context.Context) (g *group.Group, err error) {
 	config := r.groupConfig()
 	if config.Marker, err = r.cfg.marker(); err != nil {
 		return nil, err
 	}
 	g, err = r.membership.Open(ctx, config)
-	if errors.Is(err, group.ErrDamaged) {
+	if errors.Is(err, group.ErrDamaged) || errors.Is(err, store.ErrCorrupt) {
 		if err = group.AwaitReplacement(ctx, config, err); err == nil {
 			err = errors.New("this replica's state is damaged: it restarts to fetch the group's state")
 		} else if errors.Is(err, group.ErrAlone) {
