@@ -32,13 +32,16 @@ type agentLink struct {
 	expected bool
 	stream   atomic.Pointer[stream] // nil = it is not connected; replaced under the server's mu
 	acked    atomic.Uint64          // the agent has the credentials as of this seq of the fleet
+	routed   atomic.Uint64          // Envoy has the routes as of this seq of the fleet
+	waits    atomic.Bool            // the agent keeps deleted credentials until routed rises
 
 	questions atomic.Pointer[questions] // nil = the agent takes none
 
 	// As of the last plan:
 	lags  bool      // the agent lacks a change
 	floor uint64    // while the agent lags: the highest index that it can be up to date with
-	since time.Time // when the agent began to lag
+	since time.Time // when the agent began to lag, or could begin to catch up
+	held  bool      // this replica was behind, so it sent the agent no changes
 }
 
 func hasAgent(g grpc.ServerStream) bool {
@@ -104,6 +107,27 @@ func (s *stream) reportToProxy() {
 	}
 }
 
+// reportToAgent tells a proxy's agent which routes Envoy has.
+func (s *stream) reportToAgent() {
+	sub, link := &s.types[resource.Route], &s.agent
+	if !link.expected || !sub.started || !sub.idle() || s.behind() {
+		return
+	}
+	before := link.routed.Swap(sub.sent)
+	if agent := link.stream.Load(); agent != nil && before < sub.sent && link.waits.Load() {
+		link.waits.Store(false)
+		agent.notify()
+	}
+}
+
+// proxyHasRoutes reports whether the Envoy of an agent has the routes as of a seq, and so needs no credentials that
+// were deleted by then. If not, the agent's stream is woken when Envoy has acknowledged further routes.
+func (s *stream) proxyHasRoutes(seq uint64) bool {
+	link := &s.agentOf.agent
+	link.waits.Store(true)
+	return link.routed.Load() >= seq
+}
+
 // planAgent finds out what a proxy's agent lacks, and wakes its stream. The caller must hold the fleet's mu.
 func (s *stream) planAgent(now time.Time) {
 	link, secrets := &s.agent, &s.fleet.tables[resource.Secret]
@@ -112,10 +136,10 @@ func (s *stream) planAgent(now time.Time) {
 		link.since = time.Time{}
 		return
 	}
-	if link.since.IsZero() {
+	if link.since.IsZero() || link.held && !s.behind() {
 		link.since = now
 	}
-	link.floor = noFloor
+	link.floor, link.held = noFloor, s.behind()
 	if acked == 0 || !secrets.since(acked, func(c change) {
 		if resource.IsCredentials(secrets.items[c.id].name) {
 			link.floor = min(link.floor, c.floor)

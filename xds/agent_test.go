@@ -1,6 +1,7 @@
 package xds
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -120,6 +121,58 @@ func TestRoutesWaitForTheAgent(t *testing.T) {
 		if waited := time.Since(began); waited < 2*time.Second || waited >= 3*time.Second {
 			t.Errorf("two routes have waited %v for an agent that hangs", waited)
 		}
+	})
+}
+
+// TestCredentialsOutlastTheirRoutes: the agent keeps deleted credentials until Envoy has the routes without them.
+func TestCredentialsOutlastTheirRoutes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Gate: true})
+		put(s, 5, routeOf("rc", "1"), secretOf(users, "1"))
+		envoy := openWithAgent(t, s)
+		agent := openAgent(t, s, nil)
+		agent.expect(resource.Secret, users)
+		envoy.ask(resource.Route, "rc")
+		envoy.expect(resource.Route, "rc")
+		synctest.Wait()
+
+		began := time.Now()
+		put(s, 6, routeOf("rc", "2"), gone(resource.Secret, users))
+		routes := envoy.next()
+		if synctest.Wait(); len(agent.toClient) > 0 {
+			t.Fatalf("before Envoy's ACK, the agent got %v", agent.next())
+		}
+		envoy.ack(routes)
+		agent.expect(resource.Secret, "-"+users)
+		if waited := time.Since(began); waited >= time.Second {
+			t.Errorf("the deletion has taken %v", waited)
+		}
+	})
+}
+
+// TestReconnectedStreamsKeepTheirOrder: after a long election, the agent may learn last that its replica is current.
+func TestReconnectedStreamsKeepTheirOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		current := make(chan struct{})
+		s := plainServer(Config{Gate: true, WaitCaughtUp: func(context.Context, string) error { <-current; return nil }})
+		put(s, 5, routeOf("rc", "2"), secretOf(apiKeys, "1"))
+		envoy := openWithAgent(t, s)
+		envoy.toServer <- reconnect(resource.Route, map[string]string{"rc": "1"}, "rc")
+		synctest.Wait()
+		agent := openAgent(t, s, map[string]string{users: "1"})
+		time.Sleep(5 * time.Second)
+		current <- struct{}{}
+		if time.Sleep(time.Second); len(envoy.toClient) > 0 {
+			t.Fatalf("before the agent had the credentials, Envoy got %v", envoy.next())
+		}
+		current <- struct{}{}
+		agent.expect(resource.Secret, apiKeys)
+		routes := envoy.next()
+		if synctest.Wait(); len(agent.toClient) > 0 {
+			t.Fatalf("before Envoy's ACK, the agent got %v", agent.next())
+		}
+		envoy.ack(routes)
+		agent.expect(resource.Secret, "-"+users)
 	})
 }
 

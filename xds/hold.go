@@ -19,7 +19,7 @@ import (
 //   - Endpoints that Server.Endpoints delivers during the stream are current, and wait for neither. So proxies follow
 //     their pods without a quorum.
 //
-// What a proxy asks for and does not have is sent at once, so a starting proxy does not wait for a leader.
+// What a proxy asks for and does not have is not held, so a starting proxy does not wait for a leader.
 
 // Confirmed says which resources of a fleet are known to be no older than those that other replicas have served.
 type Confirmed struct {

@@ -329,7 +329,7 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 	}
 	switch t {
 	case resource.Secret:
-		return s.secretsIdle()
+		return s.secretsIdle(it.seq)
 	case resource.Cluster:
 		return !s.mayUse(it.id, now)
 	case resource.Endpoints:
@@ -369,8 +369,12 @@ type retired struct {
 	since time.Time
 }
 
-// secretsIdle reports whether no change of a cluster or listener, which may use secrets, is due or in flight.
-func (s *stream) secretsIdle() bool {
+// secretsIdle reports whether secrets that were deleted at a seq are unused: no change of a cluster or listener is due
+// or in flight. The secrets of an agent are used by routes.
+func (s *stream) secretsIdle(seq uint64) bool {
+	if s.agentOf != nil {
+		return s.proxyHasRoutes(seq)
+	}
 	return s.types[resource.Cluster].idle() && s.types[resource.Listener].idle()
 }
 
@@ -383,7 +387,7 @@ func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
 		return nil
 	}
 	switch gate := s.srv.cfg.Gate; {
-	case t == resource.Secret && gate && !s.secretsIdle(),
+	case t == resource.Secret && gate && !s.secretsIdle(sub.began),
 		t == resource.Cluster && gate && s.opaque(now),
 		t == resource.Scope && now.Before(s.reporter.start.Add(longestDrain)),
 		t == resource.Route && !s.types[resource.Listener].idle():

@@ -355,6 +355,7 @@ func (s *stream) rest(now time.Time) {
 	} else {
 		s.report(now)
 		s.noteSecrets()
+		s.reportToAgent()
 	}
 	s.arm(now)
 }
