@@ -227,6 +227,30 @@ func TestADamagedStoreKeepsItsVoteWhileItRuns(t *testing.T) {
 	}
 }
 
+func TestAnEmptiedStoreIsRepairedWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	ns := nodes(t, 3)
+	startAll(t, ns)
+	eventually(t, "ready replicas", ready(ns...))
+	ns[0].prepare()
+	for seq := range uint64(40) {
+		ns[0].mustWrite(fmt.Sprint("r", seq), seq+1)
+	}
+	ns[0].has("r39")
+	shortenLog(t, ns[0])
+	ns[0].mustWrite("last", 41)
+	for _, n := range ns {
+		n.has("last")
+	}
+	for _, n := range ns {
+		n.kill()
+	}
+	if err := os.Truncate(filepath.Join(ns[0].dir, "store", store.FileName), 0); err != nil {
+		t.Fatal(err)
+	}
+	awaitRecord(t, []*kept{keep(t, ns[0]), keep(t, ns[1])})
+}
+
 func TestALogWithAGapContinuesNoOlderStore(t *testing.T) {
 	t.Parallel()
 	n := stoppedWithOneBehind(t, 1)[0]
