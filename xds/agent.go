@@ -31,14 +31,15 @@ var errElsewhere = status.Error(codes.Aborted, "this replica does not serve the 
 type agentLink struct {
 	expected bool
 	stream   atomic.Pointer[stream] // nil = it is not connected; replaced under the server's mu
-	acked    atomic.Uint64          // the agent has the credentials as of this seq of the fleet
+	added    atomic.Uint64          // the agent has the credentials as of this seq of the fleet
+	acked    atomic.Uint64          // the same, and it has also lost those that were deleted by then
 	routed   atomic.Uint64          // Envoy has the routes as of this seq of the fleet
-	waits    atomic.Bool            // the agent keeps deleted credentials until routed rises
 
 	questions atomic.Pointer[questions] // nil = the agent takes none
 
 	// As of the last plan:
 	lags  bool      // the agent lacks a change
+	lacks bool      // it may lack credentials, and not only their deletion
 	floor uint64    // while the agent lags: the highest index that it can be up to date with
 	since time.Time // when the agent began to lag, or could begin to catch up
 	held  bool      // this replica was behind, so it sent the agent no changes
@@ -101,8 +102,19 @@ func (s *stream) dismissAgent() {
 // reportToProxy takes the place of an agent's report.
 func (s *stream) reportToProxy() {
 	sub, link := &s.types[resource.Secret], &s.agentOf.agent
-	if sub.started && sub.idle() && len(sub.rejected) == 0 && sub.sent > link.acked.Load() {
+	deleted := s.additive() || sub.late.empty() && len(sub.stray.names) == 0
+	if deleted {
+		s.deleting = time.Time{}
+	}
+	if !sub.started || !sub.idle() || len(sub.rejected) > 0 {
+		return
+	}
+	moved := link.added.Swap(sub.sent) < sub.sent
+	if deleted && sub.sent > link.acked.Load() {
 		link.acked.Store(sub.sent)
+		moved = true
+	}
+	if moved {
 		s.agentOf.notify()
 	}
 }
@@ -114,18 +126,23 @@ func (s *stream) reportToAgent() {
 		return
 	}
 	before := link.routed.Swap(sub.sent)
-	if agent := link.stream.Load(); agent != nil && before < sub.sent && link.waits.Load() {
-		link.waits.Store(false)
+	if agent := link.stream.Load(); agent != nil && link.lags && before < sub.sent {
 		agent.notify()
 	}
 }
 
-// proxyHasRoutes reports whether the Envoy of an agent has the routes as of a seq, and so needs no credentials that
-// were deleted by then. If not, the agent's stream is woken when Envoy has acknowledged further routes.
-func (s *stream) proxyHasRoutes(seq uint64) bool {
-	link := &s.agentOf.agent
-	link.waits.Store(true)
-	return link.routed.Load() >= seq
+// mayDelete reports whether an agent may lose credentials that were deleted at a seq. It keeps them until Envoy has the
+// routes without them, but only briefly: the deletion may be a revocation, and the routes may be held up.
+func (s *stream) mayDelete(seq uint64, now time.Time) bool {
+	if s.deleting.IsZero() {
+		s.deleting = now
+	}
+	end := s.deleting.Add(s.srv.cfg.GateTimeout)
+	if s.agentOf.agent.routed.Load() >= seq || !now.Before(end) {
+		return true
+	}
+	s.wakeAt(end)
+	return false
 }
 
 // planAgent finds out what a proxy's agent lacks, and wakes its stream. The caller must hold the fleet's mu.
@@ -139,7 +156,7 @@ func (s *stream) planAgent(now time.Time) {
 	if link.since.IsZero() || link.held && !s.behind() {
 		link.since = now
 	}
-	link.floor, link.held = noFloor, s.behind()
+	link.floor, link.held, link.lacks = noFloor, s.behind(), link.added.Load() < secrets.credentials
 	if acked == 0 || !secrets.since(acked, func(c change) {
 		if resource.IsCredentials(secrets.items[c.id].name) {
 			link.floor = min(link.floor, c.floor)
@@ -161,11 +178,11 @@ const agentTimeouts = 5
 func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
 	var patience time.Duration
 	switch {
-	case !s.agent.lags:
+	case !s.agent.lags || !s.agent.lacks:
 		return false
 	case t == resource.Route && s.srv.cfg.Gate:
 		patience = s.srv.cfg.GateTimeout
-	case t == resource.Listener && !s.listening && !s.types[t].resumed && s.agent.acked.Load() == 0:
+	case t == resource.Listener && !s.listening && !s.types[t].resumed && s.agent.added.Load() == 0:
 		patience = agentTimeouts * s.srv.cfg.GateTimeout
 	}
 	end := s.agent.since.Add(patience)

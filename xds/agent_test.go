@@ -53,7 +53,7 @@ func settledReport(t *testing.T, s *Server) Report {
 // TestAckWaitsForTheAgent: the agent gets credentials and no certificates, and counts as a part of its proxy.
 func TestAckWaitsForTheAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := plainServer(Config{MaxProxies: 1, MaxStreams: 1})
+		s := plainServer(Config{Gate: true, MaxProxies: 1, MaxStreams: 1})
 		put(s, 5, listenerOf("l", "1", "rc", 80), secretOf("c/ns/certificate", "1"), secretOf(users, "1"))
 		envoy := openWithAgent(t, s)
 		envoy.ask(resource.Listener)
@@ -85,7 +85,8 @@ func TestAckWaitsForTheAgent(t *testing.T) {
 		put(s, 10, gone(resource.Secret, users), secretOf(apiKeys, "1"))
 		acked(9, 1)
 		agent = openAgent(t, s, map[string]string{users: "2"})
-		agent.expect(resource.Secret, "-"+users, apiKeys)
+		agent.expect(resource.Secret, apiKeys)
+		agent.expect(resource.Secret, "-"+users)
 		acked(10, 0)
 	})
 }
@@ -124,14 +125,17 @@ func TestRoutesWaitForTheAgent(t *testing.T) {
 	})
 }
 
-// TestCredentialsOutlastTheirRoutes: the agent keeps deleted credentials until Envoy has the routes without them.
+// TestCredentialsOutlastTheirRoutes: the agent keeps deleted credentials until Envoy has the routes without them, or
+// for 2 s.
 func TestCredentialsOutlastTheirRoutes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := plainServer(Config{Gate: true})
-		put(s, 5, routeOf("rc", "1"), secretOf(users, "1"))
+		put(s, 5, listenerOf("l", "1", "rc", 80), routeOf("rc", "1"), secretOf(users, "1"), secretOf(apiKeys, "1"))
 		envoy := openWithAgent(t, s)
 		agent := openAgent(t, s, nil)
-		agent.expect(resource.Secret, users)
+		agent.expect(resource.Secret, users, apiKeys)
+		envoy.ask(resource.Listener)
+		envoy.expect(resource.Listener, "l")
 		envoy.ask(resource.Route, "rc")
 		envoy.expect(resource.Route, "rc")
 		synctest.Wait()
@@ -146,6 +150,23 @@ func TestCredentialsOutlastTheirRoutes(t *testing.T) {
 		agent.expect(resource.Secret, "-"+users)
 		if waited := time.Since(began); waited >= time.Second {
 			t.Errorf("the deletion has taken %v", waited)
+		}
+
+		synctest.Wait()
+		began = time.Now()
+		put(s, 7, routeOf("rc", "3"), gone(resource.Secret, apiKeys))
+		routes = envoy.next()
+		deletion := agent.next()
+		if waited := time.Since(began); waited != 2*time.Second || !slices.Equal(said(deletion), []string{"-" + apiKeys}) {
+			t.Errorf("while Envoy does not answer, the agent gets %v after %v", deletion, waited)
+		}
+		envoy.ack(routes)
+		if r := settledReport(t, s); r.Acked != 6 {
+			t.Errorf("before the agent's ACK: %+v", r)
+		}
+		agent.ack(deletion)
+		if r := settledReport(t, s); r.Acked != 7 {
+			t.Errorf("after the agent's ACK: %+v", r)
 		}
 	})
 }

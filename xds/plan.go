@@ -329,7 +329,7 @@ func (s *stream) mayRemove(t resource.Type, it *item, now time.Time) bool {
 	}
 	switch t {
 	case resource.Secret:
-		return s.secretsIdle(it.seq)
+		return s.secretsIdle(it.seq, now)
 	case resource.Cluster:
 		return !s.mayUse(it.id, now)
 	case resource.Endpoints:
@@ -371,9 +371,9 @@ type retired struct {
 
 // secretsIdle reports whether secrets that were deleted at a seq are unused: no change of a cluster or listener is due
 // or in flight. The secrets of an agent are used by routes.
-func (s *stream) secretsIdle(seq uint64) bool {
+func (s *stream) secretsIdle(seq uint64, now time.Time) bool {
 	if s.agentOf != nil {
-		return s.proxyHasRoutes(seq)
+		return s.mayDelete(seq, now)
 	}
 	return s.types[resource.Cluster].idle() && s.types[resource.Listener].idle()
 }
@@ -387,7 +387,7 @@ func (s *stream) removeStrays(t resource.Type, now time.Time) []*response {
 		return nil
 	}
 	switch gate := s.srv.cfg.Gate; {
-	case t == resource.Secret && gate && !s.secretsIdle(sub.began),
+	case t == resource.Secret && gate && !s.secretsIdle(sub.began, now),
 		t == resource.Cluster && gate && s.opaque(now),
 		t == resource.Scope && now.Before(s.reporter.start.Add(longestDrain)),
 		t == resource.Route && !s.types[resource.Listener].idle():

@@ -95,8 +95,9 @@ type stream struct {
 
 	secretsAcked atomic.Uint64 // see noteSecrets
 
-	agent   agentLink
-	agentOf *stream // set if the client is an agent: the stream of its proxy (agent.go)
+	agent    agentLink
+	agentOf  *stream   // set if the client is an agent: the stream of its proxy (agent.go)
+	deleting time.Time // since when an agent keeps deleted credentials for the routes of its proxy
 
 	lastGlobal string // the version of resource.GlobalExtension that was sent last
 }
