@@ -149,6 +149,14 @@ func newest(known []hello) []hello {
 	return slices.DeleteFunc(slices.Clone(known), func(h hello) bool { return h.Generation < top })
 }
 
+// withLeader returns the answers that name a leader, the one with the latest contact first. A replica whose disk hangs
+// goes on naming a leader that is long gone.
+func withLeader(answers []hello) []hello {
+	led := slices.DeleteFunc(slices.Clone(answers), func(h hello) bool { return h.Leader == "" })
+	slices.SortStableFunc(led, func(a, b hello) int { return cmp.Compare(a.Quiet, b.Quiet) })
+	return led
+}
+
 // join returns the step towards an existing group: the leader to ask, or the reason to wait.
 func join(known []hello) step {
 	for _, k := range known[1:] {
@@ -162,11 +170,11 @@ func join(known []hello) step {
 	out := step{cluster: known[0].ClusterID, wait: "the group has no leader that could add this replica"}
 	group := newest(known)
 	slices.SortFunc(group, func(a, b hello) int { return cmp.Compare(a.ID, b.ID) }) // so that the reason stays the same
+	if led := withLeader(group); len(led) > 0 {
+		return step{cluster: led[0].ClusterID, generation: led[0].Generation, leader: led[0].Leader}
+	}
 	for _, k := range group {
 		out.generation = k.Generation
-		if k.Leader != "" {
-			return step{cluster: k.ClusterID, generation: k.Generation, leader: k.Leader}
-		}
 		if k.Trouble.Text != "" {
 			out.wait, out.lost = k.Trouble.Text, k.Trouble.Lost
 		}
@@ -570,11 +578,10 @@ func outdated(m membership, answers []hello) bool {
 // this: the disk that it used in the meantime has replaced the old one in the group, so the leader does not contact it.
 // If no replica sees a leader, findLeader finds out why.
 func (g *Group) findLeader(ctx context.Context, m membership, answers []hello, silent string) {
-	i := slices.IndexFunc(answers, func(h hello) bool {
-		return h.ClusterID == m.ClusterID && h.Generation == m.Generation && h.Leader != ""
-	})
+	led := withLeader(answers)
+	i := slices.IndexFunc(led, func(h hello) bool { return h.ClusterID == m.ClusterID && h.Generation == m.Generation })
 	if i >= 0 && !g.leaving.Load() {
-		g.rejoin(ctx, answers[i].Leader)
+		g.rejoin(ctx, led[i].Leader)
 		return
 	}
 	g.setTrouble(diagnose(g.hello(), answers, g.cfg.Recovery), silent)

@@ -76,7 +76,7 @@ const removeTimeout = 10 * time.Second
 
 func (c Config) remove(ctx context.Context, name string) error {
 	answers, silent := survey(ctx, c, append(c.others(), c.Advertise))
-	known := slices.DeleteFunc(answers, func(h hello) bool { return h.Leader == "" })
+	known := withLeader(answers)
 	if len(known) == 0 {
 		return fmt.Errorf("%w (%s)", ErrNoLeader, reasons(silent))
 	}

@@ -3,6 +3,7 @@ package group
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -71,6 +72,8 @@ func TestDecide(t *testing.T) {
 		h.ClusterID, h.Leader, h.Initial = cluster, leader, initial
 		return h
 	}
+	hung := member("b", "x", "a:1#0")
+	hung.Quiet = time.Minute
 	recovered := func(id, cluster, leader string) hello {
 		h := member(id, cluster, leader)
 		h.Generation = 7
@@ -93,6 +96,8 @@ func TestDecide(t *testing.T) {
 			step{cluster: "x", wait: "the group has no leader that could add this replica"}},
 		{"group with a leader", "a", []hello{member("b", "x", "b:1#1")}, false, "",
 			step{cluster: "x", leader: "b:1#1"}},
+		{"one names a former leader", "a", []hello{hung, member("c", "x", "c:1#1")}, false, "",
+			step{cluster: "x", leader: "c:1#1"}},
 		{"one of the first voters", "c", []hello{member("a", "x", "", all...)}, false, "",
 			step{bootstrap: all, cluster: "x"}},
 		{"new incarnation of a first voter", "c", []hello{member("a", "x", "", self("a"), server{"c-0", "c:1#0"})},

@@ -198,7 +198,7 @@ func survey(ctx context.Context, c Config, peers []string) (answers []hello, sil
 
 // dispensable reports whether the group has a leader and a majority of sound voters without the given pod.
 func dispensable(pod string, answers []hello) bool {
-	led := slices.DeleteFunc(slices.Clone(answers), func(h hello) bool { return h.Leader == "" })
+	led := withLeader(answers)
 	if len(led) == 0 {
 		return false
 	}
