@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,4 +80,29 @@ func TestLeaseEndsBeforeOthersElect(t *testing.T) {
 		b.adopt(all)
 		check("the confirmations are outdated", time.Second)
 	})
+}
+
+// A follower waits for a random turn before it campaigns. It must not refuse a better candidate in the meantime.
+func TestACandidateWithANewerLogNeedsNoSecondRound(t *testing.T) {
+	t.Parallel()
+	ns := nodes(t, 3)
+	for _, n := range ns {
+		n.cfg.Heartbeat, n.cfg.MaxHeartbeat = 2*time.Second, 2*time.Second
+	}
+	startAll(t, ns)
+	eventually(t, "ready replicas", ready(ns...))
+	l := leader(t, ns...)
+	followers := slices.DeleteFunc(slices.Clone(ns), func(n *node) bool { return n == l })
+	voter, other := followers[0], followers[1]
+	voter.introduced.add(other.id)
+	request := &raft.RequestPreVoteRequest{Term: 100, LastLogTerm: 99, LastLogIndex: 1000, RPCHeader: raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.id), Addr: []byte(other.addr)}}
+	l.kill()
+	other.kill()
+	eventually(t, "a silent leader", func() bool { return time.Since(voter.raft.LastContact()) >= voter.Timeout() })
+	answer := make(chan raft.RPCResponse, 1)
+	voter.guard.passVote(raft.RPC{Command: request, RespChan: answer}, &request.RPCHeader)
+	if got := <-answer; got.Error != nil || !got.Response.(*raft.RequestPreVoteResponse).Granted {
+		t.Errorf("the answer is %+v: %v", got.Response, got.Error)
+	}
 }

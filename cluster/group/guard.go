@@ -30,6 +30,7 @@ type guard struct {
 	pace      pace
 	introduce func(id, address string) error // called before a vote is requested or granted; see boots
 	fit       func() bool                    // reports whether this replica may lead; see Group.Unfit
+	forget    func()                         // see Group.forgetSilentLeader
 	raft      atomic.Pointer[raft.Raft]      // the Raft that uses this transport; nil until it has started
 }
 
@@ -37,7 +38,7 @@ func newGuard(of *Group) *guard {
 	s := newStream(of.endpoint.Raft(), func(to string) (net.Conn, error) { return of.endpoint.DialRaft(of.ctx, to) })
 	g := &guard{NetworkTransport: s.transport(of.log), stream: s, backoff: of.backoff, notifier: of.notifier,
 		out: make(chan raft.RPC), done: make(chan struct{}), introduce: of.introduce,
-		fit: func() bool { return of.Unfit() == nil }}
+		fit: func() bool { return of.Unfit() == nil }, forget: of.forgetSilentLeader}
 	g.pace.interval = of.cfg.Heartbeat / heartbeatsPerTimeout
 	g.quiet = func() time.Duration { return of.quiet(g.raft.Load()) }
 	g.work.Go(g.pass)
@@ -187,6 +188,7 @@ func (g *guard) passVote(rpc raft.RPC, candidate *raft.RPCHeader) {
 		return
 	}
 	if r := g.raft.Load(); r != nil && lastOf(r).olderThan(logOf(rpc.Command)) {
+		g.forget()
 		candidate.ID = voterFor(candidate.ID, r.GetConfiguration().Configuration())
 	}
 	g.forward(rpc)

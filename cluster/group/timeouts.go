@@ -136,6 +136,23 @@ func (g *Group) checkLeader() time.Duration {
 	return limit + turn
 }
 
+// forgetSilentLeader ends this follower's belief in a leader that has been silent for the heartbeat timeout, without
+// the random delay of checkLeader. It is called for a candidate with a newer log. If this replica refused that
+// candidate, it could not win in its place, and both would wait for another election timeout.
+func (g *Group) forgetSilentLeader() {
+	changed := g.changed.Wait()
+	_, leader := g.raft.LeaderWithID()
+	if leader == "" || g.raft.State() != raft.Follower || time.Since(g.raft.LastContact()) < g.Timeout() {
+		return
+	}
+	g.checkLeader()
+	select {
+	case <-changed:
+	case <-time.After(g.cfg.Heartbeat): // The leader is back, or this replica's disk hangs.
+	case <-g.ctx.Done():
+	}
+}
+
 func (g *Group) reload(c raft.ReloadableConfig) {
 	if err := g.raft.ReloadConfig(c); err != nil {
 		g.log.Warn("cannot set the timeouts for normal operation", "err", err)
