@@ -16,8 +16,8 @@ import (
 //     passes through older ones.
 //   - A version that this replica does not know may be newer than the log: endpoints run ahead of it, and a recovered
 //     group may have lost its last entries. The proxy keeps such a version until Config.Confirm allows otherwise.
-//   - Endpoints that Server.Endpoints delivers during the stream are current, and wait for neither. So proxies follow
-//     their pods without a quorum.
+//   - Endpoints that Server.Endpoints delivers during the stream do not wait for the log, so proxies follow their pods
+//     without a quorum. But they replace no unknown version without Config.Confirm: the network may have held them up.
 //
 // What a proxy asks for and does not have is not held, so a starting proxy does not wait for a leader.
 
@@ -42,8 +42,9 @@ func (s *stream) keeps(t resource.Type, it *item) bool {
 		return sub.resumed && (t == resource.Listener || t == resource.Scope || s.agentOf != nil) && s.behind()
 	}
 	held := sub.held[it.id]
+	doubted := t == resource.Endpoints && held != nil && held.opaque && s.doubt != nil
 	switch {
-	case it.fresh > sub.began:
+	case it.fresh > sub.began && !doubted:
 		return false
 	case held == nil || !held.opaque:
 		return s.ahead && it.seq > sub.began

@@ -78,11 +78,12 @@ func TestUnknownVersionsWaitForConfirmation(t *testing.T) {
 		onlyA := func(parts resource.Parts) bool { return parts.Hash("a") != "" }
 		l.progress <- Confirmed{Endpoints: onlyA}
 		p.expect(resource.Endpoints, "a")
-		l.Endpoints(fleetName, []resource.Resource{endpointsOf("b", "1", 80)}) // the owner repeats itself
-		p.expect(resource.Endpoints, "b")
+		synctest.Wait()
+		l.Endpoints(fleetName, []resource.Resource{endpointsOf("a", "3", 81), endpointsOf("b", "held up", 81)})
+		p.expect(resource.Endpoints, "a")
 		l.progress <- Confirmed{Endpoints: onlyA, Others: true}
 		p.expect(resource.Route, "rc")
 		close(l.progress)
-		p.expect(resource.Endpoints, "c")
+		p.expect(resource.Endpoints, "b", "c")
 	})
 }
