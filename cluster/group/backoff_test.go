@@ -87,7 +87,7 @@ func TestACandidateWithANewerLogNeedsNoSecondRound(t *testing.T) {
 	t.Parallel()
 	ns := nodes(t, 3)
 	for _, n := range ns {
-		n.cfg.Heartbeat, n.cfg.MaxHeartbeat = 2*time.Second, 2*time.Second
+		n.cfg.Heartbeat, n.cfg.MaxHeartbeat = 6*time.Second, 6*time.Second
 	}
 	startAll(t, ns)
 	eventually(t, "ready replicas", ready(ns...))
@@ -97,8 +97,8 @@ func TestACandidateWithANewerLogNeedsNoSecondRound(t *testing.T) {
 	voter.introduced.add(other.id)
 	request := &raft.RequestPreVoteRequest{Term: 100, LastLogTerm: 99, LastLogIndex: 1000, RPCHeader: raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.id), Addr: []byte(other.addr)}}
-	l.kill()
 	other.kill()
+	l.kill()
 	eventually(t, "a silent leader", func() bool { return time.Since(voter.raft.LastContact()) >= voter.Timeout() })
 	answer := make(chan raft.RPCResponse, 1)
 	voter.guard.passVote(raft.RPC{Command: request, RespChan: answer}, &request.RPCHeader)

@@ -139,16 +139,21 @@ func (g *Group) checkLeader() time.Duration {
 // forgetSilentLeader ends this follower's belief in a leader that has been silent for the heartbeat timeout, without
 // the random delay of checkLeader. It is called for a candidate with a newer log. If this replica refused that
 // candidate, it could not win in its place, and both would wait for another election timeout.
+//
+// Raft forgets a leader only by campaigning. Among five voters or more, several followers would do so at once, and
+// could split the vote, so they keep their turns.
 func (g *Group) forgetSilentLeader() {
 	changed := g.changed.Wait()
 	_, leader := g.raft.LeaderWithID()
-	if leader == "" || g.raft.State() != raft.Follower || time.Since(g.raft.LastContact()) < g.Timeout() {
+	last := g.raft.LastContact()
+	silent := !last.IsZero() && time.Since(last) >= g.raft.ReloadableConfig().HeartbeatTimeout
+	if leader == "" || !silent || g.raft.State() != raft.Follower || len(g.Voters()) > 4 {
 		return
 	}
 	g.checkLeader()
 	select {
 	case <-changed:
-	case <-time.After(g.cfg.Heartbeat): // The leader is back, or this replica's disk hangs.
+	case <-time.After(g.cfg.Heartbeat / 4): // The leader is back. A longer wait would count as a delay; see backoff.
 	case <-g.ctx.Done():
 	}
 }
