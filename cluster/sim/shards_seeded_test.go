@@ -34,14 +34,14 @@ var seededServing = []seeded.Fault{
 		Right: "	return p.complete.ofFleet(cluster, fleet)\n",
 		Wrong: "	_ = cluster\n	return nil\n"},
 	{Name: "endpoints are sent while the log is replayed", File: "xds/hold.go",
-		Right: "case it.fresh > sub.began:",
-		Wrong: "case t == resource.Endpoints:"},
+		Right: "case it.fresh > sub.began && !doubted:",
+		Wrong: "case t == resource.Endpoints || doubted:"},
 	{Name: "certificates are sent while the log is replayed", File: "xds/hold.go",
-		Right: "case it.fresh > sub.began:",
-		Wrong: "case it.fresh > sub.began || t == resource.Secret:"},
+		Right: "case it.fresh > sub.began && !doubted:",
+		Wrong: "case it.fresh > sub.began && !doubted || t == resource.Secret:"},
 	{Name: "routes are sent while the log is replayed", File: "xds/hold.go",
-		Right: "case it.fresh > sub.began:",
-		Wrong: "case it.fresh > sub.began || t == resource.Route:"},
+		Right: "case it.fresh > sub.began && !doubted:",
+		Wrong: "case it.fresh > sub.began && !doubted || t == resource.Route:"},
 }
 
 // seededLasting are defects that trust a replica although it is behind.
