@@ -80,7 +80,7 @@ func planRecovery(c Config, answers []hello, silent map[string]string) (Recovery
 		self = answers[i]
 	}
 	r.Index, r.LosesHistory = self.keeps().Index, self.Damage != nil && self.Damage.LacksHistory
-	if err := checkRecovery(self, answers); err != nil {
+	if err := c.checkRecovery(self, answers); err != nil {
 		return r, err
 	}
 	for _, h := range answers {
@@ -108,12 +108,20 @@ func planRecovery(c Config, answers []hello, silent map[string]string) (Recovery
 const noUsableStore = "no replica that answers has a usable store: stop all replicas, move their data directories " +
 	"away, start them, and run `fleetgate restore` if there is a backup"
 
+// liveLeader returns the host and port of the leader that the answers name, or "" if there is none. Raft gives up a
+// silent leader within two timeouts, so a replica that names one for longer is stuck, and is not believed.
+func (c Config) liveLeader(answers []hello) string {
+	led := withLeader(answers)
+	if len(led) == 0 || led[0].Quiet > 2*c.MaxHeartbeat {
+		return ""
+	}
+	return peer.HostPort(led[0].Leader)
+}
+
 // checkRecovery returns an error if a recovery on a replica is needless, or would lose more than is necessary.
-func checkRecovery(self hello, answers []hello) error {
-	for _, h := range answers {
-		if h.Leader != "" {
-			return fmt.Errorf("the group has a leader, %s: there is nothing to recover", peer.HostPort(h.Leader))
-		}
+func (c Config) checkRecovery(self hello, answers []hello) error {
+	if leader := c.liveLeader(answers); leader != "" {
+		return fmt.Errorf("the group has a leader, %s: there is nothing to recover", leader)
 	}
 	for _, h := range answers {
 		if h.isRepairing(answers) {
@@ -137,9 +145,8 @@ func (g *Group) recover(ctx context.Context, logs raft.LogStore, stable raft.Sta
 		return nil
 	}
 	answers, _ := survey(ctx, g.cfg, g.cfg.others())
-	if i := slices.IndexFunc(answers, func(h hello) bool { return h.Leader != "" }); i >= 0 {
-		g.log.Error("the recovery request is ignored: the group has a leader", "leader",
-			peer.HostPort(answers[i].Leader))
+	if leader := g.cfg.liveLeader(answers); leader != "" {
+		g.log.Error("the recovery request is ignored: the group has a leader", "leader", leader)
 		return os.Remove(recoveryPath(g.cfg.Dir))
 	}
 	m, err := g.recovered(ctx, answers)

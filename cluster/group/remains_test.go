@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	wal "github.com/hashicorp/raft-wal"
 
@@ -296,6 +297,17 @@ func TestPlanOfARecoveryAmongDamagedReplicas(t *testing.T) {
 		plan, err := planRecovery(c, []hello{sound, test.other}, nil)
 		if got := fmt.Sprint(plan.Ahead, err); !strings.Contains(got, test.want) {
 			t.Errorf("%s: got %s, want %s", name, got, test.want)
+		}
+	}
+}
+
+func TestAStuckReplicaDoesNotPreventARecovery(t *testing.T) {
+	c := Config{Pod: "a", Advertise: "a:1", MaxHeartbeat: 8 * time.Second}
+	sound := hello{ID: "a-1", Address: "a:1#1", Votes: true, Applied: 50, Last: position{Term: 2, Index: 50}}
+	for quiet, refused := range map[time.Duration]bool{0: true, 15 * time.Second: true, 17 * time.Second: false} {
+		other := hello{ID: "b-1", Address: "b:1#1", Votes: true, Last: sound.Last, Leader: "c:1#1", Quiet: quiet}
+		if _, err := planRecovery(c, []hello{sound, other}, nil); (err != nil) != refused {
+			t.Errorf("with a leader that has been silent for %v: got %v, want refused = %v", quiet, err, refused)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (c Config) rescueIfRequested(d *directory, answers []hello) (bool, error) {
 	if !recoveryRequested(c.Dir) && !c.isRescuing() {
 		return false, nil
 	}
-	led := slices.ContainsFunc(answers, func(h hello) bool { return h.Leader != "" })
+	led := c.liveLeader(answers) != ""
 	if led || c.isOvertaken(answers) || !c.isRescuing() && c.describeDamaged(d).keeps().Index == 0 {
 		c.Logger.Error("the recovery request is ignored: the group has a leader or has gone on, or this replica has " +
 			"no usable store")
