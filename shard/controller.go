@@ -51,6 +51,7 @@ type Controller struct {
 
 	followsMarks atomic.Bool   // it may be behind, so new marks must wake it
 	current      atomic.Bool   // the first sweep of this controller is committed, and its endpoints are not behind
+	following    atomic.Bool   // its endpoints are committed and not behind, whatever other records wait for
 	committed    atomic.Uint64 // index of its last proposal
 
 	mu       sync.Mutex
@@ -252,7 +253,7 @@ func (c *Controller) run(ctx context.Context) error {
 			}
 			c.done(c.sent.ops)
 			c.committed.Store(max(c.committed.Load(), res.index))
-			c.current.Store(c.current.Load() || c.sent.current)
+			c.noteCurrent(c.sent)
 			c.reconsider(ctx, res)
 			c.sweepReported = c.sweepReported || c.sent.swept
 			c.sent = proposal{}
@@ -341,8 +342,8 @@ func (c *Controller) write(ctx context.Context, draining bool) (next time.Durati
 		if p.all {
 			clear(c.authors)
 		}
-		if p.current && c.sent.result == nil {
-			c.current.Store(true)
+		if c.sent.result == nil {
+			c.noteCurrent(p)
 		}
 	}
 	next = cmp.Or(c.fastPath.next(now, c.pending), time.Hour)
@@ -382,6 +383,8 @@ type proposal struct {
 	all     bool        // the store has every record after the batch, as far as a sweep waits for them (placeholder.go)
 	current bool        // the store has all endpoints after the batch, and none of them is behind
 	result  chan result // nil = nothing is in flight
+
+	following bool // like current, but other records may still wait for requested objects
 }
 
 // result is the outcome of a proposal.
@@ -622,6 +625,7 @@ func lostWithCRD(records []store.Key) string {
 func (c *Controller) batch(now time.Time) proposal {
 	behind, paused, unanswered, waiting := false, false, false, c.waitingNamespaces()
 	endpointsBehind := c.isBehindIn("Service", "EndpointSlice", "XBackend")
+	endpointsWait := false
 	ops, left := c.pending.choose(func(op store.Op) bool {
 		switch {
 		case c.isBehind(op.Key) || waiting[op.Key.Namespace] && c.losesAccess(op):
@@ -630,6 +634,7 @@ func (c *Controller) batch(now time.Time) proposal {
 			paused = true
 		case c.onDemand.held[op.Key]:
 			unanswered = unanswered || !c.waived(now, op.Key)
+			endpointsWait = endpointsWait || isEndpoints(op)
 		default:
 			return !c.fastPath.delays(now, op)
 		}
@@ -640,6 +645,7 @@ func (c *Controller) batch(now time.Time) proposal {
 		p.all = p.all && !paused && len(c.watermarks.behind) == 0
 	}
 	p.current = p.all && !endpointsBehind
+	p.following = c.sweepReported && !left && !endpointsBehind && !endpointsWait
 	p.all = p.all && !behind && !paused
 	return p
 }

@@ -89,6 +89,7 @@ func newTakeover(t *testing.T, written, seen record.Marks) *takeover {
 	config.CatchUp = func(ctx context.Context, _ string, _ <-chan struct{}) error {
 		return config.Relist(ctx, "", whole)
 	}
+	config.Request = func(string) func(added, dropped []event.Ref) { return func(_, _ []event.Ref) {} }
 	o.manager = NewManager(config)
 	old := backend("10.0.0.1")
 	o.manager.ObserveMarked("c", []event.Event{old[0], old[2]}, true, seen)
@@ -185,6 +186,26 @@ func TestNewOwnerOfAPausedClusterWritesOnlyEndpoints(t *testing.T) {
 		}
 		o.paused.Store(false)
 		o.expect("after the pause", false, "")
+	})
+}
+
+// TestAnUnansweredSecretHoldsNoEndpoints: a new owner confirms its endpoints while the read of a Secret hangs.
+func TestAnUnansweredSecretHoldsNoEndpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newTakeover(t, marksAt(20, 20), marksAt(20, 20))
+		o.manager.ObserveMarked("c", append(backend("10.0.0.3"), https()...), true, marksAt(20, 30))
+		o.assign("b@1", 5)
+		o.expect("while the Secret is unanswered", true, "10.0.0.3")
+		current, _ := o.manager.Current()
+		if following, _ := o.manager.Following(); len(current) != 1 || len(following) != 1 {
+			t.Errorf("current: %v, following: %v; want one shard each", current, following)
+		}
+		o.manager.Observe("c", []event.Event{{Kind: "Secret", Namespace: "n", Name: "cert"}}, true)
+		synctest.Wait()
+		current, _ = o.manager.Current()
+		if following, _ := o.manager.Following(); len(current) != 2 || len(following) != 0 {
+			t.Errorf("after the answer, current: %v, following: %v", current, following)
+		}
 	})
 }
 

@@ -17,7 +17,8 @@ import (
 //   - A version that this replica does not know may be newer than the log: endpoints run ahead of it, and a recovered
 //     group may have lost its last entries. The proxy keeps such a version until Config.Confirm allows otherwise.
 //   - Endpoints that Server.Endpoints delivers during the stream do not wait for the log, so proxies follow their pods
-//     without a quorum. But they replace no unknown version without Config.Confirm: the network may have held them up.
+//     without a quorum. But the network may have held them up, so an unknown version waits for Config.Confirm until
+//     that is overdue.
 //
 // What a proxy asks for and does not have is not held, so a starting proxy does not wait for a leader.
 
@@ -27,6 +28,8 @@ type Confirmed struct {
 	Endpoints func(resource.Parts) bool
 	// Others means that it holds for all other types, once Config.WaitCaughtUp has succeeded.
 	Others bool
+	// Overdue means that endpoints from Server.Endpoints no longer wait for a confirmation. Those from the log still do.
+	Overdue bool
 }
 
 // behind reports whether this replica's listeners, routes, clusters and secrets may be older than the client's.
@@ -42,7 +45,7 @@ func (s *stream) keeps(t resource.Type, it *item) bool {
 		return sub.resumed && (t == resource.Listener || t == resource.Scope || s.agentOf != nil) && s.behind()
 	}
 	held := sub.held[it.id]
-	doubted := t == resource.Endpoints && held != nil && held.opaque && s.doubt != nil
+	doubted := t == resource.Endpoints && held != nil && held.opaque && s.doubt != nil && !s.doubt.Overdue
 	switch {
 	case it.fresh > sub.began && !doubted:
 		return false

@@ -83,7 +83,9 @@ func TestUnknownVersionsWaitForConfirmation(t *testing.T) {
 		p.expect(resource.Endpoints, "a")
 		l.progress <- Confirmed{Endpoints: onlyA, Others: true}
 		p.expect(resource.Route, "rc")
+		l.progress <- Confirmed{Endpoints: onlyA, Others: true, Overdue: true}
+		p.expect(resource.Endpoints, "b")
 		close(l.progress)
-		p.expect(resource.Endpoints, "b", "c")
+		p.expect(resource.Endpoints, "c")
 	})
 }

@@ -205,8 +205,8 @@ func (s *Server) write(name string, change func(*fleet)) {
 }
 
 // Endpoints sets endpoints that are not in the replicated store yet. They are served at once, and have no effect on
-// Report.Acked. They also replace known versions of proxies that may be ahead of this replica; see Config.Confirm for the
-// others. The last call of Endpoints or Apply wins, so the caller must decide which endpoints are newer.
+// Report.Acked. They also replace known versions of proxies that may be ahead of this replica; see Config.Confirm for
+// unknown versions. The last call of Endpoints or Apply wins, so the caller must decide which endpoints are newer.
 func (s *Server) Endpoints(fleetName string, resources []resource.Resource) {
 	resources = slices.DeleteFunc(slices.Clone(resources),
 		func(r resource.Resource) bool { return r.Type != resource.Endpoints })

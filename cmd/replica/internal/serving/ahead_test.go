@@ -139,6 +139,20 @@ func TestLogReplacesEndpointsSentAhead(t *testing.T) {
 			older.Epoch, older.After = 2, 1
 			confirm(o, older)
 		}, "x"},
+		{"an answer confirms what a former owner has sent during the call", func(o *of) {
+			late := say(o, "x")
+			o.p.confirming.call = func(context.Context, string, []byte) ([]byte, error) {
+				o.p.TakeUncommitted([]shard.EndpointUpdate{late})
+				handOver(o)
+				_, shards := o.c.DB.Table()
+				return json.Marshal(ownerAnswer{Shards: shards, Index: o.c.DB.Applied()})
+			}
+			got, err := o.p.askOwner(o.t.Context(), "next", []string{replicatest.Cluster})
+			if own := got[replicatest.Cluster]; err != nil || len(own) != 1 || !own[0].asOf.IsZero() {
+				o.t.Errorf("confirmed: %v, %v; want a shard that is not current", got, err)
+			}
+			confirm(o)
+		}, "of the new owner"},
 		{"an owner's answer drops what it has not committed yet", func(o *of) {
 			confirm(o, say(o, "x"))
 		}, "x"},

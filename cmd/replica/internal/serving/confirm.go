@@ -31,7 +31,7 @@ import (
 
 const (
 	// ownerPatience limits the wait for owners that cannot answer, because their cluster is unreachable. After that, the
-	// log is the best that anyone knows.
+	// log is the best that anyone knows. Without a leader, only what owners have sent ahead of the log is served.
 	ownerPatience = 30 * time.Second
 	ownerRetry    = 250 * time.Millisecond
 )
@@ -47,8 +47,8 @@ type confirming struct {
 	owners   sync.Map                                            // *owner by replica
 }
 
-// untilConfirmed asks the owners of the shards that open returns, until it is done. open gets all shards that were
-// confirmed so far, and those of them whose owners have heard their clusters since the call. If the owners cannot
+// untilConfirmed asks the owners of the shards that open returns, until it is done. open gets the shards that their
+// owners have compiled, and the shards whose endpoints are current as of the call. If the owners cannot
 // answer, untilConfirmed waits for the log instead. It returns false in that case, and if ctx ends.
 func (p *Pipeline) untilConfirmed(ctx context.Context,
 	open func(compiled, current shardSet) (shards []store.Shard, done bool)) bool {
@@ -62,7 +62,9 @@ func (p *Pipeline) untilConfirmed(ctx context.Context,
 			return true
 		}
 		for _, c := range p.askOwners(ctx, shards) {
-			compiled.add(c.Shard)
+			if c.compiled {
+				compiled.add(c.Shard)
+			}
 			if !c.asOf.Before(begin) {
 				current.add(c.Shard)
 			}
@@ -80,19 +82,22 @@ func (p *Pipeline) untilConfirmed(ctx context.Context,
 // confirm implements xds.Config.Confirm. It waits only for the fleet's own cluster, and those that it imports from.
 func (p *Pipeline) confirm(ctx context.Context, fleet string, progress func(xds.Confirmed)) {
 	if p.confirming.call == nil {
-		progress(xds.Confirmed{Others: true})
-		p.awaitOwnEndpoints(ctx)
+		p.awaitOwnEndpoints(ctx, progress)
 		return
 	}
+	begin := time.Now()
 	cluster, _, _ := record.SplitName(fleet)
 	p.untilConfirmed(ctx, func(compiled, current shardSet) (open []store.Shard, done bool) {
-		p.noteCompiled(compiled, cluster)
+		uncompiled := p.noteCompiled(compiled, cluster)
 		covering := maps.Clone(current)
-		progress(xds.Confirmed{Others: p.isCompiled(cluster),
+		progress(xds.Confirmed{Others: p.isCompiled(cluster), Overdue: time.Since(begin) >= ownerPatience,
 			Endpoints: func(parts resource.Parts) bool { return cover(covering, parts) }})
 		open, done = p.unconfirmed(current, cluster)
 		if len(open) == 0 && !done {
 			return nil, false // This replica does not know the cluster yet.
+		}
+		if !p.isCompiled(cluster) {
+			open = append(open, uncompiled...)
 		}
 		for _, exporter := range p.Assembled().Exporters(fleet) {
 			more, _ := p.unconfirmed(current, exporter)
@@ -141,12 +146,14 @@ func cover(shards shardSet, parts resource.Parts) (covered bool) {
 
 // awaitOwnEndpoints waits until an edge replica has read its cluster and still hears it, or, if it cannot, until it has
 // the group's state.
-func (p *Pipeline) awaitOwnEndpoints(ctx context.Context) {
+func (p *Pipeline) awaitOwnEndpoints(ctx context.Context, progress func(xds.Confirmed)) {
 	for begin := time.Now(); ; {
+		overdue := time.Since(begin) >= ownerPatience
+		progress(xds.Confirmed{Others: true, Overdue: overdue})
 		if own := p.confirming.own.Load(); own != nil && own.isCurrent() && p.hasNewest(ctx, own, begin) {
 			return
 		}
-		if time.Since(begin) >= ownerPatience && p.confirming.caughtUp(ctx, "") == nil || !loop.Pause(ctx, ownerRetry) {
+		if overdue && p.confirming.caughtUp(ctx, "") == nil || !loop.Pause(ctx, ownerRetry) {
 			return
 		}
 	}

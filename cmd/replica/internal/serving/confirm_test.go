@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +14,44 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/xds"
 )
+
+type owning struct{ current, following []store.Shard }
+
+func (o owning) Current() ([]store.Shard, uint64)   { return o.current, 0 }
+func (o owning) Following() ([]store.Shard, uint64) { return o.following, 0 }
+
+// An owner that waits for a Secret confirms endpoints, but nothing else.
+func TestAFollowingOwnerConfirmsOnlyEndpoints(t *testing.T) {
+	c := newClusterset(t, "plain")
+	c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
+	c.put("plain", web(false, false, 1))
+	_, all := c.DB.Table()
+	var p *Pipeline
+	var read atomic.Bool
+	p = c.start(Config{XDS: xds.Config{WaitCaughtUp: func(context.Context, string) error { return nil }},
+		AskOwner: func(ctx context.Context, _ string, body []byte) ([]byte, error) {
+			if read.Load() {
+				return p.HandleOwner(owning{current: all})(ctx, "", body)
+			}
+			return p.HandleOwner(owning{following: all})(ctx, "", body)
+		}})
+	p.Load()
+	if got := p.askOwners(t.Context(), all); len(got) != len(all) || got[0].compiled || got[0].asOf.IsZero() {
+		t.Errorf("confirmed: %v, want only the endpoints of %v", got, all)
+	}
+	rounds, others := 0, false
+	p.confirm(t.Context(), "plain/default/gw", func(c xds.Confirmed) {
+		others = c.Others
+		if others && !read.Load() {
+			t.Error("routes are confirmed before the Secret is read")
+		}
+		rounds++
+		read.Store(rounds >= 3)
+	})
+	if !others {
+		t.Error("the wait has ended before the routes were confirmed")
+	}
+}
 
 // A fleet waits for its own cluster and for those that it imports from. Their owners probe no other cluster, and an
 // owner that is down delays no other fleet.
@@ -26,14 +65,14 @@ func TestFleetWaitsOnlyForItsClusters(t *testing.T) {
 	var p *Pipeline
 	touched := map[string]bool{}
 	touch := func(what string) { mu.Lock(); defer mu.Unlock(); touched[what] = true }
-	all := func() ([]store.Shard, uint64) { _, shards := c.DB.Table(); return shards, c.DB.Applied() }
+	_, all := c.DB.Table()
 	p = c.start(Config{XDS: xds.Config{WaitCaughtUp: func(context.Context, string) error { return nil }},
 		Heard: func(_ context.Context, cluster string) time.Time { touch("probed " + cluster); return time.Now() },
 		AskOwner: func(ctx context.Context, replica string, body []byte) ([]byte, error) {
 			if touch("asked " + replica); replica == "down" {
 				return nil, errors.New("no answer")
 			}
-			return p.HandleOwner(all)(ctx, "", body)
+			return p.HandleOwner(owning{current: all})(ctx, "", body)
 		}})
 	p.Load()
 	for cluster, want := range map[string][]string{"plain": {"asked plain", "probed plain"},

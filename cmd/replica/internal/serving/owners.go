@@ -32,12 +32,15 @@ type ownerAnswer struct {
 	Updates []shard.EndpointUpdate `json:"updates"` // all that may be newer than Index
 	// Unheard says for member clusters how long before the question the owner last heard them.
 	Unheard map[string]time.Duration `json:"unheard,omitempty"`
+	// Following lists further shards of which only the endpoints are current (shard.Manager.Following).
+	Following []store.Shard `json:"following,omitempty"`
 }
 
 // confirmation is a shard whose owner has the endpoints that its cluster had at a time, or newer ones.
 type confirmation struct {
 	store.Shard
-	asOf time.Time
+	asOf     time.Time
+	compiled bool // the owner has also compiled the other records
 }
 
 // outdates reports whether the owner knows what an update has said, or something newer.
@@ -48,11 +51,16 @@ func (c confirmation) outdates(a ahead) bool {
 // confirmations holds the answer of an owner, by member cluster.
 type confirmations map[string][]confirmation
 
-// HandleOwner returns the handler of OwnerCall. current is shard.Manager.Current.
-func (p *Pipeline) HandleOwner(current func() ([]store.Shard, uint64)) func(context.Context, string, []byte) ([]byte,
-	error) {
+// Owning is what HandleOwner needs of a shard.Manager.
+type Owning interface {
+	Current() (shards []store.Shard, index uint64)
+	Following() (shards []store.Shard, index uint64)
+}
+
+// HandleOwner returns the handler of OwnerCall.
+func (p *Pipeline) HandleOwner(m Owning) func(context.Context, string, []byte) ([]byte, error) {
 	return func(_ context.Context, _ string, body []byte) ([]byte, error) {
-		shards, index := current()
+		shards, index := m.Current()
 		if len(body) == 0 {
 			return p.AnswerAsOwner(shards, index)
 		}
@@ -60,21 +68,21 @@ func (p *Pipeline) HandleOwner(current func() ([]store.Shard, uint64)) func(cont
 		if err := json.Unmarshal(body, &clusters); err != nil {
 			return nil, fmt.Errorf("decoding a question to an owner: %w", err)
 		}
-		all := byCluster(shards)
-		shards = nil
-		for _, cluster := range clusters {
-			shards = append(shards, all[cluster]...)
-		}
-		return p.AnswerAsOwner(shards, index)
+		following, theirs := m.Following()
+		return p.answer(byCluster(shards).in(clusters), byCluster(following).in(clusters), max(index, theirs))
 	}
 }
 
 // AnswerAsOwner returns the answer to OwnerCall, given the results of shard.Manager.Current.
 func (p *Pipeline) AnswerAsOwner(shards []store.Shard, index uint64) ([]byte, error) {
-	own := byCluster(shards)
+	return p.answer(shards, nil, index)
+}
+
+func (p *Pipeline) answer(shards, following []store.Shard, index uint64) ([]byte, error) {
+	own := byCluster(slices.Concat(shards, following))
 	unheard := p.unheard(own)
 	p.mu.RLock()
-	out := ownerAnswer{Shards: shards, Index: max(index, p.served), Unheard: unheard}
+	out := ownerAnswer{Shards: shards, Index: max(index, p.served), Unheard: unheard, Following: following}
 	for k, a := range p.uncommitted {
 		if slices.ContainsFunc(own[k.Cluster], func(s store.Shard) bool { return s.Epoch == a.Epoch && s.Covers(k) }) {
 			out.Updates = append(out.Updates, a.EndpointUpdate)
@@ -197,14 +205,7 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 	if err := p.AwaitCluster(ctx, "", answer.Index); err != nil {
 		return nil, err
 	}
-	confirmed, claimed := confirmations{}, byCluster(answer.Shards)
-	for cluster := range claimed {
-		for _, s := range p.db.Shards(cluster) {
-			if claimed.has(s) {
-				confirmed[cluster] = append(confirmed[cluster], confirmation{s, asked.Add(-answer.Unheard[cluster])})
-			}
-		}
-	}
+	confirmed := p.confirmedBy(answer, asked)
 	mayBeNewer := func(k store.Key, a ahead) bool {
 		return !slices.ContainsFunc(confirmed[k.Cluster], func(c confirmation) bool { return c.outdates(a) })
 	}
@@ -218,7 +219,30 @@ func (p *Pipeline) askOwner(ctx context.Context, replica string, clusters []stri
 		delete(outdated, a.Key)
 	}
 	p.revert(outdated)
+	// A former owner's update that is still served may be older than the owner's. The next answer decides.
+	for k, a := range p.uncommittedNow() {
+		for i, c := range confirmed[k.Cluster] {
+			if a.Epoch < c.Epoch && c.Covers(k) {
+				confirmed[k.Cluster][i].asOf = time.Time{}
+			}
+		}
+	}
 	return confirmed, nil
+}
+
+// confirmedBy returns the shards of an answer that this replica knows in the same epoch.
+func (p *Pipeline) confirmedBy(answer ownerAnswer, asked time.Time) confirmations {
+	confirmed := confirmations{}
+	compiled, claimed := byCluster(answer.Shards), byCluster(slices.Concat(answer.Shards, answer.Following))
+	for cluster := range claimed {
+		asOf := asked.Add(-answer.Unheard[cluster])
+		for _, s := range p.db.Shards(cluster) {
+			if claimed.has(s) {
+				confirmed[cluster] = append(confirmed[cluster], confirmation{s, asOf, compiled.has(s)})
+			}
+		}
+	}
+	return confirmed
 }
 
 // shardSet holds shards by member cluster. Adding to it does not change a shallow copy.
@@ -230,6 +254,14 @@ func byCluster(shards []store.Shard) shardSet {
 		out[s.Cluster] = append(out[s.Cluster], s)
 	}
 	return out
+}
+
+// in returns the shards of the given clusters.
+func (all shardSet) in(clusters []string) (shards []store.Shard) {
+	for _, cluster := range clusters {
+		shards = append(shards, all[cluster]...)
+	}
+	return shards
 }
 
 // has reports whether the set has a shard in the same epoch.

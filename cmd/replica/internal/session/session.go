@@ -97,7 +97,7 @@ func (s *Session) Handle(m call.Mux) {
 	m.Handle(converge.ReportsCall, s.Acks.HandleReports)
 	m.Handle(serving.EndpointsCall, s.Pipeline.HandleEndpoints)
 	m.Handle(serving.AlignCall, s.Pipeline.HandleAlign)
-	m.Handle(serving.OwnerCall, s.Pipeline.HandleOwner(s.Manager.Current))
+	m.Handle(serving.OwnerCall, s.Pipeline.HandleOwner(s.Manager))
 }
 
 // LeaderID returns the ID of the leader, or "" if none is known.
