@@ -123,6 +123,10 @@ func (c Config) checkRecovery(self hello, answers []hello) error {
 	if leader := c.liveLeader(answers); leader != "" {
 		return fmt.Errorf("the group has a leader, %s: there is nothing to recover", leader)
 	}
+	if self.Leader != "" {
+		return errors.New("this replica is stuck, and still names a former leader: restart it, or stop it and " +
+			"recover the group on another replica")
+	}
 	for _, h := range answers {
 		if h.isRepairing(answers) {
 			return fmt.Errorf("%s is repairing its store, and may have newer state: try again in a moment. If this "+
@@ -241,10 +245,8 @@ func AwaitRecovery(ctx context.Context, c Config) error {
 	}
 	for ; ctx.Err() == nil; pause(ctx, time.Second/2) {
 		answers, _ := survey(ctx, c, []string{c.Advertise})
-		if slices.ContainsFunc(answers, func(h hello) bool {
-			return peer.HostPort(h.Address) == c.Advertise &&
-				h.Leader != ""
-		}) {
+		answers = slices.DeleteFunc(answers, func(h hello) bool { return peer.HostPort(h.Address) != c.Advertise })
+		if c.liveLeader(answers) != "" {
 			return nil
 		}
 	}

@@ -309,6 +309,9 @@ func TestAStuckReplicaDoesNotPreventARecovery(t *testing.T) {
 		if _, err := planRecovery(c, []hello{sound, other}, nil); (err != nil) != refused {
 			t.Errorf("with a leader that has been silent for %v: got %v, want refused = %v", quiet, err, refused)
 		}
+		if _, err := planRecovery(Config{Pod: "b", Advertise: "b:1"}, []hello{sound, other}, nil); err == nil {
+			t.Errorf("a replica whose leader has been silent for %v would continue alone", quiet)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -51,6 +52,32 @@ func TestAFollowingOwnerConfirmsOnlyEndpoints(t *testing.T) {
 	if !others {
 		t.Error("the wait has ended before the routes were confirmed")
 	}
+}
+
+// Without a leader or an owner, the wait goes on, but is overdue for what owners send ahead of the log.
+func TestConfirmationBecomesOverdue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClusterset(t, "plain")
+		c.Apply(store.Command{Level: &store.LevelCommand{Level: format.Newest}})
+		c.put("plain", web(false, false, 1))
+		noLeader := xds.Config{WaitCaughtUp: func(context.Context, string) error { return errors.New("no leader") }}
+		noOwner := func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("no answer") }
+		for name, config := range map[string]Config{"edge": {XDS: noLeader}, "member": {XDS: noLeader, AskOwner: noOwner}} {
+			p := c.start(config)
+			p.Load()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*ownerPatience)
+			begin, overdue := time.Now(), time.Duration(0)
+			p.confirm(ctx, "plain/default/gw", func(c xds.Confirmed) {
+				if c.Overdue && overdue == 0 {
+					overdue = time.Since(begin)
+				}
+			})
+			if overdue < ownerPatience || overdue > ownerPatience+time.Second || ctx.Err() == nil {
+				t.Errorf("%s: overdue after %v, and ended after %v", name, overdue, time.Since(begin))
+			}
+			cancel()
+		}
+	})
 }
 
 // A fleet waits for its own cluster and for those that it imports from. Their owners probe no other cluster, and an
