@@ -43,6 +43,7 @@ type agentLink struct {
 	floor uint64    // while the agent lags: the highest index that it can be up to date with
 	since time.Time // when the agent began to lag, or could begin to catch up
 	held  bool      // this replica was behind, so it sent the agent no changes
+	lost  bool      // the agent has not come back, so the proxy was sent to another replica
 }
 
 func hasAgent(g grpc.ServerStream) bool {
@@ -166,6 +167,20 @@ func (s *stream) planAgent(now time.Time) {
 	}
 	if agent := link.stream.Load(); agent != nil {
 		agent.notify()
+	} else if link.added.Load() > 0 && !link.lost {
+		s.followAgent(now)
+	}
+}
+
+// followAgent sends a proxy away if its agent has left this replica and misses a change. An open connection outlives
+// what prevents a new one, such as an expired certificate, and only the proxy's replica accepts the agent. A stream
+// that the agent has never joined stays, so a stopped agent moves its proxy at most once.
+func (s *stream) followAgent(now time.Time) {
+	if end := s.agent.since.Add(s.srv.cfg.GateTimeout); now.Before(end) {
+		s.wakeAt(end)
+	} else if !s.srv.cfg.Stays(s.id) {
+		s.agent.lost = true
+		s.end(s.srv.refer(s.grpc.Context(), s.id, Referral{Reason: "the agent beside Envoy has lost this one"}))
 	}
 }
 
@@ -180,6 +195,8 @@ func (s *stream) awaitsAgent(t resource.Type, now time.Time) bool {
 	switch {
 	case !s.agent.lags || !s.agent.lacks:
 		return false
+	case s.agent.lost:
+		return true
 	case t == resource.Route && s.srv.cfg.Gate:
 		patience = s.srv.cfg.GateTimeout
 	case t == resource.Listener && !s.listening && !s.types[t].resumed && s.agent.added.Load() == 0:

@@ -83,7 +83,10 @@ func TestAckWaitsForTheAgent(t *testing.T) {
 		put(s, 9)
 		acked(9, 0)
 		put(s, 10, gone(resource.Secret, users), secretOf(apiKeys, "1"))
-		acked(9, 1)
+		time.Sleep(time.Second)
+		if r := s.Proxies()[0]; r.Acked != 9 {
+			t.Fatalf("without its agent, the proxy has acknowledged %d, want 9", r.Acked)
+		}
 		agent = openAgent(t, s, map[string]string{users: "2"})
 		agent.expect(resource.Secret, apiKeys)
 		agent.expect(resource.Secret, "-"+users)
@@ -121,6 +124,35 @@ func TestRoutesWaitForTheAgent(t *testing.T) {
 		envoy.expect(resource.Route, "rc")
 		if waited := time.Since(began); waited < 2*time.Second || waited >= 3*time.Second {
 			t.Errorf("two routes have waited %v for an agent that hangs", waited)
+		}
+	})
+}
+
+// TestProxyFollowsAnAgentThatCannotReturn: Envoy is sent away once, in place of a route that its agent cannot serve.
+func TestProxyFollowsAnAgentThatCannotReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Gate: true})
+		put(s, 5, routeOf("rc", "1"), secretOf(users, "0"))
+		envoy := openWithAgent(t, s)
+		agent := openAgent(t, s, nil)
+		agent.expect(resource.Secret, users)
+		envoy.ask(resource.Route, "rc")
+		envoy.expect(resource.Route, "rc")
+		synctest.Wait()
+		agent.cancel()
+		<-agent.ended
+
+		put(s, 6, routeOf("rc", "2"), secretOf(apiKeys, "1"))
+		<-envoy.ended
+		if synctest.Wait(); status.Code(envoy.err) != codes.Unavailable || len(envoy.toClient) > 0 {
+			t.Fatalf("the stream has ended with %v, after %d responses", envoy.err, len(envoy.toClient))
+		}
+		envoy.cancel()
+		envoy = openWithAgent(t, s)
+		envoy.ask(resource.Route, "rc")
+		envoy.expect(resource.Route, "rc")
+		if r := settledReport(t, s); len(r.Waiting) != 1 || s.Stats().Referrals != 1 {
+			t.Errorf("after %d referrals, the report is %+v; want one, and a late agent", s.Stats().Referrals, r)
 		}
 	})
 }
