@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -33,16 +34,31 @@ func reference(t *testing.T, resources ...string) (text string) {
 		}
 		for _, version := range crd.Spec.Versions {
 			schema := *version.Schema.OpenAPIV3Schema
-			rows := slices.Concat([][]string{{"field", "type", "meaning"}}, fieldRows("", schema))
+			var table fieldTable
+			table.addFields("", schema)
 			text += fmt.Sprintf("### %s, %s/%s\n\n%s\n\n%s\n", crd.Spec.Names.Kind, crd.Spec.Group, version.Name,
-				readme.Plain(schema.Description), readme.Table(rows))
+				readme.Plain(schema.Description), table.markdown())
 		}
 	}
 	return text
 }
 
-// fieldRows returns a row for each field of an object, and for the fields of those.
-func fieldRows(prefix string, object crdv1.JSONSchemaProps) (rows [][]string) {
+// fieldTable is the reference of one kind.
+type fieldTable struct {
+	rows  [][]string
+	rules string // a list of the validation rules that relate the fields of an object
+}
+
+func (f *fieldTable) markdown() string {
+	text := readme.Table(slices.Concat([][]string{{"field", "type", "meaning", "default"}}, f.rows))
+	if f.rules != "" {
+		text += "\nThe API server also checks these rules:\n\n" + f.rules
+	}
+	return text
+}
+
+// addFields adds a row for each field of an object, and for its nested fields.
+func (f *fieldTable) addFields(prefix string, object crdv1.JSONSchemaProps) {
 	for _, name := range slices.Sorted(maps.Keys(object.Properties)) {
 		if prefix == "" && slices.Contains([]string{"apiVersion", "kind", "metadata", "status"}, name) {
 			continue
@@ -52,20 +68,75 @@ func fieldRows(prefix string, object crdv1.JSONSchemaProps) (rows [][]string) {
 		if slices.Contains(object.Required, name) {
 			kind += ", required"
 		}
-		meaning := field.Description
+		meaning, value := splitDefault(field)
 		for _, rule := range field.XValidations {
-			meaning += " Rule: " + rule.Message + "."
+			if field.Type == "object" {
+				f.rules += "- `" + path + "`: " + readme.Plain(rule.Message) + ".\n"
+			} else {
+				meaning += " Rule: " + rule.Message + "."
+			}
 		}
-		rows = append(rows, []string{"`" + path + "`", kind, readme.Plain(strings.TrimSpace(meaning))})
+		f.rows = append(f.rows, []string{"`" + path + "`", kind, readme.Plain(strings.TrimSpace(meaning)),
+			readme.Plain(value)})
 		if name == "targetRefs" || name == "backendRef" { // the Gateway API describes these
 			continue
 		}
 		if field.Items != nil {
 			field, path = *field.Items.Schema, path+"[]"
 		}
-		rows = append(rows, fieldRows(path+".", field)...)
+		f.addFields(path+".", field)
 	}
-	return rows
+}
+
+var (
+	defaultSentence = regexp.MustCompile(`(?:The default (key )?is|By default,?) (.+?)\.(?: |$)`)
+	defaultRemark   = regexp.MustCompile(`(the|by) default\b`)
+)
+
+// splitDefault returns the description of a field without the sentence about its default, and that default. Most
+// defaults are only in descriptions: the schema has none, so that a less specific object can supply the value.
+func splitDefault(field crdv1.JSONSchemaProps) (meaning, value string) {
+	meaning = strings.Join(strings.Fields(field.Description), " ")
+	if sentence := defaultSentence.FindStringSubmatch(meaning); sentence != nil {
+		return strings.TrimSpace(strings.Replace(meaning, sentence[0], "", 1)), sentence[1] + sentence[2]
+	}
+	switch remark := defaultRemark.FindStringIndex(meaning); {
+	case field.Default != nil:
+		return meaning, strings.Trim(string(field.Default.Raw), `"`)
+	case remark != nil:
+		return meaning, lastEnumValue(meaning[:remark[0]], field.Enum)
+	case field.Type == "boolean":
+		return meaning, "false"
+	}
+	return meaning, ""
+}
+
+// lastEnumValue returns the value of an enumeration that a text names last, or "".
+func lastEnumValue(text string, enum []crdv1.JSON) string {
+	for _, word := range slices.Backward(strings.Fields(text)) {
+		word = strings.Trim(word, ",(")
+		if slices.ContainsFunc(enum, func(value crdv1.JSON) bool { return string(value.Raw) == `"`+word+`"` }) {
+			return word
+		}
+	}
+	return ""
+}
+
+func TestDefaultsComeFromDescriptions(t *testing.T) {
+	enum := []crdv1.JSON{{Raw: []byte(`"On"`)}, {Raw: []byte(`"Off"`)}}
+	for description, want := range map[string][2]string{
+		"x waits. The default\nis 1.5s. 0 is never.": {"x waits. 0 is never.", "1.5s"},
+		"x is a file. The default key is ca.crt.":    {"x is a file.", "key ca.crt"},
+		"x is a name. By default, none is sent.":     {"x is a name.", "none is sent"},
+		"x is Off, or On (the default).":             {"x is Off, or On (the default).", "On"},
+		"x is Off by default, or On.":                {"x is Off by default, or On.", "Off"},
+		"x is On or Off.":                            {"x is On or Off.", ""},
+	} {
+		meaning, value := splitDefault(crdv1.JSONSchemaProps{Description: description, Enum: enum})
+		if got := [2]string{meaning, value}; got != want {
+			t.Errorf("%q: got %q, want %q", description, got, want)
+		}
+	}
 }
 
 func typeOf(field crdv1.JSONSchemaProps) string {

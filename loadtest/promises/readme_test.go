@@ -202,9 +202,9 @@ func TestReadmeOnALaptop(t *testing.T) {
 	long(t)
 	c := newCheckout(t)
 	session := commandsBelow(t, "../../README.md", "# Fleetgate")
-	run := commandsBelow(t, "laptop.md", "# Run it on a laptop")
+	run := commandsBelow(t, "quickstart.md", "# Quickstart")
 	if len(run) != 1 || run[0].Line != session[0].Line {
-		t.Fatalf("the README begins with %q, and laptop.md with %v", session[0].Line, run)
+		t.Fatalf("the README begins with %q, and quickstart.md with %v", session[0].Line, run)
 	}
 	screen, interrupt := c.started(run[0].Line)
 	for range 2 { // on a busy machine, dev shows its screen after 20 seconds even if not everything is ready
@@ -220,7 +220,7 @@ func TestReadmeOnALaptop(t *testing.T) {
 	c.logsIn(screen)
 	c.prints("nginx-gateway", commandsBelow(t, "admin-api.md", "# Admin API"))
 	c.follows(commandsBelow(t, "troubleshooting.md", "## Look closer"))
-	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "laptop.md", "## Check manifests without a server"))
+	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "quickstart.md", "## Check manifests without a server"))
 	c.follows(commandsBelow(t, "high-availability.md", "## Maintenance"))
 }
 
@@ -263,7 +263,7 @@ func TestMoreExamples(t *testing.T) {
 	c := newCheckout(t)
 	examples := map[string]func(checkout){"splitting": splits, "headers": matchesHeaders, "grpc": matchesMethods,
 		"east": func(c checkout) { explainsChanges(c); failsOver(c) }}
-	for _, command := range commandsBelow(t, "laptop.md", "## More examples") {
+	for _, command := range commandsBelow(t, "quickstart.md", "## More examples") {
 		_, example, _ := strings.Cut(command.Line, "--dir deploy/examples/")
 		example, _, _ = strings.Cut(example, " ")
 		if examples[example] == nil {

@@ -18,7 +18,7 @@ import (
 
 // TestDocsOfFigures generates the tables of the manual from the committed runs.
 func TestDocsOfFigures(t *testing.T) {
-	parts := map[string]string{"targets": targetsPart(t), "tenants": tenantsTable(t, tenantFigures),
+	parts := map[string]string{"targets": targetsPart(t), "tenants": tenantsTable(t),
 		"most-tenants": mostTenantsTable(t), "peer": peerTable(t), "sizing": sizingTable(t), "size": sizeTable(t),
 		"kills": killsTable(t), "fanout": fanoutTable(t), "reconnect": reconnectTable(t), "runs": runsTable(t),
 		"request-cost": requestCostTable(t), "others": othersTable(t)}
@@ -88,10 +88,10 @@ var tenantFigures = []quantity{
 	{"memory of one Envoy", "proxy-memory", true},
 }
 
-func tenantsTable(t *testing.T, figures []quantity) string {
+func tenantsTable(t *testing.T) string {
 	rows := [][]string{{"", "Fleetgate, " + few.String(), "Envoy Gateway", "Fleetgate, " + many.String(),
 		"Envoy Gateway", "with " + many.String()}}
-	for _, q := range figures {
+	for _, q := range tenantFigures {
 		ours, theirs, _ := comparison{q.title, saasRun, q.metric, few, every}.cells(t)
 		oursMany, theirsMany, winner := comparison{q.title, saasRun, q.metric, many, every}.cells(t)
 		rows = append(rows, []string{q.title, ours, theirs, oursMany, theirsMany, winner})
@@ -117,17 +117,19 @@ func othersTable(t *testing.T) string {
 	return readme.Table(rows)
 }
 
+// headline compares Fleetgate with the peer at the larger size, for the README.
 func headline(t *testing.T) string {
-	run := committedRun(t, saasRun)
-	figures := slices.DeleteFunc(slices.Clone(tenantFigures), func(q quantity) bool { return !q.headline })
-	lines, count := targetLines(t), map[string]int{}
-	for _, line := range lines {
-		count[line.Class]++
+	rows := [][]string{{"with " + many.String(), "Fleetgate", "Envoy Gateway", "result"}}
+	for _, q := range tenantFigures {
+		if q.headline {
+			ours, theirs, winner := comparison{q.title, saasRun, q.metric, many, every}.cells(t)
+			rows = append(rows, []string{q.title, ours, theirs, winner})
+		}
 	}
-	return fmt.Sprintf("Three replicas of commit %s, and one of Envoy Gateway %s, in one run. They share\n"+
-		"%s with the API server and an Envoy:\n\n%s\nFleetgate meets %d and misses %d of its %d "+
-		"[targets](deploy/docs/performance.md#targets).", run.commit(), run.Versions[peer], run.machine(),
-		tenantsTable(t, figures), count["met"], count["missed"], len(lines))
+	run := committedRun(t, saasRun)
+	return fmt.Sprintf("One run compared three replicas of Fleetgate (commit %s) with one of Envoy Gateway %s.\n"+
+		"Each shared %s with the API server and an Envoy.\n\n%s",
+		run.commit(), run.Versions[peer], run.machine(), readme.Table(rows))
 }
 
 // targetLines returns the result of each target, from the first run that has it.
@@ -169,7 +171,7 @@ func targetsPart(t *testing.T) string {
 		}
 		rows = append(rows, line.Cells)
 	}
-	return readme.Table(rows)
+	return strings.ReplaceAll(readme.Table(rows), release, "v0.3.0") // as the other tables call it
 }
 
 func mostTenantsTable(t *testing.T) string {

@@ -58,11 +58,14 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-func TestReadmeListsEveryPage(t *testing.T) {
-	pages := manual(t)
-	for _, page := range pages {
-		if strings.HasPrefix(page.File, "deploy/docs/") && !slices.Contains(pages[0].Links, page.File) {
-			t.Errorf("add %s to the tables of %s", page.File, pages[0].File)
+// TestIndexListsEveryPage: the index is also the navigation of the website.
+func TestIndexListsEveryPage(t *testing.T) {
+	const index = "deploy/docs/index.md"
+	text := read(t, filepath.Join(root, index))
+	for _, page := range manual(t) {
+		name, inManual := strings.CutPrefix(page.File, "deploy/docs/")
+		if inManual && page.File != index && !strings.Contains(text, "]("+name+") |") {
+			t.Errorf("add %s to the tables of %s", page.File, index)
 		}
 	}
 }

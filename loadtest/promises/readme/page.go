@@ -54,7 +54,7 @@ func (b Block) Script() string {
 // Pages reads the whole manual, given the root of the repository.
 func Pages(root string) ([]Page, error) {
 	var pages []Page
-	for _, pattern := range []string{"README.md", "deploy/*/*.md", "loadtest/*.md", "loadtest/*/*.md"} {
+	for _, pattern := range []string{"README.md", ".github/*.md", "deploy/*/*.md", "loadtest/*.md", "loadtest/*/*.md"} {
 		files, _ := filepath.Glob(filepath.Join(root, pattern))
 		if len(files) == 0 {
 			return nil, fmt.Errorf("%s has no %s", root, pattern)

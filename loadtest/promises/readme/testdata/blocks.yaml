@@ -3,6 +3,7 @@
 
 README.md:
   "# Fleetgate": TestReadmeOnALaptop
+  "## Install it": "not run: it needs a registry; TestPagesFromInstallToUninstall runs the same helm command"
   "## Test it": "not run: it is the command that runs these tests"
 
 deploy/conformance/README.md:
@@ -35,6 +36,7 @@ deploy/docs/console.md:
 
 deploy/docs/development.md:
   "## Tests": "not run: these are the commands that run the tests"
+  "## The website": "not run: it downloads MkDocs; TestMeasureSearch builds the site with the same target"
   "## The manual": "not run: it rewrites the checkout; the tests that it runs check the same text without writing"
 
 deploy/docs/drain.md:
@@ -63,6 +65,7 @@ deploy/docs/https.md:
   "## Check it": TestMeasureHTTPSGuide
 
 deploy/docs/install.md:
+  "## Get the command line": "not run: it writes into the checkout; TestReadmeOnALaptop runs the same target"
   "## Build an image": "not run: it needs a registry, and minutes for two architectures; deploy/image has its tests"
   "## Install the Gateway API": TestPagesFromInstallToUninstall
   "## Check the cluster": TestPagesFromInstallToUninstall
@@ -79,8 +82,8 @@ deploy/docs/security.md:
 deploy/docs/gitops.md:
   "## Argo CD": TestPagesFromInstallToUninstall
 
-deploy/docs/laptop.md:
-  "# Run it on a laptop": TestReadmeOnALaptop
+deploy/docs/quickstart.md:
+  "# Quickstart": TestReadmeOnALaptop
   "## More examples": TestMoreExamples
   "## Check manifests without a server": TestReadmeOnALaptop
 

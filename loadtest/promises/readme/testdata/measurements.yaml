@@ -33,6 +33,7 @@ TestMeasureHTTPSGuide: "not run: it builds cert-manager and Pebble; it checks th
 TestMeasureMonitoring: "not run: it downloads the Prometheus Operator; TestDashboardsUseKnownMetrics checks its queries"
 TestMeasureNoAlertDuringChurn: "not run: it downloads the Prometheus Operator, and a busy machine would fire alerts"
 TestMeasureRelease: "not run: it compiles for four platforms; TestArchive builds one archive"
+TestMeasureSearch: "not run: it downloads MkDocs; TestLinks and TestIndexListsEveryPage check the pages"
 TestMeasureUpgradeOfTheFirstRelease: "not run: it builds a third release, for a cluster of its own"
 
 # These need clusters of their own.
