@@ -221,7 +221,7 @@ func TestReadmeOnALaptop(t *testing.T) {
 	c.prints("nginx-gateway", commandsBelow(t, "admin-api.md", "# Admin API"))
 	c.follows(commandsBelow(t, "troubleshooting.md", "## Look closer"))
 	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "quickstart.md", "## Check manifests without a server"))
-	c.follows(commandsBelow(t, "high-availability.md", "## Maintenance"))
+	c.follows(commandsBelow(t, "high-availability.md", "## Move shards or drain a replica"))
 }
 
 // logsIn tries the login and the limit of the example as the screen suggests, and then changes the password.
@@ -262,7 +262,7 @@ func TestMoreExamples(t *testing.T) {
 	long(t)
 	c := newCheckout(t)
 	examples := map[string]func(checkout){"splitting": splits, "headers": matchesHeaders, "grpc": matchesMethods,
-		"east": func(c checkout) { explainsChanges(c); failsOver(c) }}
+		"east": func(c checkout) { sharesService(c); explainsChanges(c); failsOver(c) }}
 	for _, command := range commandsBelow(t, "quickstart.md", "## More examples") {
 		_, example, _ := strings.Cut(command.Line, "--dir deploy/examples/")
 		example, _, _ = strings.Cut(example, " ")
@@ -275,10 +275,14 @@ func TestMoreExamples(t *testing.T) {
 	}
 }
 
+func sharesService(c checkout) {
+	c.follows(commandsBelow(c.t, "multi-cluster-services.md", "## Check it"))
+}
+
 func explainsChanges(c checkout) {
 	for _, heading := range []string{"## Why a request goes where it goes", "## What changed", "## Take a change back",
 		"## Are all clusters the same?"} {
-		c.follows(commandsBelow(c.t, "changes.md", heading))
+		c.follows(commandsBelow(c.t, "history.md", heading))
 	}
 }
 

@@ -13,14 +13,14 @@ deploy/conformance/README.md:
 deploy/docs/admin-api.md:
   "# Admin API": TestReadmeOnALaptop
 
-deploy/docs/changes.md:
+deploy/docs/history.md:
   "## Why a request goes where it goes": TestMoreExamples
   "## What changed": TestMoreExamples
   "## Take a change back": TestMoreExamples
   "## Are all clusters the same?": TestMoreExamples
 
 deploy/docs/ci.md:
-  "# Check manifests in CI": "not run: they read the user's repository; TestScripts runs the same forms"
+  "# Validate manifests in CI": "not run: they read the user's repository; TestScripts runs the same forms"
 
 deploy/docs/clusters.md:
   "## Prepare the clusters": TestPagesFromInstallToUninstall
@@ -54,7 +54,7 @@ deploy/docs/scaling.md:
 deploy/docs/high-availability.md:
   "## Edge replicas": TestHomeClusterIsLost
   "## Voters in three clusters": TestMeasureVoters
-  "## Maintenance": TestReadmeOnALaptop
+  "## Move shards or drain a replica": TestReadmeOnALaptop
 
 deploy/docs/https.md:
   "## Install Fleetgate": TestMeasureHTTPSGuide
@@ -98,6 +98,9 @@ deploy/docs/maintenance.md:
 
 deploy/docs/metrics.md:
   "## Scrape the replicas": TestPagesFromInstallToUninstall
+
+deploy/docs/multi-cluster-services.md:
+  "## Check it": TestMoreExamples
 
 deploy/docs/monitoring.md:
   "## Set it up": TestMeasureMonitoring
