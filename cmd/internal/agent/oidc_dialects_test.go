@@ -113,7 +113,7 @@ func (r *loginRig) checkLogout() string {
 
 // TestScopesAtProviders checks that the manual's example logs in everywhere, and that the log names a refused scope.
 func TestScopesAtProviders(t *testing.T) {
-	page, _ := os.ReadFile("../../../deploy/docs/login.md")
+	page, _ := os.ReadFile("../../../deploy/docs/oidc.md")
 	example := regexp.MustCompile(`(?m)^ +scopes: \[(.*)\]`).FindSubmatch(page)
 	if example == nil {
 		t.Fatal("the manual's example has no scopes")

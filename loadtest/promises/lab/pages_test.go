@@ -117,7 +117,7 @@ func acceptsManifestsOfPages(b bench) {
 		b.Fatal(err)
 	}
 	b.kubectl("create", "namespace", "acme")  // of the tenant in tenants.md
-	b.kubectl("create", "namespace", "infra") // of the Gateway in policies.md
+	b.kubectl("create", "namespace", "infra") // for any page that names it
 	classes := b.kubectl("create", "--dry-run=server", "--validate=strict", "-f", file,
 		"-f", deploy+"examples/https/gateway.yaml", "-f", deploy+"examples/https/app.yaml", "-o",
 		"jsonpath={.spec.gatewayClassName} ")

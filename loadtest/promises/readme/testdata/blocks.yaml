@@ -130,6 +130,77 @@ deploy/docs/backup.md:
 deploy/docs/keys.md:
   "## Rotate a key": TestKeyRotations
 
+deploy/docs/http-routing.md:
+  "## Before you begin": TestTaskPages
+  "## Match requests": TestTaskPages
+  "## Redirect requests": TestTaskPages
+  "## Rewrite URLs": TestTaskPages
+  "## Modify request and response headers": TestTaskPages
+  "## Allow cross-origin requests (CORS)": TestTaskPages
+  "## Route to another namespace (ReferenceGrant)": TestTaskPages
+  "## Share a Gateway between namespaces": TestTaskPages
+
+deploy/docs/splitting.md:
+  "## Split traffic by weight (canary)": TestTaskPages
+  "## Mirror requests": TestTaskPages
+  "## Session persistence (session affinity)": TestTaskPages
+
+deploy/docs/timeouts-and-retries.md:
+  "## Set a request timeout": TestTaskPages
+  "## Retry failed requests": TestTaskPages
+
+deploy/docs/backend-tls.md:
+  "## Create test certificates": TestTaskPages
+  "## Connect to a backend over TLS": TestTaskPages
+  "## Present a client certificate (backend mTLS)": TestTaskPages
+
+deploy/docs/protocols.md:
+  "## Route gRPC calls (GRPCRoute)": TestTaskPages
+  "## Forward TCP connections (TCPRoute)": TestTaskPages
+  "## Pass TLS through (TLSRoute)": TestTaskPages
+  "## Forward UDP datagrams (UDPRoute)": TestTaskPages
+
+deploy/docs/client-certificates.md:
+  "## Require a client certificate": TestTaskPages
+
+deploy/docs/listeners.md:
+  "## Terminate TLS": TestTaskPages
+
+deploy/docs/tenants.md:
+  "## A tenant": TestTaskPages
+
+deploy/docs/backends.md:
+  "## Choose a load balancing algorithm": TestTaskPages
+  "## Check health and limit load": TestTaskPages
+
+deploy/docs/requests-and-responses.md:
+  "## TrafficPolicy": TestTaskPages
+  "## RouteFilter": TestTaskPages
+
+deploy/docs/policies.md:
+  "## Protect a route": TestTaskPages
+
+deploy/docs/access-rules.md:
+  "## Allow address ranges (IP allowlist)": TestTaskPages
+  "## Allow and deny requests": TestTaskPages
+
+deploy/docs/jwt.md:
+  "## Require a token": TestTaskPages
+
+deploy/docs/passwords.md:
+  "## Require a password (basic auth)": TestTaskPages
+  "## Require an API key": TestTaskPages
+
+deploy/docs/forward-auth.md:
+  "## Ask an HTTP server": TestTaskPages
+  "## The ExternalAuth filter": TestTaskPages
+
+deploy/docs/rate-limits.md:
+  "## Limit requests on each Envoy": TestTaskPages
+
+deploy/docs/gateway-api.md:
+  "## Experimental channel": "not run: the labs keep the standard CRDs; fleetgate dev validates with these files"
+
 deploy/docs/own-envoys.md:
   "## Start one": "not run: it needs another machine; the tests of cmd/proxy start an Envoy with such a bootstrap"
 
