@@ -90,7 +90,7 @@ seeds: $(GO) tools ## Run the random tests with seeds that no other run has used
 	.ci/seeds $(SEED)
 
 vulncheck: $(GO) ## Look for known vulnerabilities in the dependencies and in Go; it needs the internet
-	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.1.4 ./...
+	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
 
 fuzz: $(GO) $(ENVOY) ## Run every fuzz target for a minute (FUZZTIME=10m)
 	$(FUZZ)

@@ -97,7 +97,8 @@ var (
 // defaults are only in descriptions: the schema has none, so that a less specific object can supply the value.
 func splitDefault(field crdv1.JSONSchemaProps) (meaning, value string) {
 	meaning = strings.Join(strings.Fields(field.Description), " ")
-	if sentence := defaultSentence.FindStringSubmatch(meaning); sentence != nil {
+	sentence := defaultSentence.FindStringSubmatch(meaning)
+	if sentence != nil && !strings.HasPrefix(sentence[2], "they ") { // a pronoun needs the sentence before it
 		return strings.TrimSpace(strings.Replace(meaning, sentence[0], "", 1)), sentence[1] + sentence[2]
 	}
 	switch remark := defaultRemark.FindStringIndex(meaning); {

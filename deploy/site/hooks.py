@@ -83,4 +83,6 @@ def on_page_markdown(markdown, page, **_):
 
 def on_page_content(html, **_):
     # In a table, GitHub reads \| as | even inside code.
-    return re.sub(r"<td>.*</td>", lambda cell: cell[0].replace("\\|", "|"), html)
+    html = re.sub(r"<td>.*</td>", lambda cell: cell[0].replace("\\|", "|"), html)
+    # The path of a field may wrap after each dot.
+    return re.sub(r"<td><code>spec\.[^<]*", lambda path: path[0].replace(".", ".<wbr>"), html)

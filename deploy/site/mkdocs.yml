@@ -13,8 +13,10 @@ validation:
   anchors: warn
 not_in_nav: /files/
 
+extra_css: [tables.css]
 theme:
   name: material
+  custom_dir: theme
   font: false # The site loads nothing from other hosts.
   features: [content.code.copy, navigation.footer, navigation.tabs, navigation.top, search.highlight]
   palette:

@@ -17,9 +17,6 @@ import (
 
 const conditionsPage = "deploy/docs/conditions.md"
 
-// notOurs lists what the source calls a reason, but no status, finding or event of Fleetgate has.
-var notOurs = []string{}
-
 // TestEveryReasonIsExplained: the page has a row for each condition and reason in the source, and for no other.
 func TestEveryReasonIsExplained(t *testing.T) {
 	explained := map[string]bool{}
@@ -38,7 +35,7 @@ func TestEveryReasonIsExplained(t *testing.T) {
 		t.Errorf("only %d conditions and reasons were found in the source", len(found.reasons))
 	}
 	for name, dir := range found.reasons {
-		if !explained[name] && !slices.Contains(notOurs, name) {
+		if !explained[name] {
 			t.Errorf("%s uses the condition or reason %s: give it a row in %s", dir, name, conditionsPage)
 		}
 	}
