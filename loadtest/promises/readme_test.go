@@ -202,9 +202,9 @@ func TestReadmeOnALaptop(t *testing.T) {
 	long(t)
 	c := newCheckout(t)
 	session := commandsBelow(t, "../../README.md", "# Fleetgate")
-	run := commandsBelow(t, "laptop.md", "# Run it on a laptop")
+	run := commandsBelow(t, "quickstart.md", "# Quickstart")
 	if len(run) != 1 || run[0].Line != session[0].Line {
-		t.Fatalf("the README begins with %q, and laptop.md with %v", session[0].Line, run)
+		t.Fatalf("the README begins with %q, and quickstart.md with %v", session[0].Line, run)
 	}
 	screen, interrupt := c.started(run[0].Line)
 	for range 2 { // on a busy machine, dev shows its screen after 20 seconds even if not everything is ready
@@ -220,8 +220,8 @@ func TestReadmeOnALaptop(t *testing.T) {
 	c.logsIn(screen)
 	c.prints("nginx-gateway", commandsBelow(t, "admin-api.md", "# Admin API"))
 	c.follows(commandsBelow(t, "troubleshooting.md", "## Look closer"))
-	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "laptop.md", "## Check manifests without a server"))
-	c.follows(commandsBelow(t, "high-availability.md", "## Maintenance"))
+	c.prints("envoy.config.listener.v3.Listener", commandsBelow(t, "quickstart.md", "## Check manifests without a server"))
+	c.follows(commandsBelow(t, "high-availability.md", "## Move shards or drain a replica"))
 }
 
 // logsIn tries the login and the limit of the example as the screen suggests, and then changes the password.
@@ -262,8 +262,8 @@ func TestMoreExamples(t *testing.T) {
 	long(t)
 	c := newCheckout(t)
 	examples := map[string]func(checkout){"splitting": splits, "headers": matchesHeaders, "grpc": matchesMethods,
-		"east": func(c checkout) { explainsChanges(c); failsOver(c) }}
-	for _, command := range commandsBelow(t, "laptop.md", "## More examples") {
+		"east": func(c checkout) { sharesService(c); explainsChanges(c); failsOver(c) }}
+	for _, command := range commandsBelow(t, "quickstart.md", "## More examples") {
 		_, example, _ := strings.Cut(command.Line, "--dir deploy/examples/")
 		example, _, _ = strings.Cut(example, " ")
 		if examples[example] == nil {
@@ -275,10 +275,14 @@ func TestMoreExamples(t *testing.T) {
 	}
 }
 
+func sharesService(c checkout) {
+	c.follows(commandsBelow(c.t, "multi-cluster-services.md", "## Check it"))
+}
+
 func explainsChanges(c checkout) {
 	for _, heading := range []string{"## Why a request goes where it goes", "## What changed", "## Take a change back",
 		"## Are all clusters the same?"} {
-		c.follows(commandsBelow(c.t, "changes.md", heading))
+		c.follows(commandsBelow(c.t, "history.md", heading))
 	}
 }
 

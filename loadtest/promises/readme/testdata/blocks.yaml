@@ -3,6 +3,7 @@
 
 README.md:
   "# Fleetgate": TestReadmeOnALaptop
+  "## Install it": "not run: it needs a registry; TestPagesFromInstallToUninstall runs the same helm command"
   "## Test it": "not run: it is the command that runs these tests"
 
 deploy/conformance/README.md:
@@ -12,14 +13,14 @@ deploy/conformance/README.md:
 deploy/docs/admin-api.md:
   "# Admin API": TestReadmeOnALaptop
 
-deploy/docs/changes.md:
+deploy/docs/history.md:
   "## Why a request goes where it goes": TestMoreExamples
   "## What changed": TestMoreExamples
   "## Take a change back": TestMoreExamples
   "## Are all clusters the same?": TestMoreExamples
 
 deploy/docs/ci.md:
-  "# Check manifests in CI": "not run: they read the user's repository; TestScripts runs the same forms"
+  "# Validate manifests in CI": "not run: they read the user's repository; TestScripts runs the same forms"
 
 deploy/docs/clusters.md:
   "## Prepare the clusters": TestPagesFromInstallToUninstall
@@ -35,6 +36,7 @@ deploy/docs/console.md:
 
 deploy/docs/development.md:
   "## Tests": "not run: these are the commands that run the tests"
+  "## The website": "not run: it downloads MkDocs; TestMeasureSearch builds the site with the same target"
   "## The manual": "not run: it rewrites the checkout; the tests that it runs check the same text without writing"
 
 deploy/docs/drain.md:
@@ -52,7 +54,7 @@ deploy/docs/scaling.md:
 deploy/docs/high-availability.md:
   "## Edge replicas": TestHomeClusterIsLost
   "## Voters in three clusters": TestMeasureVoters
-  "## Maintenance": TestReadmeOnALaptop
+  "## Move shards or drain a replica": TestReadmeOnALaptop
 
 deploy/docs/https.md:
   "## Install Fleetgate": TestMeasureHTTPSGuide
@@ -63,6 +65,7 @@ deploy/docs/https.md:
   "## Check it": TestMeasureHTTPSGuide
 
 deploy/docs/install.md:
+  "## Get the command line": "not run: it writes into the checkout; TestReadmeOnALaptop runs the same target"
   "## Build an image": "not run: it needs a registry, and minutes for two architectures; deploy/image has its tests"
   "## Install the Gateway API": TestPagesFromInstallToUninstall
   "## Check the cluster": TestPagesFromInstallToUninstall
@@ -79,8 +82,8 @@ deploy/docs/security.md:
 deploy/docs/gitops.md:
   "## Argo CD": TestPagesFromInstallToUninstall
 
-deploy/docs/laptop.md:
-  "# Run it on a laptop": TestReadmeOnALaptop
+deploy/docs/quickstart.md:
+  "# Quickstart": TestReadmeOnALaptop
   "## More examples": TestMoreExamples
   "## Check manifests without a server": TestReadmeOnALaptop
 
@@ -95,6 +98,9 @@ deploy/docs/maintenance.md:
 
 deploy/docs/metrics.md:
   "## Scrape the replicas": TestPagesFromInstallToUninstall
+
+deploy/docs/multi-cluster-services.md:
+  "## Check it": TestMoreExamples
 
 deploy/docs/monitoring.md:
   "## Set it up": TestMeasureMonitoring
@@ -123,6 +129,77 @@ deploy/docs/backup.md:
 
 deploy/docs/keys.md:
   "## Rotate a key": TestKeyRotations
+
+deploy/docs/http-routing.md:
+  "## Before you begin": TestTaskPages
+  "## Match requests": TestTaskPages
+  "## Redirect requests": TestTaskPages
+  "## Rewrite URLs": TestTaskPages
+  "## Modify request and response headers": TestTaskPages
+  "## Allow cross-origin requests (CORS)": TestTaskPages
+  "## Route to another namespace (ReferenceGrant)": TestTaskPages
+  "## Share a Gateway between namespaces": TestTaskPages
+
+deploy/docs/splitting.md:
+  "## Split traffic by weight (canary)": TestTaskPages
+  "## Mirror requests": TestTaskPages
+  "## Session persistence (session affinity)": TestTaskPages
+
+deploy/docs/timeouts-and-retries.md:
+  "## Set a request timeout": TestTaskPages
+  "## Retry failed requests": TestTaskPages
+
+deploy/docs/backend-tls.md:
+  "## Create test certificates": TestTaskPages
+  "## Connect to a backend over TLS": TestTaskPages
+  "## Present a client certificate (backend mTLS)": TestTaskPages
+
+deploy/docs/protocols.md:
+  "## Route gRPC calls (GRPCRoute)": TestTaskPages
+  "## Forward TCP connections (TCPRoute)": TestTaskPages
+  "## Pass TLS through (TLSRoute)": TestTaskPages
+  "## Forward UDP datagrams (UDPRoute)": TestTaskPages
+
+deploy/docs/client-certificates.md:
+  "## Require a client certificate": TestTaskPages
+
+deploy/docs/listeners.md:
+  "## Terminate TLS": TestTaskPages
+
+deploy/docs/tenants.md:
+  "## A tenant": TestTaskPages
+
+deploy/docs/backends.md:
+  "## Choose a load balancing algorithm": TestTaskPages
+  "## Check health and limit load": TestTaskPages
+
+deploy/docs/requests-and-responses.md:
+  "## TrafficPolicy": TestTaskPages
+  "## RouteFilter": TestTaskPages
+
+deploy/docs/policies.md:
+  "## Protect a route": TestTaskPages
+
+deploy/docs/access-rules.md:
+  "## Allow address ranges (IP allowlist)": TestTaskPages
+  "## Allow and deny requests": TestTaskPages
+
+deploy/docs/jwt.md:
+  "## Require a token": TestTaskPages
+
+deploy/docs/passwords.md:
+  "## Require a password (basic auth)": TestTaskPages
+  "## Require an API key": TestTaskPages
+
+deploy/docs/forward-auth.md:
+  "## Ask an HTTP server": TestTaskPages
+  "## The ExternalAuth filter": TestTaskPages
+
+deploy/docs/rate-limits.md:
+  "## Limit requests on each Envoy": TestTaskPages
+
+deploy/docs/gateway-api.md:
+  "## Experimental channel": "not run: the labs keep the standard CRDs; fleetgate dev validates with these files"
 
 deploy/docs/own-envoys.md:
   "## Start one": "not run: it needs another machine; the tests of cmd/proxy start an Envoy with such a bootstrap"
