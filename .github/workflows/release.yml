@@ -17,6 +17,7 @@ jobs:
       id-token: write # keyless signing
     env:
       GH_TOKEN: ${{ github.token }}
+      REGISTRY: ${{ vars.REGISTRY }} # the host of GitHub's container registry
     steps:
     - uses: actions/checkout@v5
       with:
@@ -25,12 +26,12 @@ jobs:
     - uses: sigstore/cosign-installer@v3
     - name: Build the release, and push its image
       run: |
-        echo "$GH_TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-        make release VERSION="$GITHUB_REF_NAME" IMAGE="ghcr.io/${GITHUB_REPOSITORY,,}" ARGS=-push
+        echo "$GH_TOKEN" | docker login "${REGISTRY:?}" --username "$GITHUB_ACTOR" --password-stdin
+        make release VERSION="$GITHUB_REF_NAME" IMAGE="$REGISTRY/${GITHUB_REPOSITORY,,}" ARGS=-push
     - name: Sign the image and the checksums
       working-directory: bin/release/${{ github.ref_name }}
       run: |
-        image=$(grep -oE -m1 'ghcr\.io/[^" ]+@sha256:[0-9a-f]{64}' install.yaml)
+        image=$(grep -oE -m1 "$REGISTRY"'/[^" ]+@sha256:[0-9a-f]{64}' install.yaml)
         cosign sign --yes "$image"
         cosign sign-blob --yes --bundle checksums.txt.bundle checksums.txt
     - name: Create the draft
