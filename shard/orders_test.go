@@ -150,7 +150,8 @@ func (g *led) heartbeat(r string, shards []store.Shard) Heartbeat {
 	}
 	for _, s := range shards {
 		if s.Owner == b.Session {
-			if b.Running[s.ID] = s.Epoch; s.Next != "" {
+			b.Running[s.ID] = s.Epoch
+			if s.Next != "" {
 				b.Drained[s.ID] = s.Epoch
 			}
 		}
@@ -165,7 +166,8 @@ func TestAClusterGoesToTheOnlyReplicaThatReachesIt(t *testing.T) {
 		for _, r := range g.members {
 			g.cutOff[reader{r, "c0"}] = r != idle[i]
 		}
-		if g.run(60); g.owned("c0")[idle[i]] != ShardsPerCluster || ReplicaOf(g.writer("c0").Session) != idle[i] {
+		g.run(60)
+		if g.owned("c0")[idle[i]] != ShardsPerCluster || ReplicaOf(g.writer("c0").Session) != idle[i] {
 			t.Errorf("only %s reaches the cluster, but %v own it, and %v writes", idle[i], g.owned("c0"), g.writer("c0"))
 		}
 	}
@@ -178,7 +180,8 @@ func TestAnOutageLeavesAClusterWithThoseThatHaveReadIt(t *testing.T) {
 	for _, r := range g.members {
 		g.cutOff[reader{r, cluster}] = true
 	}
-	if g.run(100); g.shards(cluster) != shards {
+	g.run(100)
+	if g.shards(cluster) != shards {
 		t.Fatalf("the outage has moved the cluster from %s to %v", owner, g.owned(cluster))
 	}
 	g.dead[owner] = true
@@ -187,7 +190,8 @@ func TestAnOutageLeavesAClusterWithThoseThatHaveReadIt(t *testing.T) {
 		t.Errorf("%v have read the cluster, but %s has got it", before, next)
 	}
 	clear(g.cutOff)
-	if g.run(60); len(g.readers(cluster)) != readers {
+	g.run(60)
+	if len(g.readers(cluster)) != readers {
 		t.Errorf("after the outage, %v read the cluster", g.readers(cluster))
 	}
 }
@@ -222,7 +226,8 @@ func TestAFaultOfOneClusterDisturbsNoOther(t *testing.T) {
 			}
 		}
 		clear(g.cutOff)
-		if g.run(90); !slices.Equal(others(), before) {
+		g.run(90)
+		if !slices.Equal(others(), before) {
 			t.Errorf("seed %d: other clusters were disturbed:\n%v\n%v", seed, before, others())
 		}
 		if replicas > smallGroup && level >= format.Writers && len(g.readers("c0")) != readers {
@@ -249,7 +254,8 @@ func TestWhoWrites(t *testing.T) {
 		if before.Leads != c.leads || !c.leads && g.owned("c0")[ReplicaOf(before.Session)] == 0 {
 			t.Errorf("%+v: the writer is %+v", c, before)
 		}
-		if g.Begin(); (g.writer("c0") == before) != (c.replicas > smallGroup && !c.leads) {
+		g.Begin()
+		if (g.writer("c0") == before) != (c.replicas > smallGroup && !c.leads) {
 			t.Errorf("%+v: in the next term, %+v follows %+v", c, g.writer("c0"), before)
 		}
 	}
@@ -258,14 +264,17 @@ func TestWhoWrites(t *testing.T) {
 func TestALeaderThatAloneCanWriteHandsOverAfterALastingLoss(t *testing.T) {
 	g := newLed(t, 3, 2, format.Writers-1)
 	g.cutOff[reader{"r0-disk", "c0"}], g.cutOff[reader{"r1-disk", "c1"}] = true, true
-	if g.run(3); g.handedTo != "" {
+	g.run(3)
+	if g.handedTo != "" {
 		t.Errorf("after three seconds, the leadership goes to %s", g.handedTo)
 	}
-	if g.run(10); g.handedTo != "r2-disk" {
+	g.run(10)
+	if g.handedTo != "r2-disk" {
 		t.Errorf("the leadership goes to %q, not to the replica that reads both clusters", g.handedTo)
 	}
 	g.cutOff[reader{"r2-disk", "c1"}], g.handedTo = true, ""
-	if g.run(20); g.handedTo != "" {
+	g.run(20)
+	if g.handedTo != "" {
 		t.Errorf("the leadership goes to %s, which lacks another cluster", g.handedTo)
 	}
 }

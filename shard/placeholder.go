@@ -48,7 +48,8 @@ func (c *Controller) placeholders(now time.Time, besides []store.Op) (ops []stor
 			continue
 		}
 		op := store.Op{Key: k, Content: new(record.Placeholder())}
-		if size += sizeOf(op); size > maxEntry { // the rest follows when this proposal returns
+		size += sizeOf(op)
+		if size > maxEntry { // the rest follows when this proposal returns
 			break
 		}
 		ops, c.placed[k] = append(ops, op), true

@@ -33,7 +33,8 @@ func (r *recent) note(e event.Event, now time.Time) {
 	}
 	r.newer.times[compiledIn(e)] = now
 	delete(r.older.authors, e.Ref())
-	if delete(r.newer.authors, e.Ref()); e.By != "" {
+	delete(r.newer.authors, e.Ref())
+	if e.By != "" {
 		r.newer.authors[e.Ref()] = e.By
 	}
 }

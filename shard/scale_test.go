@@ -285,7 +285,8 @@ func TestShardsHoldOnlyTheirOwnTenants(t *testing.T) {
 			held[shards] = (heap() - before) / n
 		})
 	}
-	if t.Logf("bytes for each tenant, by shards: %v", held); held[20] > held[2]*3/2 {
+	t.Logf("bytes for each tenant, by shards: %v", held)
+	if held[20] > held[2]*3/2 {
 		t.Error("ten times as many shards take much more memory")
 	}
 }

@@ -29,7 +29,8 @@ func (v *view) guard(p *attach.Policy) guarded {
 	g := &feature.Guard{Cluster: v.c.cfg.Cluster, Policy: p.Object, Spec: specOf[policyv1.AccessPolicySpec](p),
 		Objects: objectsOf{v, p.Object}, MAC: v.c.cfg.Version, Loopback: !v.c.cfg.SlicesFollow,
 		Allows: v.c.cfg.Allows, Reports: v.reports(p)}
-	if g.Compile(); p.Unreadable != "" {
+	g.Compile()
+	if p.Unreadable != "" {
 		g.Problems = []record.Problem{unreadableProblem(p)}
 	}
 	out := weigh(v.assume(g))
@@ -43,7 +44,8 @@ func (v *view) guard(p *attach.Policy) guarded {
 // attachGuard returns an AccessPolicy as the record of its target lists it, without its stages.
 func attachGuard(g *feature.Guard, section string) record.Attached {
 	out := record.Attached{Policy: g.Policy, Section: section, Settings: g.Settings, Guard: &record.Guard{}}
-	if out.Guard.Reports = g.Reports; g.Reports && len(g.Problems) > 0 {
+	out.Guard.Reports = g.Reports
+	if g.Reports && len(g.Problems) > 0 {
 		out.Guard.Idle = "it is invalid, so it reports nothing: " + g.Problems[0].Message
 		return out
 	}

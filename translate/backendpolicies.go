@@ -92,7 +92,8 @@ func backendPolicies(v *view, k record.Key) (out []record.Attached) {
 		return out
 	}
 	all := v.candidates(kindTrafficPolicy, k.Namespace, target)
-	if add(all.Winner(target), ""); len(all) == 0 || !isService(target) {
+	add(all.Winner(target), "")
+	if len(all) == 0 || !isService(target) {
 		return out
 	}
 	if port, _, _ := findPort(v, k); port.name != "" {

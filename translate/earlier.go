@@ -138,7 +138,8 @@ func revoke(v *view, r *record.Route) (revoked bool) {
 			}
 			p := unresolved(string(gatewayv1.RouteReasonRefNotPermitted), fmt.Sprintf("no ReferenceGrant in namespace %s "+
 				"allows %ss of %s to use %s %s any more", k.Namespace, r.Object.Kind, r.Object.Namespace, kind, name))
-			if p.Rule, revoked = i, true; !slices.Contains(r.Problems, p) {
+			p.Rule, revoked = i, true
+			if !slices.Contains(r.Problems, p) {
 				r.Problems = append(r.Problems, p)
 			}
 			return true

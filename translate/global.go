@@ -40,7 +40,8 @@ func describeGlobal(v *view, p *attach.Policy, out *record.Policy) {
 			format.GlobalPolicies)))
 		return
 	}
-	if out.Global = new(record.GlobalPolicy); len(g.Problems) > 0 {
+	out.Global = new(record.GlobalPolicy)
+	if len(g.Problems) > 0 {
 		return
 	}
 	if compiled, err := compileGlobal(g); err != nil {
@@ -63,7 +64,8 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 		return nil, err
 	}
 	if in.SoakSeconds != nil {
-		if out.Soak = time.Duration(*in.SoakSeconds) * time.Second; out.Soak < 0 || out.Soak > maxSoak {
+		out.Soak = time.Duration(*in.SoakSeconds) * time.Second
+		if out.Soak < 0 || out.Soak > maxSoak {
 			return nil, fmt.Errorf("global.soakSeconds must be from 0 to %.0f", maxSoak.Seconds())
 		}
 	}

@@ -52,7 +52,8 @@ func (o *Objects) Set(e event.Event) (existed bool) {
 		o.moveSlice(e, old)
 	}
 	if packed == nil {
-		if delete(o.spaces[space], id); len(o.spaces[space]) == 0 {
+		delete(o.spaces[space], id)
+		if len(o.spaces[space]) == 0 {
 			delete(o.spaces, space)
 		}
 		return old != nil

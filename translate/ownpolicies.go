@@ -93,7 +93,8 @@ func describeTraffic(v *view, p *attach.Policy, out *record.Policy) {
 	_, ofBackends := backendSettings(p)
 	out.Problems = slices.Concat(out.Problems, misplacedFields(p, effects), serviceFieldProblems(v, p))
 	for _, problem := range append(problems, ofBackends...) {
-		if problem.Message += "; the field is ignored"; isRefusal(problem) {
+		problem.Message += "; the field is ignored"
+		if isRefusal(problem) {
 			problem.Condition = "PartiallyInvalid"
 		}
 		out.Problems = append(out.Problems, problem)
@@ -148,7 +149,8 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		}
 		own := headerplan.Order(v.enforcing(access).All(target), checkOf)
 		for i, p := range own {
-			if out = append(out, enforced.chargeListener(v.guard(p), target.Section, copies)); i == 0 {
+			out = append(out, enforced.chargeListener(v.guard(p), target.Section, copies))
+			if i == 0 {
 				removeForged(out[len(out)-1].Guard, own, access.All(target.Whole()))
 			}
 		}

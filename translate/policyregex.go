@@ -35,7 +35,8 @@ func weigh(g *feature.Guard) guarded {
 		if parsed, err := syntax.Parse(latin1(strings.ReplaceAll(expr, `\C`, ".")), syntax.Perl); err == nil {
 			out.work += programSize(parsed)
 		}
-		if out.work += len(expr); out.work > maxRegexWork {
+		out.work += len(expr)
+		if out.work > maxRegexWork {
 			g.Problems = append(g.Problems, accepted(string(gatewayv1.PolicyReasonInvalid), tooManyExpressions))
 			break
 		}

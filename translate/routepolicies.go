@@ -69,7 +69,8 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 	for i := range spec.rules {
 		all := v.targeted(access, spec.object, names[i])
 		stray := v.strayPolicy(access, ruleOf(spec.object, names[i]), names)
-		if out.stray = append(out.stray, stray); stray != nil {
+		out.stray = append(out.stray, stray)
+		if stray != nil {
 			versions = append(versions, stray.Message)
 		}
 		ofRule := func(a applied) bool { return a.section != "" && !v.reports(a.Policy) }
@@ -129,14 +130,16 @@ func (p *routePolicies) entry(a record.Attached) *record.Attached {
 // guard adds the enforced AccessPolicies of the rule to its action, and reports whether all can be enforced.
 func (r *ruleCompiler) guard(a *action) (ok bool) {
 	stray := r.policies.stray[r.index]
-	if ok = stray == nil; !ok {
+	ok = stray == nil
+	if !ok {
 		r.note(stray)
 	}
 	_, enforced := r.view.splitReports(r.policies.access[r.index])
 	for _, p := range headerplan.Order(enforced, func(p applied) headerplan.Check { return checkOf(p.Policy) }) {
 		g := r.view.guard(p.Policy)
 		attached := attachGuard(g.Guard, p.section)
-		if r.policies.note(attached, r.index); attached.Guard.Problem != nil {
+		r.policies.note(attached, r.index)
+		if attached.Guard.Problem != nil {
 			r.note(attached.Guard.Problem)
 			ok = false
 		}

@@ -98,7 +98,8 @@ func readMirror(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reaso
 		return "", nil
 	}
 	key = r.view.mirrorKey(key)
-	if r.use(key); perMillion == 0 {
+	r.use(key)
+	if perMillion == 0 {
 		return "", nil
 	}
 	return a.add(feature.Mirror(record.ClusterName(key), perMillion, r.view.c.cfg.Allows(format.Mirroring)), nil)

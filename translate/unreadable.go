@@ -67,7 +67,8 @@ func (c *Compiler) keepReadable(fact, old any) {
 	if p == nil || p.Unreadable == "" || p.Object.Kind == kindAccess {
 		return
 	}
-	if p.Unknown = last == nil || last.Unknown; !p.Unknown {
+	p.Unknown = last == nil || last.Unknown
+	if !p.Unknown {
 		p.Spec, p.Targets = last.Spec, last.Targets
 		return
 	}

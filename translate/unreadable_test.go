@@ -62,10 +62,12 @@ func checkFollowsOthers(t *testing.T, c *Compiler, before map[record.Key]Put) {
 	if now := c.Records()[r]; !record.Equal(now.Payload, before[r].Payload) || len(now.Refs) == 0 {
 		t.Errorf("the route has changed to %+v", now)
 	}
-	if c.Apply(parseObjects(t, lateService)); len(c.Records()[other].Refs) == 0 {
+	c.Apply(parseObjects(t, lateService))
+	if len(c.Records()[other].Refs) == 0 {
 		t.Error("another route of the namespace does not get its Service")
 	}
-	if c.Apply([]event.Event{{Kind: "ReferenceGrant", Namespace: "pay", Name: "g"}}); len(c.Records()[r].Refs) > 0 {
+	c.Apply([]event.Event{{Kind: "ReferenceGrant", Namespace: "pay", Name: "g"}})
+	if len(c.Records()[r].Refs) > 0 {
 		t.Error("the route keeps a backend whose grant was withdrawn")
 	}
 }

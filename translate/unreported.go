@@ -21,7 +21,8 @@ func isReport(a record.Attached) bool { return a.Guard != nil && a.Guard.Reports
 func withoutReports(content compiled, idle string) (_ compiled, had bool) {
 	strip := func(policies []record.Attached) (out []record.Attached) {
 		for _, a := range policies {
-			if had = had || isReport(a); !isReport(a) {
+			had = had || isReport(a)
+			if !isReport(a) {
 				out = append(out, a)
 			} else if idle != "" {
 				out = append(out, record.Attached{Policy: a.Policy, Section: a.Section,
@@ -32,16 +33,19 @@ func withoutReports(content compiled, idle string) (_ compiled, had bool) {
 	}
 	switch r := content.value.(type) {
 	case record.Route:
-		if r.Policies = strip(r.Policies); had {
+		r.Policies = strip(r.Policies)
+		if had {
 			r.Rules = unreportedRules(r.Rules)
 			return compiled{value: r, refs: refsOfRoute(r)}, true
 		}
 	case record.Gateway:
-		if r.Policies = strip(r.Policies); had {
+		r.Policies = strip(r.Policies)
+		if had {
 			return compiled{value: r, refs: refsOfGateway(r)}, true
 		}
 	case record.ListenerSet:
-		if r.Policies = strip(r.Policies); had {
+		r.Policies = strip(r.Policies)
+		if had {
 			return compiled{value: r, refs: refsOfSet(r)}, true
 		}
 	}
@@ -54,7 +58,8 @@ func unreportedRules(rules []record.Rule) []record.Rule {
 		rules[i].Matches = slices.Clone(rules[i].Matches)
 		for j, m := range rules[i].Matches {
 			out := &rules[i].Matches[j]
-			if out.Bytes = unreportedRoute(m.Bytes); m.Variants != nil {
+			out.Bytes = unreportedRoute(m.Bytes)
+			if m.Variants != nil {
 				out.Variants = map[string][]byte{}
 			}
 			for at, variant := range m.Variants {

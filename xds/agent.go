@@ -150,7 +150,8 @@ func (s *stream) mayDelete(seq uint64, now time.Time) bool {
 func (s *stream) planAgent(now time.Time) {
 	link, secrets := &s.agent, &s.fleet.tables[resource.Secret]
 	acked := link.acked.Load()
-	if link.lags = link.expected && acked < secrets.credentials; !link.lags {
+	link.lags = link.expected && acked < secrets.credentials
+	if !link.lags {
 		link.since = time.Time{}
 		return
 	}

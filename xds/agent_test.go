@@ -108,7 +108,8 @@ func TestRoutesWaitForTheAgent(t *testing.T) {
 		began := time.Now()
 		put(s, 6, routeOf("rc", "2"), secretOf(users, "1"))
 		credentials := agent.next()
-		if synctest.Wait(); len(envoy.toClient) > 0 {
+		synctest.Wait()
+		if len(envoy.toClient) > 0 {
 			t.Fatalf("before the agent's ACK, Envoy got %v", envoy.next())
 		}
 		agent.ack(credentials)
@@ -144,7 +145,8 @@ func TestProxyFollowsAnAgentThatCannotReturn(t *testing.T) {
 
 		put(s, 6, routeOf("rc", "2"), secretOf(apiKeys, "1"))
 		<-envoy.ended
-		if synctest.Wait(); status.Code(envoy.err) != codes.Unavailable || len(envoy.toClient) > 0 {
+		synctest.Wait()
+		if status.Code(envoy.err) != codes.Unavailable || len(envoy.toClient) > 0 {
 			t.Fatalf("the stream has ended with %v, after %d responses", envoy.err, len(envoy.toClient))
 		}
 		envoy.cancel()
@@ -175,7 +177,8 @@ func TestCredentialsOutlastTheirRoutes(t *testing.T) {
 		began := time.Now()
 		put(s, 6, routeOf("rc", "2"), gone(resource.Secret, users))
 		routes := envoy.next()
-		if synctest.Wait(); len(agent.toClient) > 0 {
+		synctest.Wait()
+		if len(agent.toClient) > 0 {
 			t.Fatalf("before Envoy's ACK, the agent got %v", agent.next())
 		}
 		envoy.ack(routes)
@@ -215,13 +218,15 @@ func TestReconnectedStreamsKeepTheirOrder(t *testing.T) {
 		agent := openAgent(t, s, map[string]string{users: "1"})
 		time.Sleep(5 * time.Second)
 		current <- struct{}{}
-		if time.Sleep(time.Second); len(envoy.toClient) > 0 {
+		time.Sleep(time.Second)
+		if len(envoy.toClient) > 0 {
 			t.Fatalf("before the agent had the credentials, Envoy got %v", envoy.next())
 		}
 		current <- struct{}{}
 		agent.expect(resource.Secret, apiKeys)
 		routes := envoy.next()
-		if synctest.Wait(); len(agent.toClient) > 0 {
+		synctest.Wait()
+		if len(agent.toClient) > 0 {
 			t.Fatalf("before Envoy's ACK, the agent got %v", agent.next())
 		}
 		envoy.ack(routes)
@@ -260,7 +265,8 @@ func TestAgentFollowsItsProxy(t *testing.T) {
 		s := plainServer(Config{})
 		sentAway := func(agent *peerOf) {
 			t.Helper()
-			if <-agent.ended; status.Code(agent.err) != codes.Aborted {
+			<-agent.ended
+			if status.Code(agent.err) != codes.Aborted {
 				t.Fatal(agent.err)
 			}
 		}
@@ -286,7 +292,8 @@ func TestAgentNeverGoesBack(t *testing.T) {
 		openWithAgent(t, l.Server)
 		agent := openAgent(t, l.Server, map[string]string{users: "new"})
 		put(l.Server, 6, secretOf(users, "newest"), gone(resource.Secret, apiKeys))
-		if synctest.Wait(); len(agent.toClient) > 0 {
+		synctest.Wait()
+		if len(agent.toClient) > 0 {
 			t.Fatalf("got %v", agent.next())
 		}
 		close(l.caughtUp)

@@ -42,7 +42,8 @@ func TestBitset(t *testing.T) {
 			b.has(id) != model[id] || slices.ContainsFunc(copied, block.empty) {
 			t.Fatalf("step %d: got %v, want %v", step, all, want)
 		}
-		if want = slices.DeleteFunc(want, func(x uint32) bool { return other[x] }); !slices.Equal(only, want) {
+		want = slices.DeleteFunc(want, func(x uint32) bool { return other[x] })
+		if !slices.Equal(only, want) {
 			t.Fatalf("step %d: only in this set are %v, want %v", step, only, want)
 		}
 	}

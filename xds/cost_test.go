@@ -90,7 +90,8 @@ func (r *tenantsRig) ackAll() {
 func (r *tenantsRig) change(resources ...resource.Resource) {
 	r.index++
 	put(r.srv, r.index, resources...)
-	if r.ackAll(); r.st.acked != r.index {
+	r.ackAll()
+	if r.st.acked != r.index {
 		r.t.Fatalf("the watermark is %d, want %d", r.st.acked, r.index)
 	}
 }

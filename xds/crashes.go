@@ -74,7 +74,8 @@ func crashesOf(g grpc.ServerStream) (c *Crashes) {
 		crash := &c.Last[i]
 		crash.ID = printable(crash.ID[:min(len(crash.ID), 32)])
 		crash.Cause = printable(crash.Cause[:min(len(crash.Cause), 200)])
-		if crash.Time = crash.Time.UTC(); crash.Time.After(now) || crash.Time.Unix() < 0 { // its clock is wrong
+		crash.Time = crash.Time.UTC()
+		if crash.Time.After(now) || crash.Time.Unix() < 0 { // its clock is wrong
 			crash.Time = now
 		}
 	}

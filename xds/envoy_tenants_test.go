@@ -73,7 +73,8 @@ func connectTenant(t *testing.T, port uint32, tenant byte) func() {
 			t.Fatalf("tenant %d: %v", tenant, err)
 		}
 		_, _ = io.Copy(io.Discard, resp.Body)
-		if resp.Body.Close(); resp.StatusCode != http.StatusOK || resp.Close {
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusOK || resp.Close {
 			t.Fatalf("tenant %d: status %d, closing: %t", tenant, resp.StatusCode, resp.Close)
 		}
 	}

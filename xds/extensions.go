@@ -100,7 +100,8 @@ func (f *fleet) inlineFilter(filter *listenerv3.Filter) bool {
 // any stream. Envoy 1.40 ACKs an Extension that equals the one it has just rejected, and would count as running that.
 func (s *stream) globalEntry(it *item) mem.BufferSlice {
 	last := s.lastGlobal
-	if s.lastGlobal = it.version; last == "" || last == it.version {
+	s.lastGlobal = it.version
+	if last == "" || last == it.version {
 		return stamped(it.entry)
 	}
 	return it.entry

@@ -56,7 +56,8 @@ func TestClientsGrowWithTheirFleet(t *testing.T) {
 	running.getsListener("l", "b-grown")
 
 	put(s, 5, gone(resource.ScopedListener, "l"), gone(resource.GrownListener, "l"))
-	if <-running.ended; status.Code(running.err) != codes.Unavailable {
+	<-running.ended
+	if status.Code(running.err) != codes.Unavailable {
 		t.Fatalf("the stream ended with %v", running.err)
 	}
 }

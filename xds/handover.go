@@ -78,7 +78,8 @@ func (h *handover) sendsOn(key proxyKey, r Referral, now time.Time) bool {
 	if !s.began.IsZero() && now.Sub(s.last) < searchGap || again && now.Sub(s.last) < s.stay {
 		return false
 	}
-	if s.began, s.last, s.brief = now, now, again; !again {
+	s.began, s.last, s.brief = now, now, again
+	if !again {
 		s.stay = 0
 	}
 	return true
@@ -117,7 +118,8 @@ func (h *handover) current() Referral {
 // with the zero Referral. It must be called about once a second.
 func (s *Server) HandOver(r Referral) {
 	now := time.Now()
-	if s.handover.update(r, now); r.Reason == "" {
+	s.handover.update(r, now)
+	if r.Reason == "" {
 		return
 	}
 	var all []*stream

@@ -70,16 +70,19 @@ func TestShedProxyIsSentNothingAgain(t *testing.T) {
 		p := openPipe(t, s)
 		p.ask(resource.Cluster)
 		version := p.expect(resource.Cluster, "a").Resources[0].Version
-		if stays.Store(true); s.Shed(1) != 0 {
+		stays.Store(true)
+		if s.Shed(1) != 0 {
 			t.Error("a proxy without another replica was sent away")
 		}
-		if stays.Store(false); s.Shed(0) != 0 || s.Shed(2) != 1 {
+		stays.Store(false)
+		if s.Shed(0) != 0 || s.Shed(2) != 1 {
 			t.Error("not exactly one proxy was sent away")
 		}
 		p.referred()
 		sent, back := s.Stats().Resources, openPipe(t, s)
 		back.toServer <- reconnect(resource.Cluster, map[string]string{"a": version})
-		if synctest.Wait(); s.Stats().Streams != 1 || s.Stats().Resources != sent {
+		synctest.Wait()
+		if s.Stats().Streams != 1 || s.Stats().Resources != sent {
 			t.Errorf("after it came back: %+v", s.Stats())
 		}
 	})

@@ -99,7 +99,8 @@ func appendGroups(out []byte, group, hint string) []byte {
 		last := protowire.AppendVarint(protowire.AppendTag(nil, groupPriority, protowire.VarintType), priority)
 		out = appendString(out, assignmentGroups, string(slices.Concat(common, endpoints, last)))
 	}
-	if add(near, priority); hint != "" { // even if it is empty: priorities must have no gap
+	add(near, priority)
+	if hint != "" { // even if it is empty: priorities must have no gap
 		add(far, priority+1)
 	}
 	return out

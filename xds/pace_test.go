@@ -42,7 +42,8 @@ func TestBurstOfTenantsBecomesFewListeners(t *testing.T) {
 				if i < changes {
 					put(s, uint64(2+i), chained(2+i, chains))
 				}
-				if synctest.Wait(); len(p.toClient) > 0 {
+				synctest.Wait()
+				if len(p.toClient) > 0 {
 					last = p.expect(resource.Listener, "l").Resources[0].Version
 					draining = append(draining, time.Now())
 				} else if i < atOnce {

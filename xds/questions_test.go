@@ -76,7 +76,8 @@ func TestAgentsAreAskedOnlyForTheirFleet(t *testing.T) {
 		}
 		ask(fleetName, "too many", 0, 0)
 		agent.cancel()
-		if synctest.Wait(); !errors.Is(silent.err, errElsewhere) {
+		synctest.Wait()
+		if !errors.Is(silent.err, errElsewhere) {
 			t.Errorf("after the agent's first stream, the one that owes an answer has ended with %v", silent.err)
 		}
 	})

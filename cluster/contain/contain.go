@@ -43,7 +43,8 @@ func Keep(ctx context.Context, log *slog.Logger, what string, task func(context.
 	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
 		attempt, end := context.WithCancel(ctx)
 		returned := Do(log, what, func() { task(attempt) })
-		if end(); returned {
+		end()
+		if returned {
 			return
 		}
 		select {

@@ -19,7 +19,8 @@ func TestTaskIsStartedAgainUntilItReturns(t *testing.T) {
 		attempts := 0
 		Keep(t.Context(), slog.New(slog.NewTextHandler(&log, nil)), "counting", func(ctx context.Context) {
 			go func() { <-ctx.Done() }() // synctest fails if it is left behind
-			if attempts++; attempts < 3 {
+			attempts++
+			if attempts < 3 {
 				panic("injected")
 			}
 		})
@@ -88,7 +89,8 @@ func TestEveryGoroutineIsContained(t *testing.T) {
 			for _, d := range file.Decls {
 				if f, ok := d.(*ast.FuncDecl); ok && startsUncontained(f) {
 					name := filepath.Base(filepath.Dir(path)) + "." + f.Name.Name
-					if used[name] = true; uncontained[name] == "" {
+					used[name] = true
+					if uncontained[name] == "" {
 						t.Errorf("%s starts a goroutine without this package, in %s", name, path)
 					}
 				}

@@ -28,7 +28,8 @@ func newGlobals(cluster string) *globals {
 func (g *globals) note(c store.Change) error {
 	switch {
 	case c.Key.Kind == record.KindGlobal:
-		if g.rollouts[c.Key], g.dirty[c.Key] = c, true; c.Record == nil {
+		g.rollouts[c.Key], g.dirty[c.Key] = c, true
+		if c.Record == nil {
 			delete(g.rollouts, c.Key)
 		}
 	case c.Key.Name == g.cluster && c.Record != nil: // Labels are deleted only with their cluster.
@@ -55,7 +56,8 @@ func (g *globals) take() (out []store.Change, _ error) {
 		if c.Record != nil || g.sent[k] {
 			out = append(out, c)
 		}
-		if g.sent[k] = true; c.Record == nil {
+		g.sent[k] = true
+		if c.Record == nil {
 			delete(g.sent, k)
 		}
 	}

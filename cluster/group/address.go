@@ -52,7 +52,8 @@ func (g *Group) awaitName(ctx context.Context, host string) error {
 			g.log.Warn("this replica serves proxies from its disk, and joins the group once its name resolves",
 				"err", err)
 		})
-		if pause(ctx, wait); ctx.Err() != nil {
+		pause(ctx, wait)
+		if ctx.Err() != nil {
 			return fmt.Errorf("%w (%w)", err, ctx.Err())
 		}
 	}

@@ -132,7 +132,8 @@ func (b *backoff) lease(self raft.ServerID, servers []raft.Server) time.Duration
 			if s.Suffrage != raft.Voter {
 				continue
 			}
-			if voters++; s.ID == self || b.peers[s.ID] >= timeout {
+			voters++
+			if s.ID == self || b.peers[s.ID] >= timeout {
 				confirmed++
 			}
 		}

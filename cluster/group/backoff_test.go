@@ -48,7 +48,8 @@ func TestBackoff(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBackoff(s, 8*s)
-				if c.do(b); b.timeout() != c.want {
+				c.do(b)
+				if b.timeout() != c.want {
 					t.Errorf("the timeout is %s, want %s", b.timeout(), c.want)
 				}
 			})

@@ -91,7 +91,8 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 			if !r.votes {
 				continue
 			}
-			if absent++; !isStopped(r.err) {
+			absent++
+			if !isStopped(r.err) {
 				silent++
 			}
 		case r.fresh() || group != "" && r.ClusterID != group:
@@ -101,7 +102,8 @@ func (l *Lookout) Poll(ctx context.Context, group string, voters []string) (out 
 			if age := max(r.Quiet, r.Age); r.Leader != "" {
 				out.Age = min(cmp.Or(out.Age, age), age)
 			}
-			if out.Applied = max(out.Applied, r.Applied); r.votes && r.Votes {
+			out.Applied = max(out.Applied, r.Applied)
+			if r.votes && r.Votes {
 				answered++
 			}
 		}

@@ -28,10 +28,12 @@ func (g *Group) noteHang(reason error) {
 	defer g.disk.mu.Unlock()
 	if reason != nil {
 		g.disk.stuck++
-	} else if g.disk.stuck--; g.disk.stuck > 0 {
-		return
+	} else {
+		g.disk.stuck--
 	}
-	g.setUnfit(&g.hung, reason)
+	if reason != nil || g.disk.stuck <= 0 {
+		g.setUnfit(&g.hung, reason)
+	}
 }
 
 // noteWrite records the result of a write of the log.

@@ -91,10 +91,12 @@ func TestReplicaIsUnfitWhileAnyOperationHangs(t *testing.T) {
 			t.Errorf("before the limit: %v", err)
 		}
 		time.Sleep(time.Second)
-		if first(); g.Unfit() == nil {
+		first()
+		if g.Unfit() == nil {
 			t.Error("the replica is fit while an operation hangs")
 		}
-		if second(); g.Unfit() != nil {
+		second()
+		if g.Unfit() != nil {
 			t.Errorf("after both have completed: %v", g.Unfit())
 		}
 	})

@@ -157,7 +157,8 @@ func (c *outbound) Write(b []byte) (written int, err error) {
 	for piece := range slices.Chunk(b, peer.WritePiece) {
 		_ = c.SetWriteDeadline(time.Now().Add(peer.RaftTimeout)) // if this fails, so does the write
 		n, err := c.Conn.Write(piece)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			c.fail()
 			return written, err
 		}
@@ -223,7 +224,8 @@ func (c *inbound) Read(b []byte) (int, error) {
 	}
 	_ = c.SetReadDeadline(deadline) // if this fails, so does the read
 	n, err := c.Conn.Read(b)
-	if c.inRequest = true; err != nil {
+	c.inRequest = true
+	if err != nil {
 		abort(c.Conn) // Raft would wait again, to discard the rest of a snapshot
 	}
 	return n, err

@@ -71,7 +71,8 @@ func TestUsersOfProxies(t *testing.T) {
 			t.Fatalf("%s: %v", name, err)
 		}
 		got, _ := io.ReadAll(resp.Body)
-		if resp.Body.Close(); string(got) != c.user+" sends this" {
+		resp.Body.Close()
+		if string(got) != c.user+" sends this" {
 			t.Errorf("%s: %s: %s, want user %s", name, resp.Status, got, c.user)
 		}
 	}

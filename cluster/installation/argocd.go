@@ -41,7 +41,8 @@ func (c argoConfig) kubeconfig(server string, user *clientcmdapi.AuthInfo) []byt
 func argoSecret(u *unstructured.Unstructured) []Declaration {
 	d := Declaration{Cluster: cmp.Or(ClusterName(string(dataOf(u, "name"))), u.GetName())} // by default that of a context
 	for n := range strings.SplitSeq(string(dataOf(u, "namespaces")), ",") {
-		if n = strings.TrimSpace(n); n != "" {
+		n = strings.TrimSpace(n)
+		if n != "" {
 			d.Scope.Namespaces = append(d.Scope.Namespaces, n)
 		}
 	}

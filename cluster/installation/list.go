@@ -29,7 +29,8 @@ func (p CLIUser) List(ctx context.Context, what schema.GroupVersionResource) ([]
 			return nil, fmt.Errorf("listing %s: %w", what.GroupResource(), err)
 		}
 		all = append(all, page.Items...)
-		if options.Continue = page.GetContinue(); options.Continue == "" {
+		options.Continue = page.GetContinue()
+		if options.Continue == "" {
 			return all, nil
 		}
 	}

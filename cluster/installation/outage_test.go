@@ -108,7 +108,8 @@ func TestScrapersOutlastAnOutage(t *testing.T) {
 					case allows:
 						want, until = true, now.Add(6*time.Hour)
 					case down, hangs, lacksEtcd:
-						if want = now.Before(until) && now.Before(expires) && now.Sub(last) < 5*time.Minute; want {
+						want = now.Before(until) && now.Before(expires) && now.Sub(last) < 5*time.Minute
+						if want {
 							graces++
 						} else if now.Sub(last) < 5*time.Minute && !until.IsZero() {
 							ends++

@@ -19,7 +19,8 @@ type panicking struct {
 }
 
 func (p *panicking) Replace([]any, string) error {
-	if p.lists++; p.lists == 1 {
+	p.lists++
+	if p.lists == 1 {
 		panic("injected")
 	}
 	p.end()

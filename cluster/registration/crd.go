@@ -35,7 +35,8 @@ func checkDefinitions(ctx context.Context, client dynamic.Interface) (out []Poin
 			p.Detail = kubeclient.SanitizeError(err).Error()
 		default:
 			lacked := lackedFields(have, want)
-			if p.OK = len(lacked) == 0; !p.OK {
+			p.OK = len(lacked) == 0
+			if !p.OK {
 				p.Detail = "from an earlier release, without " + abridged(lacked)
 			}
 		}

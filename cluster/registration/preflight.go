@@ -42,7 +42,8 @@ func (p *Person) Preflight(ctx context.Context, namespace, storageClass string) 
 			Detail: fmt.Sprintf("differs from this machine's by %s", answer.skew.Abs().Round(time.Second))},
 		checkGatewayAPI(gatewayAPI(ctx, p.client))}
 	set, err := p.client.Resource(statefulSets).Namespace(namespace).Get(ctx, account, metav1.GetOptions{})
-	switch installed = err == nil; {
+	installed = err == nil
+	switch {
 	case installed:
 		points = append(points, checkStatefulSet(set))
 	case apierrors.IsNotFound(err):

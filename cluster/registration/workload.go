@@ -125,7 +125,8 @@ func toleration(text string) (map[string]any, error) {
 		out["operator"], out["value"] = "Equal", value
 	}
 	if hasEffect {
-		if out["effect"] = effect; !slices.Contains([]string{"NoSchedule", "PreferNoSchedule", "NoExecute"}, effect) {
+		out["effect"] = effect
+		if !slices.Contains([]string{"NoSchedule", "PreferNoSchedule", "NoExecute"}, effect) {
 			wrong = append(wrong, "the effect must be NoSchedule, PreferNoSchedule or NoExecute")
 		}
 	}

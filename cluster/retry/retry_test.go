@@ -12,7 +12,8 @@ func TestJitterOnlyShortens(t *testing.T) {
 		b.Reset()
 		for i, most := range []time.Duration{1, 2, 4, 8, 10, 10, 10} {
 			pause := b.Next()
-			if most *= time.Second; pause > most || pause < most*3/4 {
+			most *= time.Second
+			if pause > most || pause < most*3/4 {
 				t.Fatalf("pause %d is %v, want at most %v and at least three quarters of it", i, pause, most)
 			}
 			if i == 0 {

@@ -42,8 +42,11 @@ func damageTwo(w *world, r *rand.Rand) string {
 		if r.IntN(3) == 0 {
 			a.disk.flipInBoots()
 			did += ", boots.json of " + a.pod
-		} else if votes++; a.disk.flipInStore(r) {
-			did += ", store of " + a.pod
+		} else {
+			votes++
+			if a.disk.flipInStore(r) {
+				did += ", store of " + a.pod
+			}
 		}
 		a.life <- struct{}{}
 	}

@@ -48,7 +48,8 @@ func (l *timeline) claim(payload []byte) {
 		l.first, l.last = map[int]int{}, map[int]int{}
 	}
 	l.now++
-	if l.last[version] = l.now; l.first[version] == 0 {
+	l.last[version] = l.now
+	if l.first[version] == 0 {
 		l.first[version] = l.now
 	}
 }

@@ -181,7 +181,8 @@ func (p *progress) roll(ctx context.Context) {
 		_, shards := p.table()
 		owned := map[string]int{}
 		for _, s := range shards {
-			if owned[s.Owner]++; len(p.replicas) > 3 && owned[s.Owner] == len(shards)/2+1 {
+			owned[s.Owner]++
+			if len(p.replicas) > 3 && owned[s.Owner] == len(shards)/2+1 {
 				p.journal.violation("after the restart of %s, %s has more than half of all shards", a.pod, s.Owner)
 			}
 		}
@@ -241,7 +242,8 @@ func (p *progress) accept(_ *machine, index uint64, cmd store.Command) {
 			p.journal.violation("entry %d: %s goes back from %d to %d", index, op.Key, p.written[op.Key], version)
 		}
 		paused := op.Key.Cluster == struck && !p.paused.IsZero() && time.Since(p.paused) > time.Second
-		if p.written[op.Key] = version; paused && op.Key.Kind == record.KindRoute {
+		p.written[op.Key] = version
+		if paused && op.Key.Kind == record.KindRoute {
 			p.journal.violation("entry %d: %s has changed during a pause", index, op.Key)
 		}
 	}

@@ -118,7 +118,8 @@ func (s *source) follow(ctx context.Context, r *rand.Rand, observe func([]event.
 	sleep(ctx, upTo(r, 100*time.Millisecond))
 	for events := all[half:]; s.reached(ctx); {
 		marks := maps.Clone(s.marks)
-		if skipped = skipped && s.cluster.broken.Load(); skipped {
+		skipped = skipped && s.cluster.broken.Load()
+		if skipped {
 			marks[unusedKind] = record.Mark{}
 		}
 		if s.directory {
@@ -175,11 +176,13 @@ func (s *source) advance(at map[string]int, target func(kind string) (changes in
 				continue
 			}
 			out, mark.Revision = append(out, e), uint64(at[kind]+i+1)
-			if delete(s.objects, nameOf(e)); e.Object != nil {
+			delete(s.objects, nameOf(e))
+			if e.Object != nil {
 				s.objects[nameOf(e)] = at[kind] + i + 1
 			}
 		}
-		if at[kind], mark.Sum = max(at[kind], to), 1; list {
+		at[kind], mark.Sum = max(at[kind], to), 1
+		if list {
 			mark.Revision = uint64(to)
 		}
 		for o, change := range s.objects {

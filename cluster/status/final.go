@@ -27,7 +27,8 @@ func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, er
 	switch kind {
 	case "Gateway":
 		return rewrite(present, func(s *gatewayv1.GatewayStatus) {
-			if end(&s.Conditions); !e.Served {
+			end(&s.Conditions)
+			if !e.Served {
 				s.Addresses, s.Listeners, s.AttachedListenerSets = nil, nil, nil
 			}
 			for i := range s.Listeners {
@@ -36,7 +37,8 @@ func (e Ending) Final(kind string, generation int64, present []byte) ([]byte, er
 		})
 	case "ListenerSet":
 		return rewrite(present, func(s *gatewayv1.ListenerSetStatus) {
-			if end(&s.Conditions); !e.Served {
+			end(&s.Conditions)
+			if !e.Served {
 				s.Listeners = nil
 			}
 			for i := range s.Listeners {
@@ -75,7 +77,8 @@ func rewrite[T any](present []byte, change func(*T)) ([]byte, error) {
 		return nil, err
 	}
 	before := asJSON(s)
-	if change(&s); asJSON(s) == before {
+	change(&s)
+	if asJSON(s) == before {
 		return nil, nil
 	}
 	return json.Marshal(s)

@@ -31,7 +31,8 @@ type reportCount struct {
 }
 
 func (c *reportCount) add(rejections bool) {
-	if c.all++; rejections {
+	c.all++
+	if rejections {
 		c.rejections++
 	}
 }
@@ -114,7 +115,8 @@ func (l *lane) enqueue(m *mark) {
 	}
 	for _, x := range m.waits {
 		all := l.waiting[x.fleet]
-		if heap.Remove(all, x.at); all.Len() == 0 {
+		heap.Remove(all, x.at)
+		if all.Len() == 0 {
 			delete(l.waiting, x.fleet)
 		}
 	}

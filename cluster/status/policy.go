@@ -88,7 +88,8 @@ func Enforcements(state StateReader, s assemble.PolicyStatus) map[record.Key]Con
 		fleet := record.FleetName(a.Gateway.Cluster, a.Gateway.Namespace, a.Gateway.Name)
 		_, rejects := state.AckedIndex(fleet)
 		for _, part := range e.Parts {
-			if out[a.Gateway] = state.Converged(fleet, e.Index, part); !rejects || out[a.Gateway].Rejected != "" {
+			out[a.Gateway] = state.Converged(fleet, e.Index, part)
+			if !rejects || out[a.Gateway].Rejected != "" {
 				break // the parts differ only in rejections
 			}
 		}

@@ -76,7 +76,8 @@ func TestPolicyWithoutAncestorsHasAStatus(t *testing.T) {
 		t.Errorf("alone: %+v", got)
 	}
 	got.Ancestors = append(got.Ancestors, gatewayv1.PolicyAncestorStatus{ControllerName: "example.com/second"})
-	if got = Policy(s, metav1.Now(), got, isOurs); len(got.Ancestors) != 1 || isOurs(got.Ancestors[0].ControllerName) {
+	got = Policy(s, metav1.Now(), got, isOurs)
+	if len(got.Ancestors) != 1 || isOurs(got.Ancestors[0].ControllerName) {
 		t.Errorf("beside another installation: %+v", got)
 	}
 }

@@ -103,7 +103,8 @@ func (q *queue) remove(m *mark) {
 	} else {
 		g := q.groups[groupOf(m)]
 		q.changes.Remove(m.inChanges)
-		if g.changes.Remove(m.inGroup); g.changes.Len() == 0 {
+		g.changes.Remove(m.inGroup)
+		if g.changes.Len() == 0 {
 			q.turns.Remove(g.turn)
 			delete(q.groups, groupOf(m))
 		}

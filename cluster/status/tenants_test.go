@@ -109,7 +109,8 @@ func (c *tenants) ListenerSet(k record.Key) (s assemble.ListenerSetStatus, ok bo
 		Fleet: sharedFleet, Valid: true, Listeners: []gatewayv1.ListenerEntryStatus{{Name: "https", AttachedRoutes: 1}}}
 	c.locked(func() {
 		c.visits++
-		if s.Index, ok = c.indexes[k.Namespace]; c.bare[k.Namespace] {
+		s.Index, ok = c.indexes[k.Namespace]
+		if c.bare[k.Namespace] {
 			s.Listeners[0].AttachedRoutes = 0
 		}
 	})
@@ -151,7 +152,8 @@ type tenantSource struct {
 
 func (s tenantSource) ReadStatus(_ context.Context, kind, namespace, _ string) ([]byte, string, error) {
 	status := ""
-	if s.c.locked(func() { status = s.c.statuses[kind+namespace] }); status == "" {
+	s.c.locked(func() { status = s.c.statuses[kind+namespace] })
+	if status == "" {
 		status = "null"
 	}
 	return []byte(status), "1", nil
@@ -245,7 +247,8 @@ func TestBurstOfTenantsIsWrittenAtTheLimitOfTheCluster(t *testing.T) {
 			c.change(tenantKeys(0, n))
 			time.Sleep(time.Second)
 			c.change(tenantKeys(n, n+1))
-			if time.Sleep(time.Second / 4); !c.programmed("ListenerSet", fmt.Sprint("t", n)) {
+			time.Sleep(time.Second / 4)
+			if !c.programmed("ListenerSet", fmt.Sprint("t", n)) {
 				t.Error("one more tenant waits for the burst")
 			}
 		})

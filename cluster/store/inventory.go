@@ -45,7 +45,8 @@ func hashEntry(bucket int, key, value []byte) uint64 {
 		return 0
 	}
 	var sum [4]byte
-	if copy(sum[:], value); bucket == 0 { // not all values of meta begin with their checksum
+	copy(sum[:], value)
+	if bucket == 0 { // not all values of meta begin with their checksum
 		binary.BigEndian.PutUint32(sum[:], crc32.Checksum(value, crcPoly))
 	}
 	h := uint64(14695981039346656037)

@@ -271,7 +271,8 @@ func TestFailedReadIsDamageOnlyOnAWorkingVolume(t *testing.T) {
 		"a sector is not back": {working, 2, ErrCorrupt},
 	} {
 		err := confirmed(c.path, func() error {
-			if c.failures--; c.failures >= 0 {
+			c.failures--
+			if c.failures >= 0 {
 				return asDamage(syscall.EIO)
 			}
 			return nil

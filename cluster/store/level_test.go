@@ -23,7 +23,8 @@ func TestLevelOnlyRisesAndSurvivesASnapshot(t *testing.T) {
 		{Command{Level: &LevelCommand{Level: 2}}, 2},
 		{Command{Level: &LevelCommand{Level: 1}}, 2},
 	} {
-		if do(t, s, step.cmd); s.Level() != step.want {
+		do(t, s, step.cmd)
+		if s.Level() != step.want {
 			t.Fatalf("level %d after %+v, want %d", s.Level(), step.cmd, step.want)
 		}
 	}

@@ -51,7 +51,8 @@ func (st *step) succeed(next, old *Record, accepted uint64) error {
 		}
 	}
 	proven, at, err := st.provenBefore(old, accepted)
-	if next.Unproven = live || proven != old.Prev; next.Unproven {
+	next.Unproven = live || proven != old.Prev
+	if next.Unproven {
 		next.Proven, next.ProvenAt = proven, at
 	}
 	return err

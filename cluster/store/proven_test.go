@@ -53,7 +53,8 @@ func (e *edits) put(op Op, stamped bool) {
 func (e *edits) edit() {
 	before, name := e.served[e.s.Applied()], fmt.Sprintf("v%03d", e.seq)
 	c := content(name)
-	if e.missing, e.pinned = nil, false; e.r.IntN(4) == 0 {
+	e.missing, e.pinned = nil, false
+	if e.r.IntN(4) == 0 {
 		e.missing = new(key("backend", e.route.Name+name))
 		c = content(name, *e.missing)
 	}
@@ -69,7 +70,8 @@ func (e *edits) reject() {
 		return
 	}
 	before := ""
-	if e.pinned = true; r.Prev != nil {
+	e.pinned = true
+	if r.Prev != nil {
 		before = string(r.Prev.Payload)
 	}
 	e.apply(Command{Pin: &Pin{Key: e.route, Hash: r.Cur.Hash, Fleet: "f"}}, true)

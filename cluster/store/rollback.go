@@ -61,7 +61,8 @@ func (st *step) withRollback(r Record, c *RollbackCommand) (_ Record, res Result
 		if r.Rollback == nil || c.At != 0 && c.At != r.Rollback.At {
 			return r, Result{Code: CodeConflict, Message: "there is no such rollback"}
 		}
-		if r.Rollback = nil; st.m.level >= format.Resolving {
+		r.Rollback = nil
+		if st.m.level >= format.Resolving {
 			r.Modified = st.index // proxies must acknowledge the newest content anew
 		}
 	default:
@@ -108,7 +109,8 @@ func (st *step) replaceEarlier(p *PutCommand, op Op) error {
 	case b != nil && b.Content.Hash == hash:
 		back := *b
 		back.Content, back.Resolved = c, st.index
-		if next.Rollback = &back; !st.m.live(k, &c) && st.m.live(k, &b.Content) {
+		next.Rollback = &back
+		if !st.m.live(k, &c) && st.m.live(k, &b.Content) {
 			next = *next.withPrev(new(b.Content), b.Index())
 		}
 		err = st.note(r, Past{Time: p.Time, Note: "still rolled back", Became: &c})

@@ -91,7 +91,8 @@ func (v View) countProxies() map[string]Count {
 }
 
 func (c *Count) add(good bool) {
-	if c.Total++; good {
+	c.Total++
+	if good {
 		c.Good++
 	}
 }

@@ -63,7 +63,8 @@ func TestViewIsRetriedWhereAnyReplicaAnswers(t *testing.T) {
 			c := &Client{Servers: []string{"any"}, Retries: retries, Authenticate: func(context.Context) (http.RoundTripper,
 				error) {
 				return transportFunc(func(req *http.Request) (*http.Response, error) {
-					if asked++; asked == 1 {
+					asked++
+					if asked == 1 {
 						<-req.Context().Done()
 						return nil, req.Context().Err()
 					}

@@ -52,7 +52,8 @@ func (d backupDesk) write(file, content string) {
 func (d backupDesk) files() map[string]string {
 	all := map[string]string{}
 	filepath.WalkDir(".", func(path string, e fs.DirEntry, _ error) error {
-		if all[path] = ""; !e.IsDir() {
+		all[path] = ""
+		if !e.IsDir() {
 			all[path] = d.read(path)
 		}
 		return nil
@@ -76,7 +77,8 @@ func (d backupDesk) run(line string, code int, says string) string {
 func (d backupDesk) keeps(line string, code int, says string) {
 	d.Helper()
 	before := d.files()
-	if d.run(line, code, says); !maps.Equal(before, d.files()) {
+	d.run(line, code, says)
+	if !maps.Equal(before, d.files()) {
 		d.Errorf("%s has changed files", line)
 	}
 }
@@ -135,7 +137,8 @@ func TestBackupReplacesItsFileOnlyWhenComplete(t *testing.T) {
 	}
 	defer b.Close()
 	var archive strings.Builder
-	if b.Keys = nil; b.Archive(&archive) != nil {
+	b.Keys = nil
+	if b.Archive(&archive) != nil {
 		t.Fatal("cannot write the archive")
 	}
 	serve := func(status int, body string) string {

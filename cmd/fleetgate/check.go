@@ -118,7 +118,8 @@ func checkReplicas(v api.View) api.CheckPoint {
 		problems = append(problems, "no leader answers")
 	}
 	for _, r := range v.Replicas {
-		if versions = append(versions, orUnknown(r.Version)); !r.Live || r.Role == "Nonvoter" && !r.NoVote {
+		versions = append(versions, orUnknown(r.Version))
+		if !r.Live || r.Role == "Nonvoter" && !r.NoVote {
 			problems = append(problems, r.ID+" is "+strings.ToLower(r.Role))
 		}
 	}

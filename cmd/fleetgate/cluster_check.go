@@ -52,7 +52,8 @@ func checkTable(all []api.CheckPoint) *table.Table {
 	granted, rules, widest := 0, 0, len("permissions")
 	for _, p := range all {
 		if isRight(p) {
-			if rules++; p.OK {
+			rules++
+			if p.OK {
 				granted++
 				continue
 			}

@@ -103,7 +103,8 @@ func TestRandomWaitsEndOnlyAfterAQuietTTL(t *testing.T) {
 			if !judge.next(drainSample{p, time.Unix(at, 0)}).Reached {
 				continue
 			}
-			if ended++; at-disturbed < ttl || p.Early || p.Counting < 2 {
+			ended++
+			if at-disturbed < ttl || p.Early || p.Counting < 2 {
 				t.Fatalf("seed %d: the wait ends at %d s with %+v, after a disturbance at %d s", seed, at, p, disturbed)
 			}
 			break

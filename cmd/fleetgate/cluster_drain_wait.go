@@ -47,7 +47,8 @@ func (a *replicaClient) awaitDrain(ctx context.Context, r api.DrainResult, f dra
 				errFindings, r.Cluster, now.Percent)
 		}
 		last := state.Message
-		if *state = judge.next(drainSample{now, time.Now()}); state.Message != last {
+		*state = judge.next(drainSample{now, time.Now()})
+		if state.Message != last {
 			_, _ = fmt.Fprintln(a.err, state.Message)
 		}
 		next = time.Now().Add(drainInterval)

@@ -36,7 +36,8 @@ func (a *replicaClient) issueToken(ctx context.Context, person *registration.Per
 
 // inHours formats a duration without minutes and seconds that are zero.
 func inHours(d time.Duration) string {
-	if d = d.Round(time.Minute); d%time.Hour == 0 {
+	d = d.Round(time.Minute)
+	if d%time.Hour == 0 {
 		return counted(int(d.Hours()), "hour")
 	}
 	return counted(int(d.Minutes()), "minute")

@@ -84,7 +84,8 @@ func (u *clusterUpgrade) run(ctx context.Context, names []string) error {
 	plans, changes := make([]memberUpgrade, len(clusters)), 0
 	for i, c := range clusters {
 		plans[i].name = c.Name
-		if plans[i].err = u.plan(ctx, c, &plans[i]); plans[i].err == nil {
+		plans[i].err = u.plan(ctx, c, &plans[i])
+		if plans[i].err == nil {
 			changes += len(plans[i].Changes)
 		}
 		u.describe(plans[i])

@@ -24,7 +24,8 @@ func TestWaitingForStatusIgnoresEmptyBackends(t *testing.T) {
 		t.Errorf("the error of a condition became %+v", got)
 	}
 	v.Leader = ""
-	if s = api.Summarize(problems.ForRollout(v)); s.Healthy || len(s.Notices) != 1 {
+	s = api.Summarize(problems.ForRollout(v))
+	if s.Healthy || len(s.Notices) != 1 {
 		t.Errorf("without a leader: findings %q, notices %q", s.Findings, s.Notices)
 	}
 }

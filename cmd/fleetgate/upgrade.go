@@ -90,7 +90,8 @@ func newUpgradeFinish(a *replicaClient) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if printChanges(a.out, changes); !free(f) {
+		printChanges(a.out, changes)
+		if !free(f) {
 			printFormat(a.out, f)
 			return errFindings
 		}

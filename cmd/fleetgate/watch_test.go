@@ -52,7 +52,8 @@ func TestWatchPrintsOnlyChanges(t *testing.T) {
 	}()
 	var got []string
 	for lines := bufio.NewScanner(printed); lines.Scan(); {
-		if got = append(got, strings.Join(strings.Fields(lines.Text())[:5], " ")); len(got) == 5 {
+		got = append(got, strings.Join(strings.Fields(lines.Text())[:5], " "))
+		if len(got) == 5 {
 			interrupt()
 		}
 	}

@@ -66,7 +66,8 @@ func (w *watch) askReady(ctx context.Context) (status int, state string, err err
 func (r *readiness) note(ready bool, created time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.readyAt, r.created = (time.Time{}), created; ready {
+	r.readyAt, r.created = (time.Time{}), created
+	if ready {
 		r.readyAt = time.Now()
 	}
 }

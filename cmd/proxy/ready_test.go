@@ -39,7 +39,8 @@ func TestABusyEnvoyStaysReady(t *testing.T) {
 	expect := func(when string, says int32, want int) {
 		t.Helper()
 		answer.Store(says)
-		if w.ready.within = time.Minute; says == silent {
+		w.ready.within = time.Minute
+		if says == silent {
 			w.ready.within = 10 * time.Millisecond
 		}
 		got := httptest.NewRecorder()

@@ -111,7 +111,8 @@ func TestWebPagesReachNoEndpoint(t *testing.T) {
 			req := httptest.NewRequestWithContext(t.Context(), e.Method(), "http://"+c.host+e.Path(), nil)
 			req.Header.Set(c.header, c.value)
 			w := httptest.NewRecorder()
-			if port.ServeHTTP(w, req); w.Code != http.StatusForbidden {
+			port.ServeHTTP(w, req)
+			if w.Code != http.StatusForbidden {
 				t.Errorf("%s gets %d for %s", name, w.Code, e.Route)
 			}
 		}

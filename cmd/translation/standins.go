@@ -66,7 +66,8 @@ func (in *inputs) addStandIn(r reference, origin string, pair map[string][]byte)
 	if origin == "" {
 		return
 	}
-	if in.origins[r.Ref] = origin; r.datum.field != "" {
+	in.origins[r.Ref] = origin
+	if r.datum.field != "" {
 		in.addData(r, pair)
 		return
 	}

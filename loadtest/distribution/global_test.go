@@ -134,7 +134,8 @@ func TestMeasureGlobalBlock(t *testing.T) {
 		if err == nil {
 			_, err = study.Run(ctx, s, study.Options{})
 		}
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

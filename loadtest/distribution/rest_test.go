@@ -33,7 +33,8 @@ func TestMeasureRest(t *testing.T) {
 			next.ServeHTTP(to, r)
 		})
 		w.clusters = []any{w.cluster(0, p.Config)}
-		if groups = append(groups, w.start(program, 3)); requests[i].Load() == 0 {
+		groups = append(groups, w.start(program, 3))
+		if requests[i].Load() == 0 {
 			t.Fatal("the requests of a group are not counted")
 		}
 	}

@@ -93,7 +93,8 @@ func (r restarting) awaitIdle(without *local.Replica) {
 	m := meter{usage: func() (local.Usage, error) { return usageWithout(r.Group, without) }}
 	for ctx, quiet := r.patience(), 0; measuring() && quiet < 3; quiet++ {
 		used, _, err := m.cpuDuring(ctx, time.Second)
-		if r.must(err); used > 350*time.Millisecond {
+		r.must(err)
+		if used > 350*time.Millisecond {
 			quiet = -1
 		}
 	}
@@ -102,7 +103,8 @@ func (r restarting) awaitIdle(without *local.Replica) {
 // replicas returns the leader, and a follower that is not the first replica.
 func (r restarting) replicas() (leader, follower *local.Replica) {
 	leader = replicaOf(r.Group, r.until("a leader", func(api.View) bool { return true }).Leader)
-	if follower = r.Replicas[2]; follower == leader {
+	follower = r.Replicas[2]
+	if follower == leader {
 		follower = r.Replicas[1]
 	}
 	return leader, follower
@@ -185,7 +187,8 @@ func sideBySide(t *testing.T) {
 // TestMeasureRestart compares the restart of a replica that has many clusters with that of one that has only the
 // cluster of the new proxy, and with that of a release. Its times are only logged.
 func TestMeasureRestart(t *testing.T) {
-	if sideBySide(t); !measuring() {
+	sideBySide(t)
+	if !measuring() {
 		medianRestart(t, "small", "", 30, 3)
 		return
 	}
@@ -271,7 +274,8 @@ func TestProxiesSpreadOut(t *testing.T) {
 	changed := proxies.Expect(resource.Route, text)
 	r.must(write())
 	_, err = changed.Wait(r.patience())
-	if r.must(err); proxies.Counts().Resent > 0 {
+	r.must(err)
+	if proxies.Counts().Resent > 0 {
 		t.Errorf("%d bytes were sent again", proxies.Counts().Resent)
 	}
 }

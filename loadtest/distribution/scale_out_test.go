@@ -91,7 +91,8 @@ func (w *watched) askIdleReplica(g *local.Group) {
 			w.t.Fatal(err)
 		}
 		text, _ := io.ReadAll(resp.Body)
-		if _ = resp.Body.Close(); resp.StatusCode != http.StatusOK || !strings.Contains(string(text), q.want) {
+		_ = resp.Body.Close()
+		if resp.StatusCode != http.StatusOK || !strings.Contains(string(text), q.want) {
 			w.t.Errorf("%s of %s: %s", q.path, idle, text)
 		}
 	}

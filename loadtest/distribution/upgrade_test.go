@@ -83,7 +83,8 @@ func (u *upgrade) request() error {
 		if err != nil {
 			return err
 		}
-		if _ = resp.Body.Close(); resp.StatusCode != want {
+		_ = resp.Body.Close()
+		if resp.StatusCode != want {
 			return fmt.Errorf("%s answers %d, want %d", host, resp.StatusCode, want)
 		}
 	}

@@ -20,7 +20,8 @@ import (
 // delegated returns the writer of the only cluster, once that is not the leader.
 func (w *watched) delegated(g *local.Group) (writer string) {
 	w.view(g, "a writer that does not lead", api.Query{Only: api.NoObjects}, func(v api.View) bool {
-		if writer = v.Clusters[0].Writer; writer != v.Leader {
+		writer = v.Clusters[0].Writer
+		if writer != v.Leader {
 			return writer != "" && slices.Contains(running(g), replicaOf(g, writer))
 		}
 		i := slices.IndexFunc(v.Replicas, func(r api.Replica) bool { return r.Role == "Follower" })

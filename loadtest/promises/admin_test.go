@@ -71,7 +71,8 @@ func (r *rig) routesOnPages(limit int) (names []string) {
 		for _, route := range v.Routes {
 			names = append(names, route.Name)
 		}
-		if q.Continue = v.Continue; q.Continue == "" {
+		q.Continue = v.Continue
+		if q.Continue == "" {
 			return names
 		}
 	}

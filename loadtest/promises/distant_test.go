@@ -40,7 +40,8 @@ func TestServeWaitsForItsName(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if resp.Body.Close(); resp.StatusCode != want {
+		resp.Body.Close()
+		if resp.StatusCode != want {
 			t.Errorf("%s answers %d, want %d", page, resp.StatusCode, want)
 		}
 	}
@@ -148,7 +149,8 @@ func copyLate(to, from net.Conn, delay time.Duration) {
 	for {
 		b := make([]byte, 16<<10)
 		n, err := from.Read(b)
-		if parcels <- (parcel{b[:n], time.Now().Add(delay)}); err != nil {
+		parcels <- (parcel{b[:n], time.Now().Add(delay)})
+		if err != nil {
 			return
 		}
 	}
@@ -175,7 +177,8 @@ func (s *serving) undrain(id string) error {
 	if err != nil {
 		return err
 	}
-	if resp.Body.Close(); resp.StatusCode/100 != 2 {
+	resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
 		return errors.New(resp.Status)
 	}
 	return nil

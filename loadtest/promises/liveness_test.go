@@ -94,7 +94,8 @@ func (r *rig) hasMetric(line string) (page string) {
 			}
 			text, err := io.ReadAll(resp.Body)
 			_ = resp.Body.Close()
-			if page = string(text); err == nil && strings.Contains(strings.ReplaceAll(page, `,member="dev"`, ""),
+			page = string(text)
+			if err == nil && strings.Contains(strings.ReplaceAll(page, `,member="dev"`, ""),
 				"\n"+line+"\n") {
 				return true
 			}

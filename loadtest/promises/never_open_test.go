@@ -46,7 +46,8 @@ func (r *rig) strangers(path string) (end func()) {
 		for sent := 1; ; sent++ {
 			if resp, err := c.Get(fmt.Sprintf("http://127.0.0.1:%d%s", r.port, path)); err == nil {
 				body, _ := io.ReadAll(resp.Body)
-				if resp.Body.Close(); resp.StatusCode < http.StatusBadRequest {
+				resp.Body.Close()
+				if resp.StatusCode < http.StatusBadRequest {
 					r.t.Errorf("request %d for %s got through: %s", sent, path, body)
 					return
 				}
@@ -77,7 +78,8 @@ func (i incident) admits(password, backend string) {
 				return false
 			}
 			body, _ := io.ReadAll(resp.Body)
-			if resp.Body.Close(); !strings.Contains(string(body), `"pod":"`+backend+"-") {
+			resp.Body.Close()
+			if !strings.Contains(string(body), `"pod":"`+backend+"-") {
 				return false
 			}
 		}

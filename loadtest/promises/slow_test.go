@@ -99,7 +99,8 @@ func (s *silenced) Accept() (net.Conn, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sockets = append(s.sockets, c.(syscall.Conn)); s.silent {
+	s.sockets = append(s.sockets, c.(syscall.Conn))
+	if s.silent {
 		dropPackets(c.(syscall.Conn))
 	}
 	return c, nil

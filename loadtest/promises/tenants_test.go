@@ -72,7 +72,8 @@ func tenantsComeAndGo(t *testing.T, stray int) {
 	c.answers("t0.example", "t39.example", 0, http.StatusNotFound)
 	c.answersAll(http.StatusNotFound)
 	c.nothingDrains()
-	if talks.end(); len(talks.why) > 0 {
+	talks.end()
+	if len(talks.why) > 0 {
 		t.Errorf("%d connections or exchanges failed, the first: %s", len(talks.why), talks.why[0])
 	}
 	if exchange(open) == nil {
@@ -179,10 +180,12 @@ func (c *tenancy) answers(sni, host string, serial int64, status int) {
 	c.t.Helper()
 	for right, end := 0, time.Now().Add(soon); right < 24; {
 		gotSerial, got, err := c.ask(sni, host)
-		if right++; got == status && gotSerial == serial {
+		right++
+		if got == status && gotSerial == serial {
 			continue
 		}
-		if right = 0; time.Now().After(end) {
+		right = 0
+		if time.Now().After(end) {
 			c.t.Fatalf("SNI %s, host %s: certificate %d and status %d (%v), want %d and %d", sni, host, gotSerial, got, err,
 				serial, status)
 		}

@@ -151,7 +151,8 @@ func (w *truth) edit(c *modelCluster, m *modelRoute, service string) string {
 			w.t.Fatalf("%s of %s has changed, and an Envoy is frozen, but wait says: %s", m.name, c.name, out)
 		}
 	}
-	if thaw(); !c.paused && c.problem(service) == "" {
+	thaw()
+	if !c.paused && c.problem(service) == "" {
 		w.ends(0, waitFor(c, m, soon.String())...)
 		w.answersNow(c, m)
 	}

@@ -120,7 +120,8 @@ func guardedRoutes(ctx context.Context, b *study.Bench) (all []guarded, err erro
 	for _, policy := range result.Policies {
 		client := probe.New(address, b.Subject.Dial)
 		route, err := admitting(ctx, b, guards, policy.Name, client)
-		if all = append(all, guarded{b, policy, route, client}); err != nil {
+		all = append(all, guarded{b, policy, route, client})
+		if err != nil {
 			return all, fmt.Errorf("%s: %w", policy.Title, err)
 		}
 	}

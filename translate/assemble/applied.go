@@ -53,7 +53,8 @@ func (s *State) HostPolicies(gateway record.Key, port int32, udp bool, host stri
 	if guard == nil {
 		return out
 	}
-	if out.Filters = guard.reroutes; len(guard.problems) > 0 {
+	out.Filters = guard.reroutes
+	if len(guard.problems) > 0 {
 		out.Closed = guard.problems[0].Message
 	}
 	for _, c := range guard.checks {

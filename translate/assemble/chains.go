@@ -73,7 +73,8 @@ func (g *gateway) settings(l *listener, edge envoy.Edge, trusted bool) managerSe
 		return out
 	}
 	m, err := g.connectionManager(l, edge)
-	if out.err = err; err == nil {
+	out.err = err
+	if err == nil {
 		out.bytes, out.err = envoy.ManagerSettings(m)
 	}
 	out.hash = record.Hash(out.bytes)

@@ -24,7 +24,8 @@ import (
 func TestOthersKeepTheirChains(t *testing.T) {
 	outlived := map[resource.Type]int{} // steps in which only the proxies of a form kept it alive
 	for seed := range uint64(12) {
-		if runSizes(t, seed, outlived); t.Failed() {
+		runSizes(t, seed, outlived)
+		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
@@ -91,7 +92,8 @@ func steadyTenants(w *world, behindProxies bool) []Change {
 	g := gatewayRecord(gw, "one", httpListener("steady-http", "", 80),
 		httpsListener("steady-all", "*.org", 443, secret))
 	g.AllowedListeners, g.Level = &record.Allowed{From: "All"}, format.Newest
-	if g.Infrastructure = (&record.Infrastructure{Edge: &record.Edge{HTTP3: &record.HTTP3{}}}); behindProxies {
+	g.Infrastructure = (&record.Infrastructure{Edge: &record.Edge{HTTP3: &record.HTTP3{}}})
+	if behindProxies {
 		g.Infrastructure.Edge.TrustedRanges = halfOfAll
 	}
 	k, backend := routeKey("a", "steady"), serviceKey("a", "s1")
@@ -190,7 +192,8 @@ func (p *runningProxy) follow(t *testing.T, s *State) {
 			t.Errorf("a proxy with listeners of type %d drains %s", p.form, name)
 		}
 	}
-	if p.has = now; len(now) < 11 {
+	p.has = now
+	if len(now) < 11 {
 		t.Errorf("only %d parts are compared", len(now))
 	}
 }

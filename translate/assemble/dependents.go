@@ -93,7 +93,8 @@ func (s *State) scan() iter.Seq[*entry] {
 			if !yield(e) {
 				return
 			}
-			if n++; n%scanAtOnce == 0 {
+			n++
+			if n%scanAtOnce == 0 {
 				s.mu.RUnlock()
 				s.mu.RLock()
 			}

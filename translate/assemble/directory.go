@@ -60,13 +60,15 @@ func (d *directory) detour() [][]byte {
 func (g *gateway) flushDirectory(p *port, all bool) {
 	d := &p.directory
 	serve := len(d.domains) > g.listedUpTo/2 && p.serving[protocolHTTPS] > 0
-	if all = all || serve != d.served; all {
+	all = all || serve != d.served
+	if all {
 		for _, t := range append([]resource.Type{resource.Cluster, resource.Route}, listenerForms...) {
 			g.withdraw(t, d.name)
 		}
 	}
 	dirty := d.dirty
-	if d.served, d.dirty = serve, false; !serve || !all && !dirty {
+	d.served, d.dirty = serve, false
+	if !serve || !all && !dirty {
 		return
 	}
 	g.offer(g.own(resource.Route, d.name, d.configuration()))
@@ -155,7 +157,8 @@ func (c *config) setStatus(domain string, status uint32, d *directory) {
 	if h.detour != nil {
 		c.directory, c.usesMoved = "", true
 	}
-	if h.status, h.detour = status, nil; status == toDirectory {
+	h.status, h.detour = status, nil
+	if status == toDirectory {
 		h.detour, c.directory, c.usesMoved = d.detour(), d.name, true
 	}
 	c.guards(h)

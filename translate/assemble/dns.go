@@ -93,7 +93,8 @@ func (s *State) Recertified(owner record.Key, known string) (version string, rou
 			continue
 		}
 		set := f.gateway.setsByKey[owner]
-		if version = s.versionOfCertificates(f.gateway, set); version != known {
+		version = s.versionOfCertificates(f.gateway, set)
+		if version != known {
 			routes = slices.Collect(s.childrenOf(f.gateway, set))
 		}
 	}

@@ -58,7 +58,8 @@ func TestDrainsAndEndpointsInAnyOrder(t *testing.T) {
 	for range 200 {
 		for _, f := range s.SetDrains(randomDrains(r, w)).Fleets {
 			for _, changed := range f.Resources {
-				if moved++; changed.Type != resource.Endpoints {
+				moved++
+				if changed.Type != resource.Endpoints {
 					t.Fatalf("a drain changes %s of type %v", changed.Name, changed.Type)
 				}
 			}

@@ -41,7 +41,8 @@ func (b *ballot) count(l *listener, more int) {
 	}
 	v := voter{l.set.key.Namespace, l.kind()}
 	before := b.listeners[v]
-	if tally(b.listeners, v, more); before == 0 || b.listeners[v] == 0 {
+	tally(b.listeners, v, more)
+	if before == 0 || b.listeners[v] == 0 {
 		tally(b.votes, v.kind, more)
 	}
 }

@@ -42,7 +42,8 @@ func (s *State) enforcedOn(g *gateway, policy record.Object, uses []use) (*Enfor
 		l := s.liveOn(g, u.key)
 		entries := listed(l.decoded, policy)
 		if why := s.lapseOf(g, policy, u, l, entries); why != nil {
-			if why.message = nameOf(u.key) + ": " + why.message; !why.idle {
+			why.message = nameOf(u.key) + ": " + why.message
+			if !why.idle {
 				return nil, why
 			}
 			idle = cmp.Or(idle, why)
@@ -63,7 +64,8 @@ func (s *State) enforcedOn(g *gateway, policy record.Object, uses []use) (*Enfor
 	for k := range parts {
 		out.Parts = append(out.Parts, k)
 	}
-	if slices.SortFunc(out.Parts, record.Key.Compare); len(out.Parts) == 0 {
+	slices.SortFunc(out.Parts, record.Key.Compare)
+	if len(out.Parts) == 0 {
 		return nil, idle
 	}
 	return out, nil

@@ -51,7 +51,8 @@ func (s *State) Excerpt(newer map[record.Key]*record.Content) (Excerpt, bool) {
 		affected: set{}, exposed: set{}, hosts: map[gatewayHost]bool{}, contested: map[gatewayHost]bool{},
 		withHosts: set{}, toCopy: map[record.Key]int{}}
 	for k, content := range newer {
-		if x.newer[k] = nil; content != nil {
+		x.newer[k] = nil
+		if content != nil {
 			x.newer[k] = s.entryOf(Change{Key: k, Cur: &Content{Content: *content}}, nil)
 		}
 	}
@@ -186,7 +187,8 @@ func (x *excerpter) affectRoute(k record.Key) {
 		matches = max(matches, n)
 	}
 	for _, at := range x.hostsOf(k) {
-		if x.contest(at); inAllScopes(domain(at.hostname)) && !counted[at] {
+		x.contest(at)
+		if inAllScopes(domain(at.hostname)) && !counted[at] {
 			counted[at] = true
 			x.toCopy[at.gateway] += matches
 			x.wide = x.wide || x.mayEndScopes(at, x.toCopy[at.gateway])
@@ -274,7 +276,8 @@ func (x *excerpter) routesIn(at gatewayHost) iter.Seq[record.Key] {
 // expose reports whether a record is exposed for the first time.
 func (x *excerpter) expose(k record.Key) bool {
 	_, done := x.exposed[k]
-	if x.take(k); len(x.versions(k)) == 0 {
+	x.take(k)
+	if len(x.versions(k)) == 0 {
 		return false
 	}
 	x.exposed[k] = struct{}{}
@@ -326,7 +329,8 @@ func (x *excerpter) exposePolicy(k record.Key) {
 // takeWithHosts adds a record and, if it is a route, its hosts.
 func (x *excerpter) takeWithHosts(k record.Key) {
 	_, done := x.withHosts[k]
-	if x.take(k); done || x.wide || k.Kind != record.KindRoute {
+	x.take(k)
+	if done || x.wide || k.Kind != record.KindRoute {
 		return
 	}
 	x.withHosts[k] = struct{}{}

@@ -35,7 +35,8 @@ func (l *listener) hasGlobalsInRoutes() bool { return l.set != nil && l.Protocol
 
 // markGlobal marks what a rollout, or the labels of a cluster, may affect. next is nil for a deletion.
 func (s *State) markGlobal(k record.Key, next *entry, w *work) {
-	if delete(s.globals, k); next != nil && k.Kind == record.KindGlobal {
+	delete(s.globals, k)
+	if next != nil && k.Kind == record.KindGlobal {
 		s.globals[k] = struct{}{}
 	}
 	if r := liveAs[record.GlobalRollout](next); r != nil && s.entries[r.Source] != nil {
@@ -148,11 +149,13 @@ func (g *gateway) setGlobals(next globals) {
 		filters = append(filters, p.Filters...)
 	}
 	extension, ofRoutes, err := envoy.GlobalConfigs(filters)
-	if next.unknown = next.unknown || err != nil; !next.unknown {
+	next.unknown = next.unknown || err != nil
+	if !next.unknown {
 		next.extension, next.ofRoutes, next.version = extension, ofRoutes, record.Hash(extension)
 	}
 	old := g.globals
-	if g.globals = next; next.version == old.version && !next.unknown {
+	g.globals = next
+	if next.version == old.version && !next.unknown {
 		return
 	}
 	if !reflect.DeepEqual(next.addresses(), old.addresses()) {

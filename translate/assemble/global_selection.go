@@ -44,7 +44,8 @@ func RolloutWithin(r *record.GlobalRollout, cluster string, own map[string]strin
 	out := &record.GlobalRollout{Waiting: []string{cluster}, Before: map[string]string{}}
 	add := func(fleet string) {
 		p := r.VersionOf(cluster, fleet)
-		if out.Before[fleet] = ""; p == nil || !SelectsCluster(p, cluster, own) {
+		out.Before[fleet] = ""
+		if p == nil || !SelectsCluster(p, cluster, own) {
 			return
 		}
 		out.Before[fleet] = p.ID

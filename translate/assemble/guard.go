@@ -59,7 +59,8 @@ func (g *gateway) policiesFor(l *listener) (out listenerPolicies) {
 	if l == nil || l.set != nil {
 		out.add(g.live, "")
 	}
-	if out.planned = g.applies(format.HeadersOfPolicies); out.planned {
+	out.planned = g.applies(format.HeadersOfPolicies)
+	if out.planned {
 		out.ofGateway = len(out.access)
 	}
 	switch {
@@ -170,7 +171,8 @@ func (g *gateway) countCredentials(refs []record.Key, more int) {
 		if k.Kind != record.KindSecret {
 			continue
 		}
-		if g.dirtySecrets[k] = struct{}{}; more != 0 {
+		g.dirtySecrets[k] = struct{}{}
+		if more != 0 {
 			tally(g.secrets, k, more)
 		}
 	}

@@ -250,7 +250,8 @@ func (g *gateway) withHTTP3(out Infrastructure) Infrastructure {
 		if !slices.Contains(out.Ports, udp) {
 			out.Ports = append(out.Ports, udp)
 		}
-		if out.Closed = slices.DeleteFunc(out.Closed, func(c Port) bool { return c == udp }); !p.hasQUIC() {
+		out.Closed = slices.DeleteFunc(out.Closed, func(c Port) bool { return c == udp })
+		if !p.hasQUIC() {
 			out.Closed = append(out.Closed, udp)
 		}
 	}

@@ -132,7 +132,8 @@ func (s *State) RoutesTo(backend record.Key) (first record.Key, n int) {
 		if k.Kind != record.KindRoute {
 			continue
 		}
-		if n++; n == 1 || k.Compare(first) < 0 {
+		n++
+		if n == 1 || k.Compare(first) < 0 {
 			first = k
 		}
 	}

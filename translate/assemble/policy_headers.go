@@ -72,7 +72,8 @@ func (t *headerTrail) read(rule int, policy record.Object, field, header string)
 	reader := fmt.Sprintf("%s of %s %s", field, policy.Kind, policy.Name)
 	c, known := t.changed[strings.ToLower(header)]
 	if !known && !t.opaque {
-		if c.why = t.edge.WhyDropped(header, false); c.why == "" {
+		c.why = t.edge.WhyDropped(header, false)
+		if c.why == "" {
 			t.trusted[header] = reader
 		}
 	}

@@ -241,7 +241,8 @@ func whyRefused(p *record.Policy) *lapse {
 func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
 	group, kind, name := "fleetgate.io", p.Object.Kind, p.Object.Name
 	if len(p.Targets) > 0 {
-		switch group, kind, name = gatewayv1.GroupName, p.Targets[0].Kind, p.Targets[0].Name; kind {
+		group, kind, name = gatewayv1.GroupName, p.Targets[0].Kind, p.Targets[0].Name
+		switch kind {
 		case "Service":
 			group = ""
 		case kindXBackend:

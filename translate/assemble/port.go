@@ -85,7 +85,8 @@ func (p *port) leave(l *listener) {
 }
 
 func (p *port) count(l *listener, more int) {
-	if p.ballot.count(l, more); l.outvoted {
+	p.ballot.count(l, more)
+	if l.outvoted {
 		p.outvoted += more
 	}
 	if l.eligible {
@@ -104,7 +105,8 @@ func (p *port) count(l *listener, more int) {
 
 // tally adds to a count, and keeps no count of zero.
 func tally[K comparable](counts map[K]int, k K, more int) {
-	if counts[k] += more; counts[k] == 0 {
+	counts[k] += more
+	if counts[k] == 0 {
 		delete(counts, k)
 	}
 }
@@ -127,7 +129,8 @@ func wider(hostname string) iter.Seq[string] {
 				yield("")
 				return
 			}
-			if rest = parent; !yield("*." + parent) {
+			rest = parent
+			if !yield("*." + parent) {
 				return
 			}
 		}

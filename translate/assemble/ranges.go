@@ -68,7 +68,8 @@ func (b *rangeBudgets) release(st *stream) {
 	if _, charged := b.streams[st.payer][st]; !charged {
 		return
 	}
-	if delete(b.streams[st.payer], st); len(b.streams[st.payer]) == 0 {
+	delete(b.streams[st.payer], st)
+	if len(b.streams[st.payer]) == 0 {
 		delete(b.streams, st.payer)
 	}
 	b.dirty[st.payer] = struct{}{}
@@ -82,7 +83,8 @@ func (g *gateway) settleRanges() {
 	}
 	for st := range g.dirtyStreams {
 		was := st.excess
-		if g.ranges.charge(st, g.key.Namespace); was != st.excess {
+		g.ranges.charge(st, g.key.Namespace)
+		if was != st.excess {
 			mark(st)
 		}
 	}

@@ -104,7 +104,8 @@ func TestRangesStayWithinTheBudget(t *testing.T) {
 		for _, n := range ranges {
 			total += n
 		}
-		if before = after; total > maxRanges {
+		before = after
+		if total > maxRanges {
 			t.Fatalf("one namespace has %d ranges", total)
 		}
 	}

@@ -171,7 +171,8 @@ func (s *site) send(d assemble.Delta) (size int) {
 			for _, piece := range r.Bytes {
 				size += len(piece)
 			}
-			if s.versions[id] = r.Version; r.Bytes == nil {
+			s.versions[id] = r.Version
+			if r.Bytes == nil {
 				delete(s.versions, id)
 			}
 		}

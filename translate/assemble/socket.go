@@ -67,7 +67,8 @@ func (c *portChains) remove(name string) {
 	at := pieceOf(name, pieces)
 	if in := c.buckets[at]; in != nil {
 		delete(in.blocks, name)
-		if in.dirty, c.dirty = true, true; len(in.blocks) == 0 {
+		in.dirty, c.dirty = true, true
+		if len(in.blocks) == 0 {
 			delete(c.buckets, at)
 		}
 	}
@@ -205,7 +206,8 @@ func (g *gateway) offerSocket(name string, head []byte, c *portChains, tail []by
 	buckets := make([]*bucket, 0, len(c.buckets))
 	for at := range pieces {
 		if b := c.buckets[at]; b != nil {
-			if buckets = append(buckets, b); b.dirty {
+			buckets = append(buckets, b)
+			if b.dirty {
 				b.flush()
 			}
 		}

@@ -28,7 +28,8 @@ func TestTenantsComeAndGo(t *testing.T) {
 	}
 	var directories int
 	for seed := range sequences {
-		if directories += runTenants(t, seed); t.Failed() {
+		directories += runTenants(t, seed)
+		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
@@ -64,7 +65,8 @@ func runTenants(t *testing.T, seed uint64) (directories int) {
 		follow(client, d)
 		after := allStatuses(s)
 		told(t, before, after, d.Status)
-		if before = after; step%4 == 3 {
+		before = after
+		if step%4 == 3 {
 			full := w.state()
 			full.Apply(shuffled(r, w.all()))
 			sameState(t, s, full)

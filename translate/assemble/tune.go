@@ -124,7 +124,8 @@ func (st *stream) tune(c *clusterv3.Cluster, g *gateway, s *State, out *resource
 		maps.DeleteFunc(common, func(field string, patch []byte) bool { return !bytes.Equal(patch, own[field]) })
 	}
 	proxy := common[record.FieldProxyProtocol]
-	if delete(common, record.FieldProxyProtocol); len(common) == 0 {
+	delete(common, record.FieldProxyProtocol)
+	if len(common) == 0 {
 		return nil
 	}
 	refused := func(share record.Share) bool { return share.Backend == nil || !st.sendsTo(s, *share.Backend) }

@@ -177,7 +177,8 @@ func (u *update) judge(owner *listenerSet) (changed []*listener) {
 	}
 	g.countNamed(filterBackends(listeners), 1)
 	if owner != nil {
-		if owner.accepted = setAccepted(g, owner).Status == metav1.ConditionTrue; owner.accepted {
+		owner.accepted = setAccepted(g, owner).Status == metav1.ConditionTrue
+		if owner.accepted {
 			g.acceptedSets++
 		}
 	}

@@ -45,7 +45,8 @@ func (g *gateway) placeUpgrades(k record.Key, s *served, a *attachment) {
 		for _, l := range listeners {
 			name := configName(g.fleet, l)
 			had := u.counts[name] > 0
-			if tally(u.counts, name, more); had != (u.counts[name] > 0) {
+			tally(u.counts, name, more)
+			if had != (u.counts[name] > 0) {
 				u.dirty[name] = l
 			}
 		}

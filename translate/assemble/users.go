@@ -96,8 +96,11 @@ func (s *State) setUser(backend, gateway record.Key, refers bool, w *work) {
 	if refers {
 		s.users.Add(backend, gateway)
 		s.used.Add(target, backend)
-	} else if s.users.Remove(backend, gateway); s.users[backend].Len() == 0 {
-		s.used.Remove(target, backend)
+	} else {
+		s.users.Remove(backend, gateway)
+		if s.users[backend].Len() == 0 {
+			s.used.Remove(target, backend)
+		}
 	}
 	s.markReferrers(s.targeting[target], w)
 }

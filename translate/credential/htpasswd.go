@@ -64,7 +64,8 @@ func ReadUsers(file []byte) (_ Users, skipped []error, _ error) {
 	out, seen, number := Users{}, map[string]bool{}, 0
 	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(decode(file))) {
 		number++
-		if line = strings.TrimFunc(line, isBlank); line == "" || line[0] == '#' {
+		line = strings.TrimFunc(line, isBlank)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		name, hash, err := parseUser(line)
@@ -99,7 +100,8 @@ func isBlank(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' }
 
 func parseUser(line string) (name string, _ Hash, _ error) {
 	name, rest, ok := strings.Cut(line, ":")
-	switch name = strings.TrimSpace(name); {
+	name = strings.TrimSpace(name)
+	switch {
 	case !ok || name == "":
 		return "", Hash{}, errors.New("is not USER:HASH: write it with htpasswd -B")
 	case !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl):

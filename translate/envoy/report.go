@@ -62,7 +62,8 @@ func RemoveReports(r *routev3.Route) {
 	next := 0
 	for i := range RouteSlots + 1 {
 		stage := r.TypedPerFilterConfig[RouteSlot(i)]
-		if delete(r.TypedPerFilterConfig, RouteSlot(i)); stage != nil && !onlyReports(stage) {
+		delete(r.TypedPerFilterConfig, RouteSlot(i))
+		if stage != nil && !onlyReports(stage) {
 			r.TypedPerFilterConfig[RouteSlot(next)] = stage
 			next++
 		}

@@ -41,7 +41,8 @@ func sharesOf(t *testing.T, assignment []byte, ejected int) map[int]int {
 	for _, group := range a.Endpoints {
 		for _, e := range group.LbEndpoints {
 			p, member := group.Priority, int(e.GetEndpoint().Address.GetSocketAddress().GetPortValue())-1
-			if hosts[p]++; member != ejected {
+			hosts[p]++
+			if member != ejected {
 				healthy[p], weights[p] = healthy[p]+1, weights[p]+float64(weightOf(e))
 				byMember[p][member] += float64(weightOf(e))
 			}

@@ -44,7 +44,8 @@ func (t *trace) pass(policies []assemble.Applied, q Request) (refusal string) {
 			return policyOf(a).String() + " does not allow the address " + t.client.String()
 		}
 		if !t.streams {
-			if refusal = t.passRequest(a, q); refusal != "" {
+			refusal = t.passRequest(a, q)
+			if refusal != "" {
 				// A client whose address is not allowed gets the same answer.
 				t.answer.Requires = slices.DeleteFunc(t.answer.Requires, func(r Requirement) bool {
 					return r == AllowedAddress
@@ -114,14 +115,16 @@ func (p Probe) clientOf(m *hcmv3.HttpConnectionManager, forwarded string) netip.
 func lastUntrusted(entries []string, trusted []*corev3.CidrRange) netip.Addr {
 	client := oneform.UnknownClient
 	for _, text := range slices.Backward(entries) {
-		if text = strings.TrimSpace(text); text == "" {
+		text = strings.TrimSpace(text)
+		if text == "" {
 			continue
 		}
 		address, err := netip.ParseAddr(text)
 		if err != nil {
 			return oneform.UnknownClient
 		}
-		if client = address; !slices.ContainsFunc(trusted, Probe{From: address}.comesFrom) {
+		client = address
+		if !slices.ContainsFunc(trusted, Probe{From: address}.comesFrom) {
 			break
 		}
 	}
@@ -145,7 +148,8 @@ func isForeign(r *routev3.Route) bool {
 
 // passHost follows a request through the policies and the filters of its listener, and returns why they refuse it.
 func (t *trace) passHost(host assemble.HostPolicies, q Request) (refusal string) {
-	if refusal = t.pass(host.Applied, q); refusal == "" && host.Filters {
+	refusal = t.pass(host.Applied, q)
+	if refusal == "" && host.Filters {
 		t.vouched, t.answer.Vouched = append(t.vouched, host.Vouched...), host.Vouched
 		t.require(Authorization)
 		t.note("headers that the listener's filters set may lead to another route")
@@ -168,7 +172,8 @@ func tooLarge(policies []assemble.Applied, q Request) (why string) {
 			if err != nil {
 				continue
 			}
-			if why = ""; !limit.IsZero() && length > limit.Value() {
+			why = ""
+			if !limit.IsZero() && length > limit.Value() {
 				why = policyOf(a).String() + " limits the body to " + s.Value
 			}
 		}

@@ -58,7 +58,8 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 		return missing
 	}
 	b := backendOf(k)
-	if b.Endpoints = ready(groups); b.Endpoints == 0 {
+	b.Endpoints = ready(groups)
+	if b.Endpoints == 0 {
 		return Outcome{Action: Respond, Status: 503, Backend: b, Reason: t.backendProblem(k, "has no ready endpoint")}
 	}
 	return Outcome{Action: Forward, Backend: b}

@@ -108,7 +108,8 @@ func (t *trace) connect() {
 		name, protocol = name+"/udp", "UDP"
 	}
 	l, _, listens := load[listenerv3.Listener](t, resource.Listener, name)
-	if t.answer.Listens = listens; !listens {
+	t.answer.Listens = listens
+	if !listens {
 		why := t.listenerProblem(t.serverName())
 		t.answer.Listens = why != ""
 		t.refuse(cmp.Or(why, fmt.Sprintf("no listener has %s port %s", protocol, t.port())))

@@ -48,7 +48,8 @@ func DestinationOf(state *assemble.State, gateway, backend record.Key) Destinati
 		}
 	}
 	slices.Sort(out.Addresses)
-	if out.Endpoints = len(out.Addresses); !known {
+	out.Endpoints = len(out.Addresses)
+	if !known {
 		out.Problem = t.backendProblem(backend, "is not served")
 	} else if out.Endpoints == 0 {
 		out.Problem = t.backendProblem(backend, "has no ready endpoint")

@@ -48,7 +48,8 @@ func policyOf(a assemble.Applied) Policy {
 	} else if a.Section != "" {
 		out.Target += ", rule " + a.Section
 	}
-	if out.Global = a.Global; a.Global {
+	out.Global = a.Global
+	if a.Global {
 		out.Target += " (global)"
 	}
 	for _, s := range a.Settings {
@@ -117,7 +118,8 @@ func (t *trace) rulePolicies(k record.Key, rule int) []assemble.Applied {
 		case targeted && a.Section == "" && (here || a.Guard != nil):
 			whole = append(whole, applied)
 		case here && targeted:
-			if own = append(own, applied); a.Enforces() {
+			own = append(own, applied)
+			if a.Enforces() {
 				replacing = &a.Policy
 			}
 		case here:

@@ -111,7 +111,8 @@ func (t *trace) normalize(m *hcmv3.HttpConnectionManager, q *Request) *Outcome {
 func (t *trace) removeHeaders(m *hcmv3.HttpConnectionManager, header map[string]string) {
 	if t.offer == "" {
 		for name := range strings.SplitSeq(header["connection"], ",") {
-			if name = strings.ToLower(strings.TrimSpace(name)); name != "te" && name != "host" {
+			name = strings.ToLower(strings.TrimSpace(name))
+			if name != "te" && name != "host" {
 				delete(header, name)
 			}
 		}

@@ -124,7 +124,8 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	all := slices.Concat(host.Applied, own)
 	t.listSelectors(all, q)
 	q.Header, t.vouched = maps.Clone(q.Header), nil // The checks change them.
-	if t.show(all); r.Name == closedRoute {
+	t.show(all)
+	if r.Name == closedRoute {
 		return nil
 	}
 	_, cors := r.TypedPerFilterConfig[envoy.CORSFilter]

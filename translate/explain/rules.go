@@ -125,7 +125,8 @@ func (t *trace) passRules(a assemble.Applied, j *judge) (refusal string) {
 	mayPass, mayFail, mayBeDenied := false, true, false
 	for i, rule := range a.Guard.Rules {
 		matches := j.decide(rule.When)
-		if mayPass = mayPass || matches != no && rule.Allows; matches == yes {
+		mayPass = mayPass || matches != no && rule.Allows
+		if matches == yes {
 			refusal = fmt.Sprintf("rule %d of %s denies the request", i, policyOf(a))
 			mayFail = !rule.Allows || mayBeDenied
 			break

@@ -95,7 +95,8 @@ func (t *trace) sitesOf(chain *listenerv3.FilterChain, l listener, seen map[stri
 		out = append(out, site)
 	}
 	for _, host := range t.hostsOf(manager, seen) {
-		if site.Matches = t.matchesOf(host); len(host.Routes) > 0 && isForeign(host.Routes[0]) {
+		site.Matches = t.matchesOf(host)
+		if len(host.Routes) > 0 && isForeign(host.Routes[0]) {
 			continue
 		}
 		for _, site.Domain = range host.Domains {

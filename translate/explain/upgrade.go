@@ -23,7 +23,8 @@ func offerOf(m *hcmv3.HttpConnectionManager, header map[string]string) string {
 // tokens splits a list as Envoy does: only at commas.
 func tokens(list string) (out []string) {
 	for token := range strings.SplitSeq(list, ",") {
-		if token = strings.TrimSpace(token); token != "" {
+		token = strings.TrimSpace(token)
+		if token != "" {
 			out = append(out, token)
 		}
 	}

@@ -41,7 +41,8 @@ func Parse(text []byte) ([]byte, error) {
 	var keys []jose.JSONWebKey
 	for i := range bytes.Count(text, []byte("-----BEGIN ")) {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			return nil, errors.New("has a malformed PEM block: correct it")
 		}
 		key, err := ofPEM(block)

@@ -38,7 +38,8 @@ func (r *Route) StepsOf(rule int) (before, after int) {
 		if a.Guard == nil || !slices.Contains(a.Rules, rule) {
 			continue
 		}
-		if before += a.Guard.Steps; a.Guard.Quota {
+		before += a.Guard.Steps
+		if a.Guard.Quota {
 			after++
 		}
 	}

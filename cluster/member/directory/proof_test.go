@@ -46,7 +46,8 @@ func TestCatchUpWaitsForIdentities(t *testing.T) {
 	w.ids.failWith(errors.New("the store stands still"))
 	w.write("a.yaml", service("a", 22))
 	defer time.AfterFunc(2*quiet, func() { w.ids.failWith(nil) }).Stop()
-	if w.must(w.catchUp()); w.port("a") != 22 {
+	w.must(w.catchUp())
+	if w.port("a") != 22 {
 		t.Errorf("the port is %d", w.port("a"))
 	}
 }

@@ -149,11 +149,13 @@ func TestRoutesWaitForAccessPolicies(t *testing.T) {
 			}
 			r.events = []member.Event{{Kind: "HTTPRoute", Name: "r", Object: kindOf("HTTPRoute").object()},
 				{Kind: "EndpointSlice", Name: "e"}}
-			if r.deliver(); strings.Join(got, " ") != test.want {
+			r.deliver()
+			if strings.Join(got, " ") != test.want {
 				t.Errorf("delivered %q, want %q", got, test.want)
 			}
 			r.followed[place{kind: access}] = &follower{kind: access, synced: true}
-			if r.deliver(); !slices.Contains(got, "HTTPRoute/r") || len(r.hidden) > 0 {
+			r.deliver()
+			if !slices.Contains(got, "HTTPRoute/r") || len(r.hidden) > 0 {
 				t.Errorf("after a list of the policies: delivered %q, hidden in %v", got, r.hidden)
 			}
 		})

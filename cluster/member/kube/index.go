@@ -316,7 +316,8 @@ func (f *follower) readOnce(ctx context.Context, a *api, revision string, change
 			return nil
 		})
 	}
-	if f.report(err); err == nil {
+	f.report(err)
+	if err == nil {
 		f.put(d)
 	}
 	return err

@@ -85,7 +85,8 @@ func manySecrets(t *testing.T, s *apiserver.Server) {
 		costs := func(what string, reads int, do func()) {
 			t.Helper()
 			before := counts.reads.Load()
-			if do(); counts.reads.Load()-before != int64(reads) {
+			do()
+			if counts.reads.Load()-before != int64(reads) {
 				t.Errorf("%s among %d: %d reads, want %d", what, n, counts.reads.Load()-before, reads)
 			}
 		}
@@ -190,7 +191,8 @@ func TestRelistReadsWhatChanged(t *testing.T) {
 	if len(x.queue) != 0 {
 		t.Error("two reads of one Secret can overtake each other")
 	}
-	if r.finishRead(f, nil); len(x.queue) != 1 {
+	r.finishRead(f, nil)
+	if len(x.queue) != 1 {
 		t.Error("a change during a read is lost")
 	}
 }
@@ -199,7 +201,8 @@ func TestRelistReadsWhatChanged(t *testing.T) {
 func TestIndexIsForbidden(t *testing.T) {
 	r, x := idleRunner(t, 20)
 	forbidden, now := apierrors.NewForbidden(corev1.Resource("secrets"), "", nil), time.Now()
-	if r.handleIndexResult(x, forbidden, now); len(x.members) != 20 {
+	r.handleIndexResult(x, forbidden, now)
+	if len(x.members) != 20 {
 		t.Fatal("one refusal ends an index that has worked")
 	}
 	r.handleIndexResult(x, forbidden, now.Add(forbiddenPatience))
@@ -211,11 +214,13 @@ func TestIndexIsForbidden(t *testing.T) {
 			t.Fatalf("%s waits for a forbidden index", f.what())
 		}
 	}
-	if r.runIndexes(now.Add(2 * retryRefused)); len(r.single) != 20 || x.watch == nil {
+	r.runIndexes(now.Add(2 * retryRefused))
+	if len(r.single) != 20 || x.watch == nil {
 		t.Fatalf("%d of 20 Secrets are followed; the index is tried again: %t", len(r.single), x.watch != nil)
 	}
 	r.handleIndex(x, delta{whole: true, revision: "2"})
-	if r.followWanted(); len(x.members) != 20 {
+	r.followWanted()
+	if len(x.members) != 20 {
 		t.Errorf("the index is allowed again, but serves %d of 20 Secrets", len(x.members))
 	}
 }

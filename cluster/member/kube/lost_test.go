@@ -77,7 +77,8 @@ func TestLaterFieldsAreThoseThatAReleaseLacks(t *testing.T) {
 			known = append(known, "spec.rateLimits[].match")
 		}
 		slices.Sort(known)
-		if lacked = slices.Compact(lacked); !slices.Equal(known, lacked) {
+		lacked = slices.Compact(lacked)
+		if !slices.Equal(known, lacked) {
 			t.Errorf("the known fields of %s are %q, and releases lack %q", s.name, known, lacked)
 		}
 	}
@@ -182,7 +183,8 @@ func TestNoObjectIsDeliveredWithoutAFieldThatItHasLost(t *testing.T) {
 		for j := range 6 {
 			o := subject{fmt.Sprintf("o-%d-%d", i, j), field, valueOf(schema, field), j%2 == 0, j/2 == 1, j/2 == 2}
 			d.apply(o.name, `"spec":{}`)
-			if d.set(o); o.removed {
+			d.set(o)
+			if o.removed {
 				d.patch(o.name, "{"+nested(o.field, "null")+"}")
 			}
 			subjects = append(subjects, o)

@@ -20,7 +20,8 @@ func (r *runner) noteUnreadable(events []member.Event) {
 			continue
 		}
 		r.mu.Lock()
-		if r.unreadable[e.Ref()] = why; why == "" {
+		r.unreadable[e.Ref()] = why
+		if why == "" {
 			delete(r.unreadable, e.Ref())
 		}
 		r.mu.Unlock()

@@ -132,7 +132,8 @@ func (p *parser) trees(text piece) ([]*yaml.Node, *fault) {
 	p.sizes = sizes{}
 	p.budget += maxGrowth * int64(len(text.text))
 	for _, root := range roots {
-		if p.budget -= p.sizes.of(root); p.budget < 0 {
+		p.budget -= p.sizes.of(root)
+		if p.budget < 0 {
 			return nil, aliasBomb(root.Line)
 		}
 	}

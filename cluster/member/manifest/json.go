@@ -97,7 +97,8 @@ func (r *jsonReader) node() (*yaml.Node, error) {
 	case bool:
 		n.Value = strconv.FormatBool(token)
 	case json.Delim:
-		if n.Kind = yaml.MappingNode; token == '[' {
+		n.Kind = yaml.MappingNode
+		if token == '[' {
 			n.Kind = yaml.SequenceNode
 		}
 		return n, r.children(n)

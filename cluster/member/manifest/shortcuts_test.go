@@ -93,7 +93,8 @@ func TestRulesCompareNoObjects(t *testing.T) {
 				if strings.Contains(v.Rule, "oldSelf") && v.OptionalOldSelf == nil || seen[v.Rule] {
 					continue
 				}
-				if seen[v.Rule] = true; objectReaders(t, s, root, v.Rule) != nil {
+				seen[v.Rule] = true
+				if objectReaders(t, s, root, v.Rule) != nil {
 					t.Errorf("%s: a rule passes an object to %v: %s", file, objectReaders(t, s, root, v.Rule), v.Rule)
 				}
 			}

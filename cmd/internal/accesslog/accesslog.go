@@ -184,7 +184,8 @@ func (l *collector) fault(why error) {
 		l.Faults = append(l.Faults, Fault{Reason: why.Error()})
 	}
 	f := &l.Faults[at]
-	if f.Count++; len(f.Lines) < maxNamed {
+	f.Count++
+	if len(f.Lines) < maxNamed {
 		f.Lines = append(f.Lines, l.Lines)
 	}
 }

@@ -79,7 +79,8 @@ func parseJSON(line string) (r Request, err error) {
 	if err := o.missing(); err != nil {
 		return r, err
 	}
-	if r.Nginx = o.nginx(); r.Nginx.Status <= 0 {
+	r.Nginx = o.nginx()
+	if r.Nginx.Status <= 0 {
 		return r, errors.New("no valid status")
 	}
 	return r, r.complete()

@@ -85,7 +85,8 @@ func (r *request) keysInCookie(name string) (found []string, removal *authv3.OkH
 	for i, key := range found {
 		found[i] = strings.Trim(key, `"`)
 	}
-	if rest = strings.TrimSpace(rest); rest == "" {
+	rest = strings.TrimSpace(rest)
+	if rest == "" {
 		return found, &authv3.OkHttpResponse{HeadersToRemove: []string{"cookie"}}
 	}
 	return found, replacing("cookie", rest)

@@ -73,7 +73,8 @@ func (b *basic) check(_ context.Context, r *request) (*authv3.CheckResponse, err
 	}
 	values := r.headers("authorization")
 	user, password, ok := (&http.Request{Header: http.Header{"Authorization": values}}).BasicAuth()
-	if ok = ok && len(values) == 1 && max(len(user), len(password)) <= credential.MaxLength; ok {
+	ok = ok && len(values) == 1 && max(len(user), len(password)) <= credential.MaxLength
+	if ok {
 		var err error
 		if ok, err = b.verify(r.secret, user, password); err != nil {
 			return nil, err

@@ -71,7 +71,8 @@ func (c *Credentials) Set(name, version string, data []byte) {
 		next.verified = old.verified
 		c.tickets.revoke(old)
 	}
-	if c.secrets[name] = next; c.added != nil {
+	c.secrets[name] = next
+	if c.added != nil {
 		close(c.added)
 		c.added = nil
 	}
@@ -138,7 +139,8 @@ func (c *Credentials) await(ctx context.Context, name string) (*secret, error) {
 		case <-ctx.Done():
 		case <-added:
 		}
-		if s, added = c.lookup(name); s != nil {
+		s, added = c.lookup(name)
+		if s != nil {
 			return s, nil
 		}
 	}

@@ -92,7 +92,8 @@ func (f *fetched[T]) run(s source[T]) {
 	value, err := fetchSafely(s.fetch)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	switch f.tried, f.err = s.now(), err; {
+	f.tried, f.err = s.now(), err
+	switch {
 	case err == nil:
 		f.value, f.got = value, f.tried
 	case errors.Is(err, errWithdrawn):

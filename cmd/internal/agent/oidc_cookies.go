@@ -142,7 +142,8 @@ func (j *cookieJar) setAttempt(state string, a attempt) {
 // takeAttempt returns and deletes the login that this browser has begun with a state.
 func (j *cookieJar) takeAttempt(state string) (a attempt, ok bool) {
 	name := attemptCookie + state
-	if ok = j.open(name, j.values[name], &a); ok {
+	ok = j.open(name, j.values[name], &a)
+	if ok {
 		j.set(name, "", -1)
 	}
 	return a, ok

@@ -101,7 +101,8 @@ func (r *loginRig) checkLogout() string {
 	end := to
 	if endpoint, text, _ := strings.Cut(to, "?"); to != "" && endpoint == r.provider.logout {
 		query, _ := url.ParseQuery(text)
-		if end = query.Get("post_logout_redirect_uri") + query.Get("logout_uri"); !r.provider.logsOut(query) {
+		end = query.Get("post_logout_redirect_uri") + query.Get("logout_uri")
+		if !r.provider.logsOut(query) {
 			r.Errorf("the provider refuses %s", to)
 		}
 	}
@@ -124,7 +125,8 @@ func TestScopesAtProviders(t *testing.T) {
 			r.answers("the example", 200, r.browse("/app", asPage))
 			if p.refused != "" {
 				r.settings.Session.Scopes = []string{p.refused, "openid"}
-				if r.answers(p.refused, 403, r.browse("/app", asPage)); !strings.Contains(r.log(), "scope "+p.refused) {
+				r.answers(p.refused, 403, r.browse("/app", asPage))
+				if !strings.Contains(r.log(), "scope "+p.refused) {
 					r.Error("the log does not name the scope")
 				}
 			}

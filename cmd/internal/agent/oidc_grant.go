@@ -122,7 +122,8 @@ func (c *oidcClient) successor(ctx context.Context, e *endpoints, want login.Con
 	}
 	now, signed := c.providers.now().UnixMilli(), map[string]any{"sub": s.Subject}
 	s.endBy(now, now+s.lifetime(t, id).Milliseconds())
-	if s.SignedExpiry = cmp.Or(old.SignedExpiry, old.Expiry); id != nil {
+	s.SignedExpiry = cmp.Or(old.SignedExpiry, old.Expiry)
+	if id != nil {
 		s.SignedExpiry = now + min(time.Until(id.Expiry), maxLifetime).Milliseconds()
 		var payload json.RawMessage
 		_ = id.Claims(&payload) // it has been decoded before

@@ -21,7 +21,8 @@ func TestLoginBehindServiceWorker(t *testing.T) {
 			r.Errorf("a script gets %s", x.body)
 		}
 		x := r.browse(page.link(), asWorker)
-		if r.admits("the link", x); x.path != path {
+		r.admits("the link", x)
+		if x.path != path {
 			r.Errorf("the link leads to %s", x.path)
 		}
 	})

@@ -224,7 +224,8 @@ func (p *mockProvider) token(form url.Values) (int, any) {
 		isCode && oauth2.S256ChallengeFromVerifier(form.Get("code_verifier")) != g.login.Get("code_challenge") {
 		return http.StatusBadRequest, map[string]any{"error": "invalid_grant"}
 	}
-	if p.issued = time.Now(); g.used.IsZero() {
+	p.issued = time.Now()
+	if g.used.IsZero() {
 		g.used = p.issued
 	}
 	out := map[string]any{"access_token": p.newGrant(g.login), "token_type": "bearer",
@@ -269,7 +270,8 @@ func (p *mockProvider) userInfo(g *grant) (int, any) {
 // state adds ann's claims to others.
 func (p *mockProvider) state(g *grant, claims map[string]any) {
 	if p.groupsScope == "" || hasScope(p.groupsScope)(g.login) {
-		if maps.Copy(claims, p.claims); p.claims["groups"] != nil {
+		maps.Copy(claims, p.claims)
+		if p.claims["groups"] != nil {
 			p.stated = time.Now()
 		}
 	}

@@ -34,7 +34,8 @@ func TestOutageAtLogin(t *testing.T) {
 		r.answers("without a login", 401, r.get("/app", asScript))
 		r.heal()
 		x := r.browse(callback, asPage)
-		if r.admits("a reload", x); x.path != "/app?x=1" {
+		r.admits("a reload", x)
+		if x.path != "/app?x=1" {
 			r.Errorf("the reload leads to %s", x.path)
 		}
 	})
@@ -157,7 +158,8 @@ func TestOutageAtLogout(t *testing.T) {
 				copied := maps.Clone(r.cookies)
 				r.provider.fail(endpoint, outages[name])
 				r.at++
-				if r.get("/out", asPage); len(r.cookies) > 0 {
+				r.get("/out", asPage)
+				if len(r.cookies) > 0 {
 					r.Errorf("the logout leaves %d cookies", len(r.cookies))
 				}
 				time.Sleep(5 * time.Minute)
@@ -212,7 +214,8 @@ func (w *workday) step() {
 	case n < 27:
 		w.out = true
 		p.change(func() {
-			if p.disabled = p.disabled || w.dice.IntN(2) == 0; !p.disabled {
+			p.disabled = p.disabled || w.dice.IntN(2) == 0
+			if !p.disabled {
 				delete(p.claims, "groups")
 			}
 		})
@@ -229,7 +232,8 @@ func (w *workday) step() {
 // visit makes a request, and compares the answer with what the provider has said and when.
 func (w *workday) visit(healthy bool) {
 	if !w.sticky {
-		if w.at = w.dice.IntN(3); w.dice.IntN(4) == 0 {
+		w.at = w.dice.IntN(3)
+		if w.dice.IntN(4) == 0 {
 			delete(w.proxies, w.at) // it restarts
 		}
 	}

@@ -48,7 +48,8 @@ func (v *visit) currentSession(ctx context.Context) (*session, outcome) {
 	}
 	s := v.client.providers.renewals.newest(v.Policy, held)
 	result := v.renew(ctx, s)
-	if s = cmp.Or(result.next, s); s != held {
+	s = cmp.Or(result.next, s)
+	if s != held {
 		sent := *s
 		sent.Parent = held.ID
 		v.jar.setSession(&sent)
@@ -96,7 +97,8 @@ func (v *visit) awaitsWinner(ctx context.Context, refused int64) bool {
 	if v.navigates() {
 		length = raceDelay
 	}
-	if refused = min(refused, cmp.Or(v.jar.refusal(id), refused)); v.now >= refused+length.Milliseconds() {
+	refused = min(refused, cmp.Or(v.jar.refusal(id), refused))
+	if v.now >= refused+length.Milliseconds() {
 		return false
 	}
 	v.jar.setRefusal(id, refused)

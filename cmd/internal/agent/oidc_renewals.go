@@ -79,7 +79,8 @@ func (r *renewals) begin(policy, id string, refresh func(context.Context) (*sess
 	began bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if e = r.find(policy, id); e == nil {
+	e = r.find(policy, id)
+	if e == nil {
 		e = &renewal{}
 		r.entries.put(policy, id, e)
 	}
@@ -99,7 +100,8 @@ func (r *renewals) run(policy string, e *renewal, refresh func(context.Context) 
 	if next == nil && errors.Is(err, errRefused) {
 		result.refused = cmp.Or(e.refused, r.now().UnixMilli())
 	}
-	if e.outcome, e.tried = result, r.now(); next != nil && err != nil { // the successor is due, but not at once
+	e.outcome, e.tried = result, r.now()
+	if next != nil && err != nil { // the successor is due, but not at once
 		r.entries.put(policy, next.ID, &renewal{outcome: outcome{err: err}, tried: e.tried})
 	}
 	close(e.running)

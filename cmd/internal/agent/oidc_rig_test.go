@@ -105,7 +105,8 @@ func (r *loginRig) request(path, mode string, cookies map[string]string) *reques
 		headers.Headers = append(headers.Headers, &corev3.HeaderValue{Key: name, RawValue: []byte(value)})
 	}
 	add("x-forwarded-proto", "https")
-	if add("sec-fetch-mode", mode); mode != asScript {
+	add("sec-fetch-mode", mode)
+	if mode != asScript {
 		add("accept", "text/html")
 	}
 	for _, name := range slices.Sorted(maps.Keys(cookies)) {
@@ -166,7 +167,8 @@ func (r *loginRig) send(path, mode string) reply {
 // receive stores the cookies of a response.
 func (r *loginRig) receive(x reply) reply {
 	for _, c := range (&http.Response{Header: x.header}).Cookies() {
-		if r.cookies[c.Name] = c.Value; c.MaxAge < 0 {
+		r.cookies[c.Name] = c.Value
+		if c.MaxAge < 0 {
 			delete(r.cookies, c.Name)
 		}
 	}
@@ -189,7 +191,8 @@ func (r *loginRig) browse(path, mode string) reply {
 			next = r.provider.authorize(parameters)
 		}
 		var stays bool
-		if path, stays = strings.CutPrefix(next, appOrigin); !stays {
+		path, stays = strings.CutPrefix(next, appOrigin)
+		if !stays {
 			return x
 		}
 	}

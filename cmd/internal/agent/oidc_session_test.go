@@ -240,7 +240,8 @@ func TestSessionsDuringARollout(t *testing.T) {
 		r.logIn()
 		r.rewriteAsReleased()
 		x := r.get("/app", asScript)
-		if r.admits("the old session", x); x.header.Get("X-Uid") != "" || x.claims["uid"] != nil {
+		r.admits("the old session", x)
+		if x.header.Get("X-Uid") != "" || x.claims["uid"] != nil {
 			r.Errorf("the user has become %q and %v", x.header.Get("X-Uid"), x.claims["uid"])
 		}
 	})

@@ -62,7 +62,8 @@ func TestRedirectsOfProviders(t *testing.T) {
 		client.Transport = providerTransport{next: fake}
 		method, to, _ := strings.Cut(line, " ")
 		req, _ := http.NewRequest(method, "https://a.example?to="+to, nil)
-		if client.Do(req); len(fake.asked) != want {
+		client.Do(req)
+		if len(fake.asked) != want {
 			t.Errorf("%s: asked %v", line, fake.asked)
 		}
 	}
@@ -97,7 +98,8 @@ func TestFetched(t *testing.T) {
 		s := source[int32]{fresh: time.Minute, stale: time.Hour, now: time.Now,
 			fetch: func(ctx context.Context) (int32, error) {
 				n := fetches.Add(1)
-				if time.Sleep(time.Millisecond); hangs.Load() {
+				time.Sleep(time.Millisecond)
+				if hangs.Load() {
 					<-ctx.Done()
 				}
 				if withdrawn.Load() {
@@ -117,7 +119,8 @@ func TestFetched(t *testing.T) {
 				})
 			}
 			all.Wait()
-			if synctest.Wait(); fetches.Load() != total || time.Since(began) > longest {
+			synctest.Wait()
+			if fetches.Load() != total || time.Since(began) > longest {
 				t.Errorf("%s: %d fetches, %v", what, fetches.Load(), time.Since(began))
 			}
 		}

@@ -113,7 +113,8 @@ func search(addresses []string, connect func(address string) candidate) (_ *link
 		select {
 		case c := <-candidates:
 			l, refusal := c.open()
-			if pending--; refusal == nil {
+			pending--
+			if refusal == nil {
 				return l, nil
 			}
 			if status.Code(err) != codes.Aborted {

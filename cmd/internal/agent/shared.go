@@ -35,7 +35,8 @@ func (c *sharedCache[T]) get(policy, key string) *T {
 }
 
 func (c *sharedCache[T]) put(policy, key string, entry *T) {
-	if c.remove(policy, key); c.room == 0 {
+	c.remove(policy, key)
+	if c.room == 0 {
 		c.evict()
 	}
 	namespace := namespaceOf(policy)
@@ -66,7 +67,8 @@ func (c *sharedCache[T]) evict() {
 
 // release accounts for an entry that a namespace has lost.
 func (c *sharedCache[T]) release(namespace string) {
-	if c.room++; c.byNamespace[namespace].Len() == 0 {
+	c.room++
+	if c.byNamespace[namespace].Len() == 0 {
 		delete(c.byNamespace, namespace)
 	}
 }

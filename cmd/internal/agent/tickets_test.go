@@ -46,7 +46,8 @@ func TestRandomTickets(t *testing.T) {
 		user := strings.Repeat("u", 1+random.IntN(100))
 		g.ticket, g.answer = fmt.Sprintf("%04x%028x", g.slot, i), "authorization\x00"+user
 		c.tickets.grant(g.by, g.ticket, "authorization", user)
-		if all = append(all, g); memory.answer(g.slot, g.ticket) != "" {
+		all = append(all, g)
+		if memory.answer(g.slot, g.ticket) != "" {
 			live++
 		}
 		for _, g := range all {
@@ -71,7 +72,8 @@ func TestWhatGetsNoTicket(t *testing.T) {
 	for _, c := range [][2]string{{"", "ann"}, {"00", "ann"}, {valid + "00", "ann"}, {valid[1:] + "x", "ann"},
 		{valid, ""}, {valid, "ann\x00"}, {valid, "ann\r\nx: y"}, {valid, strings.Repeat("u", slotBytes-ticketBytes-1)}} {
 		all := tickets{make(slots, ticketsAt+slotBytes), map[uint16]holder{}}
-		if all.grant(&secret{}, c[0], "", c[1]); len(all.holders) > 0 {
+		all.grant(&secret{}, c[0], "", c[1])
+		if len(all.holders) > 0 {
 			t.Errorf("ticket %q is granted to %q", c[0], c[1])
 		}
 	}

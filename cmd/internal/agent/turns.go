@@ -66,7 +66,8 @@ func (t *turns) leave(key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	q := t.queues[key]
-	if q.users--; q.users == 0 {
+	q.users--
+	if q.users == 0 {
 		delete(t.queues, key)
 	}
 }

@@ -87,7 +87,8 @@ func (w *writer) add(name string, content io.Reader, size int64) {
 	if w.err != nil {
 		return
 	}
-	if w.err = w.tar.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: w.time}); w.err != nil {
+	w.err = w.tar.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: w.time})
+	if w.err != nil {
 		return
 	}
 	sum := sha256.New()

@@ -49,7 +49,8 @@ func ReadKeys(files []string) (map[string][]byte, error) {
 			return nil, err
 		}
 		name := filepath.Base(file)
-		if total += info.Size(); !info.Mode().IsRegular() || !keyName.MatchString(name) || total > maxKeys {
+		total += info.Size()
+		if !info.Mode().IsRegular() || !keyName.MatchString(name) || total > maxKeys {
 			return nil, fmt.Errorf("%q is not a key: keys are files of at most 1 MiB in all, whose names consist of "+
 				"letters, digits, '-', '_' and '.'", file)
 		}

@@ -35,7 +35,8 @@ func (b *Bundle) AddCluster(ctx context.Context, user installation.CLIUser, pati
 	for _, e := range installation.AllEvidence {
 		ask(func(ctx context.Context) {
 			found, err := user.Gather(ctx, e)
-			if b.AddJSON(file("kubernetes", e.Name+".json"), found, err); err != nil || e != installation.ReplicaPods {
+			b.AddJSON(file("kubernetes", e.Name+".json"), found, err)
+			if err != nil || e != installation.ReplicaPods {
 				return
 			}
 			for _, pod := range found.Items {

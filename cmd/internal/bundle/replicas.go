@@ -61,7 +61,8 @@ func (b *Bundle) addReplica(ctx context.Context, name string, c *client.Client) 
 		b.add(file("replicas", name, to), body, err)
 	}
 	v, err := c.View(ctx, api.Query{Only: api.NoObjects, OmitLive: true})
-	if b.AddJSON(file("replicas", name, "view.json"), v, err); err != nil {
+	b.AddJSON(file("replicas", name, "view.json"), v, err)
+	if err != nil {
 		return nil
 	}
 	return &v
@@ -98,7 +99,8 @@ func troubledFirst(v api.View) (fleets []string) {
 	problems := map[string]int{}
 	for _, g := range v.Gateways {
 		fleet := record.FleetName(g.Cluster, g.Namespace, g.Name)
-		if fleets = append(fleets, fleet); g.Programmed != "True" {
+		fleets = append(fleets, fleet)
+		if g.Programmed != "True" {
 			problems[fleet]++
 		}
 	}

@@ -101,7 +101,8 @@ func (n *Notes) Record(field string, verdict Verdict, message string) {
 }
 
 func (n *Notes) record(f Finding) {
-	if f.Object, f.Source = n.object, n.source; !slices.Contains(n.findings, f) {
+	f.Object, f.Source = n.object, n.source
+	if !slices.Contains(n.findings, f) {
 		n.findings = append(n.findings, f)
 	}
 }

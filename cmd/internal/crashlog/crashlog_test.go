@@ -98,7 +98,8 @@ func TestHungProcessIsKilledAndReported(t *testing.T) {
 	bootstraps := make(chan string, 2)
 	p.Watch = func(context.Context, int) error {
 		b, err := os.ReadFile(filepath.Join(p.Dir, BootstrapFile))
-		if bootstraps <- string(b); l.Crashes() == nil {
+		bootstraps <- string(b)
+		if l.Crashes() == nil {
 			return errors.Join(err, hang{time.Minute})
 		}
 		return nil

@@ -71,7 +71,8 @@ type List[T any] struct {
 
 // Add counts an item, and keeps it unless the list is full.
 func (l *List[T]) Add(item T) {
-	if l.Total++; len(l.Items) < MaxItems {
+	l.Total++
+	if len(l.Items) < MaxItems {
 		l.Items = append(l.Items, item)
 	}
 }

@@ -17,10 +17,12 @@ import (
 func CheckSize(files gitops.Files) error {
 	size, objects := 0, 0
 	for _, f := range files {
-		if size += len(f.Data); f.TooLarge || size > MaxBytes {
+		size += len(f.Data)
+		if f.TooLarge || size > MaxBytes {
 			return fmt.Errorf("the manifests are larger than %d MiB: pass fewer files with -f", MaxBytes>>20)
 		}
-		if objects += bytes.Count(f.Data, []byte("\nkind:")); objects > MaxObjects {
+		objects += bytes.Count(f.Data, []byte("\nkind:"))
+		if objects > MaxObjects {
 			return fmt.Errorf("the manifests have more than %d objects: pass fewer files with -f", MaxObjects)
 		}
 	}

@@ -18,7 +18,8 @@ import (
 func securePod(t *testing.T, name string, proxied bool) *testPod {
 	p := &testPod{name: name, hints: "null"}
 	server := httptest.NewUnstartedServer(p)
-	if server.Config.ErrorLog = log.New(io.Discard, "", 0); proxied {
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	if proxied {
 		server.Listener = proxiedListener{server.Listener}
 	}
 	server.StartTLS()

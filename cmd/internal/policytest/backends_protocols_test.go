@@ -50,7 +50,8 @@ func (c *proxiedConn) Read(b []byte) (int, error) {
 		c.client = "V1:" + strings.Fields(line)[4]
 	case len(head) == 16 && strings.HasPrefix(string(head), "\r\n\r\n\x00\r\nQUIT\n"):
 		header := make([]byte, 16+binary.BigEndian.Uint16(head[14:]))
-		if io.ReadFull(in, header); len(header) >= 28 { // health checks have no addresses
+		io.ReadFull(in, header)
+		if len(header) >= 28 { // health checks have no addresses
 			c.client = fmt.Sprint("V2:", binary.BigEndian.Uint16(header[24:]))
 		}
 	default:
@@ -259,7 +260,8 @@ func TestTrafficDistribution(t *testing.T) {
 			pods, port := []*testPod{newPod(t, "a"), newPod(t, "b"), newPod(t, "c")}, freeport.Take(t)
 			hinted := func(withNodes bool) string {
 				for i, zone := range []string{"east", "east", "west"} {
-					if pods[i].hints = fmt.Sprintf("{forZones: [{name: %s}]}", zone); withNodes {
+					pods[i].hints = fmt.Sprintf("{forZones: [{name: %s}]}", zone)
+					if withNodes {
 						pods[i].hints = fmt.Sprintf("{forZones: [{name: %s}], forNodes: [{name: n%d}]}", zone, i+1)
 					}
 				}
@@ -279,7 +281,8 @@ metadata: {name: app}
 			}
 			reaches(c.byZone)
 			r.apply(hinted(true))
-			if reaches(c.byNode); c.node != "n1" {
+			reaches(c.byNode)
+			if c.node != "n1" {
 				return
 			}
 

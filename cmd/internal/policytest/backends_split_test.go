@@ -74,7 +74,8 @@ func TestWhereWeightsStayRandom(t *testing.T) {
 	says(r)
 
 	old := startCanary(t, tuning("a", "HTTPRoute/a", hashBy("X-User")), atLevel(format.Proven))
-	if says(old); len(old.podsAt("a.example/", "x-user: ann")) != 2 {
+	says(old)
+	if len(old.podsAt("a.example/", "x-user: ann")) != 2 {
 		t.Error("the split changes before the upgrade is finished")
 	}
 }

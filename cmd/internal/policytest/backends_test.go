@@ -219,7 +219,8 @@ func (r *rig) heldBy(p *testPod) (n int) {
 			conn.Read(line)
 			refused.Store(string(line) == "HTTP/1.1 503")
 		}()
-		if r.until("it is held or refused", func() bool { return refused.Load() || int(p.held.Load()) > n }); refused.Load() {
+		r.until("it is held or refused", func() bool { return refused.Load() || int(p.held.Load()) > n })
+		if refused.Load() {
 			break
 		}
 	}

@@ -234,7 +234,8 @@ func TestMeasureCostlyTenants(t *testing.T) {
 			plain, _ := r.leastCPU("GET plain.example"+q[0], q[1:]...)
 			costly, status := r.leastCPU("GET x.example"+q[0], q[1:]...)
 			ratio := float64(costly) / float64(plain)
-			if worst = max(worst, ratio); ratio > maxCostRatio || status == "error" {
+			worst = max(worst, ratio)
+			if ratio > maxCostRatio || status == "error" {
 				t.Errorf("seed %d: %.20q gets %s, and takes %v in place of %v", seed, q, status, costly, plain)
 			}
 			if ratio == worst {

@@ -128,7 +128,8 @@ func TestInvalidListenerDoesNotFallToAStream(t *testing.T) {
 		_, err := tls.Dial("tcp", fmt.Sprint("127.0.0.1:", r.port), &tls.Config{ServerName: name})
 		return err != nil && strings.Contains(err.Error(), "does not look like a TLS handshake")
 	}
-	if r.until("the stream is served", func() bool { return reaches("b.example") }); reaches("a.example") {
+	r.until("the stream is served", func() bool { return reaches("b.example") })
+	if reaches("a.example") {
 		t.Error("the hostname of a listener that is not served reaches the backend of a wider one")
 	}
 }

@@ -51,7 +51,8 @@ func TestErrorPageLosesNothingThatALoginNeeds(t *testing.T) {
 	for _, two := range []string{"Negotiate&www-authenticate=NTLM", "Bearer+a%3Db&www-authenticate=Basic+realm%3Da"} {
 		resp, err := transport.RoundTrip(r.request(challenge+two, ""))
 		r.must(err)
-		if resp.Body.Close(); len(resp.Header["Www-Authenticate"]) != 2 {
+		resp.Body.Close()
+		if len(resp.Header["Www-Authenticate"]) != 2 {
 			t.Errorf("the client gets the challenges %q", resp.Header["Www-Authenticate"])
 		}
 	}

@@ -45,7 +45,8 @@ func startOAuth2Proxy(t *testing.T) (port int, stop func()) {
 	}
 	stop = func() { cmd.Process.Kill(); cmd.Wait() }
 	t.Cleanup(func() {
-		if stop(); t.Failed() {
+		stop()
+		if t.Failed() {
 			t.Log(log.String())
 		}
 	})

@@ -113,7 +113,8 @@ func TestGlobalPolicyCountsAcrossClusters(t *testing.T) {
 	})
 	asked := func() int { return west.statSum("ratelimit.ok") + west.statSum("ratelimit.error") }
 	before := asked()
-	if west.answers("200", "GET "+name+".example/"); asked() != before {
+	west.answers("200", "GET "+name+".example/")
+	if asked() != before {
 		t.Error("the service is asked about a request that no limit selects")
 	}
 }

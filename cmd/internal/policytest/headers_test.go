@@ -89,7 +89,8 @@ func TestStatusSaysWhichHeaderAnAccessPolicyNeverGets(t *testing.T) {
 			t.Errorf("want %q, got %q", want, got)
 		}
 		lapses := want != "" && want != "apiKey.from" // A login that gets no key admits nobody.
-		if got = r.ancestorConditions("AccessPolicy", "a"); strings.Contains(got, neverGets) != lapses {
+		got = r.ancestorConditions("AccessPolicy", "a")
+		if strings.Contains(got, neverGets) != lapses {
 			t.Errorf("want %q, but the policy says %q", want, got)
 		}
 	}

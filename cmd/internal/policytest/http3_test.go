@@ -164,7 +164,8 @@ func TestHTTP3GrowsIntoScopedRoutes(t *testing.T) {
 		return strings.Contains(r.adminPage(activeListeners), `"transport_protocol": "quic"`)
 	})
 	r.becomesBy(r.quicTo("a", ofEdge), "200|alt-svc", "GET h3.r9.example/")
-	if r.becomesBy(early, "200", "GET h3.r9.example/"); early.connections.Load() != 1 {
+	r.becomesBy(early, "200", "GET h3.r9.example/")
+	if early.connections.Load() != 1 {
 		t.Errorf("%d connections", early.connections.Load())
 	}
 }

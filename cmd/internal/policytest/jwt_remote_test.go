@@ -24,7 +24,8 @@ func TestJWTRemoteKeys(t *testing.T) {
 	var fetches, ahead atomic.Int64
 	published.Store(keySet(key))
 	provider := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if fetches.Add(1); published.Load() == "" || r.URL.RawQuery != "a=1&b=%2F" {
+		fetches.Add(1)
+		if published.Load() == "" || r.URL.RawQuery != "a=1&b=%2F" {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		io.WriteString(w, published.Load().(string))

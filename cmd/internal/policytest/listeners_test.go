@@ -127,7 +127,8 @@ func (r *rig) becomesBy(client http.RoundTripper, want, line string, headers ...
 	r.t.Helper()
 	got := ""
 	for limit := time.Now().Add(patience); time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
-		if got = r.sendBy(client, line, headers...); matches(got, want) {
+		got = r.sendBy(client, line, headers...)
+		if matches(got, want) {
 			return
 		}
 	}

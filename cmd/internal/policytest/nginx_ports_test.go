@@ -63,7 +63,8 @@ func TestConvertedStreams(t *testing.T) {
 	r.wants(t, "403", "GET /")
 	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/", tcp))
 	r.must(err)
-	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
 		t.Errorf("the TCP service answers %s", resp.Status)
 	}
 	conn, err := net.Dial("udp", fmt.Sprintf("127.0.0.1:%d", udp))

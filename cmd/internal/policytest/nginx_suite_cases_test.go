@@ -129,7 +129,8 @@ func (c *suiteCase) read(line, place string) error {
 		ask.wants = append(ask.wants, &suiteWant{place: place, lines: strings.Split(rest, " | ")})
 	case word == "but":
 		w := lastOf(lastOf(c.asks).wants)
-		if w.field, w.words, _ = strings.Cut(rest, " says "); w.words == "" {
+		w.field, w.words, _ = strings.Cut(rest, " says ")
+		if w.words == "" {
 			return errors.New("want but FIELD says WORDS")
 		}
 	case strings.HasSuffix(word, ":"):

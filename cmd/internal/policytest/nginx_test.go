@@ -212,7 +212,8 @@ var trafficCases = []ingressCase{
 		with: annotated{"proxy-read-timeout": "1", "proxy-send-timeout": "2"},
 		check: func(t *testing.T, r *nginxRig) {
 			began := time.Now()
-			if r.wants(t, "504", "GET /"); time.Since(began) < 1900*time.Millisecond {
+			r.wants(t, "504", "GET /")
+			if time.Since(began) < 1900*time.Millisecond {
 				t.Errorf("the request ends after %v, want 2s", time.Since(began))
 			}
 		}},

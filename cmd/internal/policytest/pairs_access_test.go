@@ -209,7 +209,8 @@ func (tr *trial) exhausts(client func(*trial, int) probe) {
 	for n := 1; tr.admitted(tr.send(greedy)); n++ {
 		expect(n <= pairLimit+1, "a refusal", "all pass")
 	}
-	if tr.refuses(http.StatusTooManyRequests, greedy); client != nil {
+	tr.refuses(http.StatusTooManyRequests, greedy)
+	if client != nil {
 		tr.passes(client(tr, 2))
 	}
 }

@@ -132,7 +132,8 @@ var filterFeatures = []*pairFeature{
 		return tr.ifForwarded(func() {
 			polls := 0
 			tr.eventually("a copy at the mirror", func() bool {
-				if polls++; polls%400 == 0 { // a copy is dropped if a busy machine takes a second to connect
+				polls++
+				if polls%400 == 0 { // a copy is dropped if a busy machine takes a second to connect
 					tr.passes(tr.base)
 				}
 				return tr.mirrored()
@@ -170,7 +171,8 @@ func (tr *trial) allowsOrigin(f tree) func() {
 	}
 	tr.base, tr.disguises = tr.base.with("origin: https://app.example"), append(tr.disguises, preflight)
 	return func() {
-		if hasHeaders(tr.passes(tr.base).Header, allowed); tr.match["method"] != nil && !tr.grpc() {
+		hasHeaders(tr.passes(tr.base).Header, allowed)
+		if tr.match["method"] != nil && !tr.grpc() {
 			return // the rule does not take preflights
 		}
 		x := tr.send(preflight(tr.base))

@@ -197,7 +197,8 @@ func (w *pairWorld) serve(out http.ResponseWriter, s sighting) {
 		answerAsBackend(out, s, w.note(s))
 	default:
 		w.note(s)
-		if out.Header().Set("x-by-"+s.role, "server"); s.Header.Get("x-deny") == s.role {
+		out.Header().Set("x-by-"+s.role, "server")
+		if s.Header.Get("x-deny") == s.role {
 			out.WriteHeader(http.StatusForbidden)
 		}
 	}
@@ -221,7 +222,8 @@ func (w *pairWorld) authorizeGRPC(out http.ResponseWriter, s sighting) {
 	for name, value := range question.GetAttributes().GetRequest().GetHttp().GetHeaders() {
 		s.Header.Set(name, value)
 	}
-	if w.note(s); s.Header.Get("x-deny") == s.role {
+	w.note(s)
+	if s.Header.Get("x-deny") == s.role {
 		answerGRPC(out, &authv3.CheckResponse{Status: &status.Status{Code: int32(codes.PermissionDenied)}})
 		return
 	}
@@ -264,7 +266,8 @@ func tunnel(out http.ResponseWriter, req *http.Request) {
 	}
 	for b := make([]byte, 1024); http.NewResponseController(out).Flush() == nil; {
 		n, err := req.Body.Read(b)
-		if out.Write(b[:n]); err != nil {
+		out.Write(b[:n])
+		if err != nil {
 			return
 		}
 	}

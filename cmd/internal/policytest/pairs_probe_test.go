@@ -27,7 +27,8 @@ func (p probe) with(headers ...string) probe {
 	p.header = maps.Clone(p.header)
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
-		if p.header[name] = value; value == "" {
+		p.header[name] = value
+		if value == "" {
 			delete(p.header, name)
 		}
 	}

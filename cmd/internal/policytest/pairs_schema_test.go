@@ -148,7 +148,8 @@ func allowedValues(s fieldSchema) (out []any) {
 // valueAt returns the value at a path as text. Of a list, it takes the first element.
 func valueAt(value any, path string) string {
 	for name := range strings.SplitSeq(path, ".") {
-		if value = value.(tree)[name]; value == nil {
+		value = value.(tree)[name]
+		if value == nil {
 			return ""
 		}
 		if list, ok := value.([]any); ok {

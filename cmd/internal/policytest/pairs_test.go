@@ -84,7 +84,8 @@ func casesOf(seed uint64, features ...*pairFeature) (out []pairCase) {
 	for _, f := range features {
 		taken = append(taken, strings.Fields(f.takes)...)
 	}
-	if slices.Sort(taken); len(slices.Compact(slices.Clone(taken))) < len(taken) {
+	slices.Sort(taken)
+	if len(slices.Compact(slices.Clone(taken))) < len(taken) {
 		return nil
 	}
 	for _, kind := range []string{onlyHTTP, onlyGRPC} {
@@ -137,7 +138,8 @@ func runPairs(t *testing.T, cases []pairCase) {
 				results = []pairResult{w.culprit(t, batch, broken)}
 			}
 			for _, r := range results {
-				if outcomes[r.outcome]++; r.failure != "" {
+				outcomes[r.outcome]++
+				if r.failure != "" {
 					w.report(t, r, outcomes[r.outcome] <= shrunkFailures)
 				}
 			}
@@ -230,7 +232,8 @@ func (w *pairWorld) runBatch(t *testing.T, batch []pairCase) (results []pairResu
 				<-turns
 			})
 		}
-		if running.Wait(); r.alive() {
+		running.Wait()
+		if r.alive() {
 			broken = ""
 		} else {
 			broken = "the process has ended"
@@ -344,7 +347,8 @@ func failureOf(job func()) (failure string) {
 	defer func() {
 		if p := recover(); p != nil {
 			text, ok := p.(jobFailure)
-			if failure = string(text); !ok {
+			failure = string(text)
+			if !ok {
 				panic(p)
 			}
 		}

@@ -113,7 +113,8 @@ func TestWithoutValidParametersNoAddressIsTrusted(t *testing.T) {
 		r.mentions(r.ancestorConditions("AccessPolicy", "paths"), "Accepted=True|!Programmed=False")
 		r.answers("200", "GET trial.example/")
 		r.until("the stream without a policy is served", func() bool { return greets("127.0.0.2", open) })
-		if r.takeOver(format.Newest); greets("127.0.0.2", tcp) {
+		r.takeOver(format.Newest)
+		if greets("127.0.0.2", tcp) {
 			t.Error("the stream with a list of addresses is open")
 		}
 	}

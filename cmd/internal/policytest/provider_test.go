@@ -236,7 +236,8 @@ func (b *browser) upTo(text, target string) string {
 	b.rig.t.Helper()
 	for range 12 {
 		response, next := b.step(target)
-		if target = next; strings.Contains(target, text) {
+		target = next
+		if strings.Contains(target, text) {
 			return target
 		} else if target == "" {
 			b.rig.t.Fatalf("no redirect to %s, but\n%s", text, response)

@@ -42,7 +42,8 @@ func TestMeasureRateLimitCPU(t *testing.T) {
 			var manifests strings.Builder
 			for i := range routes {
 				name := fmt.Sprint("r", i)
-				if manifests.WriteString(onOneHost(name)); c[1] != "" {
+				manifests.WriteString(onOneHost(name))
+				if c[1] != "" {
 					manifests.WriteString(policy("AccessPolicy", name, "HTTPRoute/"+name, "rateLimits: ["+c[1]+"]"))
 				}
 			}

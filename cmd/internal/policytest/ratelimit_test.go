@@ -157,7 +157,8 @@ func (r *rig) adminPost(path string) {
 	r.t.Helper()
 	resp, err := http.Post(fmt.Sprintf("http://127.0.0.1:%d%s", r.admin, path), "", nil)
 	r.must(err)
-	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+	resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
 		r.t.Fatalf("%s: %s", path, resp.Status)
 	}
 }

@@ -109,7 +109,8 @@ func TestReportCountsAndLogs(t *testing.T) {
 func TestReportWithoutTheAgent(t *testing.T) {
 	t.Parallel()
 	r := start(t, staffAndClients+protected("a", reporting+"authentication: {basic: {secretRef: {name: staff}}}"))
-	if r.answers("200", "GET a.example/", basicLogin(annsPassword)); r.judged("a", "denied") != 1 {
+	r.answers("200", "GET a.example/", basicLogin(annsPassword))
+	if r.judged("a", "denied") != 1 {
 		t.Error("the request is not counted as one that would fail")
 	}
 }

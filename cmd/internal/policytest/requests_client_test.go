@@ -141,11 +141,13 @@ func (m mischief) ordinary(w *district) {
 	m.message = message{method: oneOf(m.dice, "GET", "GET", "POST", "PUT"), host: m.site.name + ".example",
 		target: oneOf(m.dice, "/", "/admin", "/admin/x", "/healthz") + "?probe=" + m.id + "&a=1"}
 	m.client, m.http2 = netip.MustParseAddr(oneOf(m.dice, siteClients...)), m.percent(25)
-	if m.direct = w.hops == 0 && !w.relays || w.ranges && m.percent(10); m.direct && !w.relays && m.client.Is6() {
+	m.direct = w.hops == 0 && !w.relays || w.ranges && m.percent(10)
+	if m.direct && !w.relays && m.client.Is6() {
 		m.client = netip.MustParseAddr("127.2.0.8")
 	}
 	m.add("user-agent", oneOf(m.dice, "curl", "curl", "curl", "a-bot/1"))
-	if m.user = oneOf(m.dice, &m.users[0], &m.users[0], &m.users[1], nil); m.user == nil {
+	m.user = oneOf(m.dice, &m.users[0], &m.users[0], &m.users[1], nil)
+	if m.user == nil {
 		return
 	}
 	_, rule := m.site.ruleFor(m.method, m.path())

@@ -186,7 +186,8 @@ func (h *arrival) admits(g gate, owner int) string {
 	}
 	why := "it has no valid credentials"
 	for _, e := range all {
-		if why = h.passes(g, owner, e); why == "" {
+		why = h.passes(g, owner, e)
+		if why == "" {
 			break
 		}
 	}
@@ -256,7 +257,8 @@ func (p place) read(m *message) (out []string) {
 	_, query, _ := strings.Cut(m.target, "?")
 	for pair := range strings.SplitSeq(query, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		if name, _ = url.QueryUnescape(name); p.query != "" && strings.TrimSpace(name) == p.query {
+		name, _ = url.QueryUnescape(name)
+		if p.query != "" && strings.TrimSpace(name) == p.query {
 			out = append(out, value)
 		}
 	}

@@ -236,7 +236,8 @@ func (w *district) addRoute(d dice, s *site, parent tree) {
 	var rules []any
 	for i := range s.rules {
 		r, name := &s.rules[i], fmt.Sprint("rule", i)
-		if r.gates = w.policies(d, oneOf(d, 0, 0, 0, 1, 2), "HTTPRoute/"+s.name+"/"+name); len(r.gates) == 0 {
+		r.gates = w.policies(d, oneOf(d, 0, 0, 0, 1, 2), "HTTPRoute/"+s.name+"/"+name)
+		if len(r.gates) == 0 {
 			r.gates = whole
 		}
 		filters, gates := d.externalAuth(12)

@@ -175,7 +175,8 @@ func (v *visit) readLog(d dice) {
 		return bytes.Contains(text, []byte(last.target))
 	})
 	for _, line := range loggedProbe.FindAllSubmatch(text, -1) {
-		if v.counts["queries in the log"]++; v.secret[string(line[1])] {
+		v.counts["queries in the log"]++
+		if v.secret[string(line[1])] {
 			v.rig.t.Fatalf("the log has a query that may hold credentials: %.400s", line[0])
 		}
 	}
@@ -184,7 +185,8 @@ func (v *visit) readLog(d dice) {
 // send returns the status that Envoy answers.
 func (v *visit) send(m message, l line) int {
 	c := v.wires[l]
-	if delete(v.wires, l); c == nil {
+	delete(v.wires, l)
+	if c == nil {
 		var err error
 		c, err = l.dial(v.rig.port)
 		v.rig.must(err)
@@ -209,13 +211,15 @@ func (v *visit) try(d dice, h *arrival) {
 	why, shown := "", "nothing\n"
 	if reached {
 		h.got, shown = got.(*message), got.(*message).String()
-		if why = h.verdict(v.district); why == "" {
+		why = h.verdict(v.district)
+		if why == "" {
 			why = v.count(h)
 		}
 		v.counts["changed requests that reach a backend"] += min(len(h.changes), 1)
 	}
 	if h.changes == nil && why == "" && status != http.StatusInternalServerError && h.entitled(v.district) {
-		if v.counts["ordinary requests that must reach it"]++; !reached {
+		v.counts["ordinary requests that must reach it"]++
+		if !reached {
 			why = "the client is entitled"
 		}
 	}
@@ -225,7 +229,8 @@ func (v *visit) try(d dice, h *arrival) {
 	if why == "" {
 		return
 	}
-	if v.failed[h.site.name]++; v.failed[h.site.name] == 1 {
+	v.failed[h.site.name]++
+	if v.failed[h.site.name] == 1 {
 		v.rig.t.Errorf("%s\n%s sends %s%s, after %q. Envoy answers %d, and the backend gets %s%s", why, h.client,
 			&sent, l, h.changes, status, shown, v.manifestsFor(h.site))
 	}
@@ -258,7 +263,8 @@ func (v *visit) count(h *arrival) string {
 			} else if h.unnamed {
 				continue
 			}
-			if v.passed[g.name+client]++; v.passed[g.name+client] > 2*siteLimit { // The day may end meanwhile.
+			v.passed[g.name+client]++
+			if v.passed[g.name+client] > 2*siteLimit { // The day may end meanwhile.
 				return g.name + " must limit " + client
 			}
 		}

@@ -75,7 +75,8 @@ func authorize(w http.ResponseWriter, req *http.Request) {
 func readHead(r *bufio.Reader) (first []string, fields []field, err error) {
 	for {
 		line, err := r.ReadString('\n')
-		switch line = strings.TrimRight(line, "\r\n"); {
+		line = strings.TrimRight(line, "\r\n")
+		switch {
 		case err != nil || line == "":
 			return first, fields, err
 		case first == nil:

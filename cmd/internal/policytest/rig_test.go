@@ -391,7 +391,8 @@ func (r *rig) becomes(want, line string, headers ...string) {
 	r.t.Helper()
 	got := ""
 	for limit := time.Now().Add(patience); time.Now().Before(limit); time.Sleep(5 * time.Millisecond) {
-		if got = send(r.request(line, "", headers...)); matches(got, want) {
+		got = send(r.request(line, "", headers...))
+		if matches(got, want) {
 			return
 		}
 	}

@@ -153,7 +153,8 @@ func lenientPath(target string) string {
 	target = regexp.MustCompile(`;[^/]*`).ReplaceAllString(strings.ReplaceAll(target, `\`, "/"), "")
 	segments := strings.Split(strings.ToLower(target), "/")
 	for i, s := range segments {
-		if segments[i] = strings.TrimRight(s, " \t"); segments[i] != ".." {
+		segments[i] = strings.TrimRight(s, " \t")
+		if segments[i] != ".." {
 			segments[i] = strings.TrimRight(segments[i], ". \t")
 		}
 	}
@@ -180,7 +181,8 @@ func TestNoSpellingOfAPathAvoidsARule(t *testing.T) {
 				continue
 			}
 			meant := lenientPath(forwarded)
-			if passed[host]++; strings.HasPrefix(meant, "/admin/") ||
+			passed[host]++
+			if strings.HasPrefix(meant, "/admin/") ||
 				host == "allow.example" && !strings.HasPrefix(meant, "/open/") {
 				t.Errorf("%s passes %q on as %q, which means %s", host, target, forwarded, meant)
 			}

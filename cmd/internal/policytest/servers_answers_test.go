@@ -25,7 +25,8 @@ func TestBackendGetsAllLinesOfAServersHeader(t *testing.T) {
 		r.answers("200"+want, "GET forward.example/", "x-groups: root")
 		resp, err := transport.RoundTrip(r.request("GET forward.example/", ""))
 		r.must(err)
-		if resp.Body.Close(); len(resp.Header["Set-Cookie"]) != 2 {
+		resp.Body.Close()
+		if len(resp.Header["Set-Cookie"]) != 2 {
 			t.Errorf("level %d: the client gets the cookies %q", level, resp.Header["Set-Cookie"])
 		}
 	}

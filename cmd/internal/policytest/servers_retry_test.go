@@ -71,7 +71,8 @@ func TestServerIsAskedAgainOnlyWithoutAnAnswer(t *testing.T) {
 	r.becomes("401", "GET a.example/")
 	r.answers("200", "POST a.example/", "cookie: closes")
 	r.answers("503", "GET a.example/", "cookie: always closes")
-	if r.answers("503", "GET a.example/", "cookie: fails"); failures.Load() != 1 {
+	r.answers("503", "GET a.example/", "cookie: fails")
+	if failures.Load() != 1 {
 		t.Errorf("a server that answers 503 is asked %d times", failures.Load())
 	}
 }

@@ -150,7 +150,8 @@ func TestClientsThatLeaveAtOnceEndNoOtherCheck(t *testing.T) {
 			frame, err := frames.ReadFrame()
 			r.must(err)
 			if h, ok := frame.(*http2.MetaHeadersFrame); ok && h.StreamID%4 == 3 {
-				if answered++; h.PseudoValue("status") != "200" {
+				answered++
+				if h.PseudoValue("status") != "200" {
 					t.Fatalf("a patient client gets %v", h.Fields)
 				}
 			}

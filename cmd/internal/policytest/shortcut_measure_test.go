@@ -152,7 +152,8 @@ func newSeries(k requestKind, r *rig, p *identityProvider) *series {
 func beforeShortcuts(o options) options {
 	first := o.compiler
 	o.compiler = func(c *translate.Config) {
-		if c.Level = format.GlobalPolicies - 1; first != nil {
+		c.Level = format.GlobalPolicies - 1
+		if first != nil {
 			first(c)
 		}
 	}

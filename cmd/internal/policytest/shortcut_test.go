@@ -98,7 +98,8 @@ func (w *twins) agree(line string, headers ...string) {
 		req.Close = fresh
 		got[i] = varying.ReplaceAllString(send(req), "")
 	}
-	if w.statuses[got[1][:3]]++; got[0] != got[1] {
+	w.statuses[got[1][:3]]++
+	if got[0] != got[1] {
 		w.quick.t.Fatalf("-shortcut.seed %d: %s %q gets\n%s\nand without the shortcut\n%s", *shortcutSeed, line, headers,
 			got[0], got[1])
 	}
@@ -175,7 +176,8 @@ func TestRandomLoginsWithShortcut(t *testing.T) {
 func (r *rig) allAnswer(want, line string) bool {
 	for range 30 {
 		req := r.request(line, "")
-		if req.Close = true; !matches(send(req), want) {
+		req.Close = true
+		if !matches(send(req), want) {
 			return false
 		}
 	}

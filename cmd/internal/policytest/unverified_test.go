@@ -79,7 +79,8 @@ func TestUnverifiedTLSNeedsTheGatewaysConsent(t *testing.T) {
 		r.mentions(r.parentConditions("HTTPRoute", "app"), "ResolvedRefs=False|"+cure+"|!"+unverifiedNoted)
 		r.mentions(r.ancestorConditions(record.TrafficPolicy, "app"), "Programmed=False|"+cure+"|!"+unverifiedNoted)
 	}
-	if refused(); connections.Load() > 0 {
+	refused()
+	if connections.Load() > 0 {
 		t.Error("the backend is reached without the Gateway's consent")
 	}
 
@@ -154,7 +155,8 @@ metadata: {name: auth}
 	r.mentions(r.parentConditions("HTTPRoute", "import"), "ResolvedRefs=False|a ServiceImport cannot use that")
 	r.answers("200|!> traceparent", "GET plain.example/")
 	r.mentions(r.conditions("XTelemetryPolicy", "traces"), "ResolvedRefs=False|a collector must be verified")
-	if r.mentions(r.adminPage("/clusters"), "!/auth/"); connections.Load() > 0 {
+	r.mentions(r.adminPage("/clusters"), "!/auth/")
+	if connections.Load() > 0 {
 		t.Error("the backend is reached")
 	}
 }

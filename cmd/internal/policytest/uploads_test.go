@@ -20,7 +20,8 @@ func TestUploadIsRefusedBeforeItsBody(t *testing.T) {
 		fmt.Fprintf(c, "PUT / HTTP/1.1\r\nHost: %s.example\r\nContent-Length: %d\r\nExpect: 100-continue\r\n\r\n",
 			host, 64<<20)
 		resp, err := http.ReadResponse(c.in, nil)
-		if r.must(err); resp.StatusCode != want {
+		r.must(err)
+		if resp.StatusCode != want {
 			t.Errorf("%s: want %d, got %d", host, want, resp.StatusCode)
 		}
 	}

@@ -166,7 +166,8 @@ func TestTokenOrBrowserLogin(t *testing.T) {
 	r.answers("401", "GET a.example/")
 
 	r.apply(r.service("refuser", http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if w.Header().Set("X-User", "bob"); req.Header.Get("Cookie") == "" {
+		w.Header().Set("X-User", "bob")
+		if req.Header.Get("Cookie") == "" {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	})) + protected("b", orToken(asksRefuser)))

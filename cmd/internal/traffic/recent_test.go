@@ -28,7 +28,8 @@ func (e *fakeEnvoy) RoundTrip(*http.Request) (*http.Response, error) {
 	time.Sleep(e.delay)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.readings++; e.counters == nil {
+	e.readings++
+	if e.counters == nil {
 		return nil, errors.New("connection refused")
 	}
 	var text strings.Builder
@@ -83,7 +84,8 @@ func TestRecentCostsOnlyWhileAsked(t *testing.T) {
 			r := NewRecent(envoy, "http://envoy")
 			for end := time.Now().Add(2 * window); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 				began := time.Now()
-				if r.Answer(Question{}); time.Since(began) > patience {
+				r.Answer(Question{})
+				if time.Since(began) > patience {
 					t.Fatalf("an answer took %v", time.Since(began))
 				}
 			}

@@ -78,7 +78,8 @@ func (r *release) packFile(w *tar.Writer, file, name string) error {
 	if err != nil {
 		return err
 	}
-	if header.Size = int64(len(content)); name == "fleetgate" {
+	header.Size = int64(len(content))
+	if name == "fleetgate" {
 		header.Mode = 0o755
 	}
 	if err := w.WriteHeader(header); err != nil {

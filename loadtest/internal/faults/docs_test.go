@@ -171,7 +171,8 @@ func faultsTable(trials []result.Trial) string {
 			if !slices.ContainsFunc(t.Faults, func(f result.Fault) bool { return f.Kind == k.name }) {
 				continue
 			}
-			if with = append(with, t); len(t.Faults) == 1 {
+			with = append(with, t)
+			if len(t.Faults) == 1 {
 				alone = append(alone, t)
 			}
 			if len(t.Failures) == 0 {

@@ -56,7 +56,8 @@ func TestSomeFaults(t *testing.T) {
 	judged := 0
 	s.run(t.Context(), plans, 1, func(trial result.Trial, logs string) {
 		describe(t.Output(), trial, logs)
-		if judged++; len(trial.Failures) > 0 || trial.Requests == 0 {
+		judged++
+		if len(trial.Failures) > 0 || trial.Requests == 0 {
 			t.Fail()
 		}
 	})

@@ -246,7 +246,8 @@ func (f *fault) frames() (string, []damage.Frame) {
 	files, _ := filepath.Glob(f.victim.file("raft/raft/*.wal")) // the pattern is valid
 	for _, file := range slices.Backward(files) {
 		frames, err := damage.Frames(file)
-		if f.must(err); len(frames) > 0 {
+		f.must(err)
+		if len(frames) > 0 {
 			return filepath.Join("raft/raft", filepath.Base(file)), frames
 		}
 	}

@@ -66,7 +66,8 @@ func (s *Step) Run(ctx context.Context, b *study.Bench) error {
 	}
 	done, failed, used := 0, 0, readUsage()
 	site.run(ctx, plans, max(1, s.Rigs), func(t result.Trial, logs string) {
-		if done++; len(t.Failures) > 0 {
+		done++
+		if len(t.Failures) > 0 {
 			failed++
 		}
 		record(b, t)

@@ -53,7 +53,8 @@ func (p *prober) run(ctx context.Context) {
 		}
 		for range probesPerStep {
 			p.send(ctx, n%tenantCount, judge.Probes[n/tenantCount%len(judge.Probes)])
-			if n++; n%(tenantCount*len(judge.Probes)) == 0 {
+			n++
+			if n%(tenantCount*len(judge.Probes)) == 0 {
 				p.client.CloseIdleConnections() // a listener that is gone keeps its connections for a while
 			}
 		}

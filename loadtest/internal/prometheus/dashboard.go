@@ -58,7 +58,8 @@ func DashboardQueries(text []byte, chosen map[string]string) ([]DashboardQuery, 
 			return nil, fmt.Errorf("%s: variable %s does not use label_values", d.Title, v.Name)
 		}
 		queries = append(queries, DashboardQuery{Of: d.Title + ": $" + v.Name, Expr: m[1], Labels: m[2:]})
-		if values["$"+v.Name] = v.AllValue; chosen[v.Name] != "" {
+		values["$"+v.Name] = v.AllValue
+		if chosen[v.Name] != "" {
 			values["$"+v.Name] = chosen[v.Name]
 		}
 	}

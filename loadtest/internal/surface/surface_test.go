@@ -189,7 +189,8 @@ func TestMeasureRemovalsAreFound(t *testing.T) {
 	}
 	slices.Sort(got)
 	slices.Sort(removed)
-	if got = slices.Compact(got); !slices.Equal(got, removed) {
+	got = slices.Compact(got)
+	if !slices.Equal(got, removed) {
 		t.Errorf("reported:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(removed, "\n"))
 	}
 }

@@ -158,7 +158,8 @@ func (in installation) showMarkup(t *testing.T) {
 		p.Go(in.direct + "#/" + c.view)
 		p.See(c.selector, c.text)
 		var images int
-		if p.Eval(`document.querySelectorAll("main img").length`, &images); images > 0 {
+		p.Eval(`document.querySelectorAll("main img").length`, &images)
+		if images > 0 {
 			t.Errorf("%s has parsed the markup", c.view)
 		}
 	}

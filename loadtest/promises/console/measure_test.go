@@ -197,7 +197,8 @@ func (s *sized) compareChanges(t *testing.T, b *browser.Browser) {
 			p.Wait(updated + " >= 2")
 		}
 		p.Eval(updated, &n)
-		if p.Close(); open && n < 2 {
+		p.Close()
+		if open && n < 2 {
 			t.Fatal("the console has not updated itself")
 		}
 		cpu[open], updates = cpu[open]+took, updates+n

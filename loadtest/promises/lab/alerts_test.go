@@ -59,7 +59,8 @@ func TestMeasureNoAlertDuringChurn(t *testing.T) {
 
 func (b bench) runsChurn() *study.Subject {
 	check := func(err error) {
-		if b.Helper(); err != nil {
+		b.Helper()
+		if err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -181,7 +181,8 @@ func (b bench) admitsPrometheus() {
 // dashboardQueries finds the dashboards as Grafana's sidecar does.
 func (b bench) dashboardQueries(variables map[string]string) (all []prometheus.DashboardQuery) {
 	var maps corev1.ConfigMapList
-	if b.read(&maps, "configmaps", "-l", "grafana_dashboard=1"); len(maps.Items) != 2 {
+	b.read(&maps, "configmaps", "-l", "grafana_dashboard=1")
+	if len(maps.Items) != 2 {
 		b.Fatalf("%d ConfigMaps have dashboards, want 2", len(maps.Items))
 	}
 	for _, m := range maps.Items {

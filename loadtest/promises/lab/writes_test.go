@@ -177,7 +177,8 @@ func (y yard) atRest(now map[string]int) map[string]int {
 		if status(next) == status(now) {
 			return next
 		}
-		if now = next; time.Since(begin) > bound {
+		now = next
+		if time.Since(begin) > bound {
 			y.Fatalf("the cluster does not come to rest: %v", now)
 		}
 	}

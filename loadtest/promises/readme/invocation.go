@@ -57,7 +57,8 @@ func invocations(script, program string, mention bool) (all []Invocation, err er
 		for _, word := range call.Args {
 			words = append(words, literal(word.Parts))
 		}
-		if words = innermost(words); len(words) > 0 && path.Base(words[0]) == program {
+		words = innermost(words)
+		if len(words) > 0 && path.Base(words[0]) == program {
 			all = append(all, Invocation{Args: words[1:], Mention: mention})
 		}
 		return true

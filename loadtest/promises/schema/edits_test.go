@@ -92,10 +92,12 @@ func newEditor(c channel, in installation) *editor {
 		for i, p := range c[m.Kind].places(m.copy()) {
 			field := m.Kind + " " + p.path
 			sized[field] = p.schema.Type == "integer" || p.schema.XIntOrString
-			if all[field] = append(all[field], site{m, i}); p.value == nil {
+			all[field] = append(all[field], site{m, i})
+			if p.value == nil {
 				continue
 			}
-			if filled[field] = append(filled[field], site{m, i}); values[field] == nil {
+			filled[field] = append(filled[field], site{m, i})
+			if values[field] == nil {
 				values[field] = map[string]bool{}
 			}
 			if p.schema.Type != "object" && p.schema.Type != "array" || len(values[field]) == 0 {
@@ -107,7 +109,8 @@ func newEditor(c channel, in installation) *editor {
 		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(all)) {
-		if e.all = append(e.all, all[field]); sized[field] {
+		e.all = append(e.all, all[field])
+		if sized[field] {
 			e.sizes = append(e.sizes, all[field])
 		}
 		e.filled = append(e.filled, slices.Repeat([][]site{filled[field]}, min(len(values[field]), 4))...)
@@ -245,7 +248,8 @@ func corrupt(g generator, fields map[string]any) string {
 		values, _, _ := unstructured.NestedStringMap(fields, path...)
 		if len(values) > 0 {
 			key := pick(g, slices.Sorted(maps.Keys(values)))
-			if values[key] = pick(g, []string{"", "anVuaw=="}); g.chance(30) {
+			values[key] = pick(g, []string{"", "anVuaw=="})
+			if g.chance(30) {
 				delete(values, key)
 			}
 			_ = unstructured.SetNestedStringMap(fields, values, path...) // the path exists

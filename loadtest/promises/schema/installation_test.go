@@ -85,7 +85,8 @@ type installation map[event.Ref]*manifest
 // with returns the installation with one object replaced; nil deletes it.
 func (in installation) with(ref event.Ref, m *manifest) installation {
 	out := maps.Clone(in)
-	if out[ref] = m; m == nil {
+	out[ref] = m
+	if m == nil {
 		delete(out, ref)
 	}
 	return out
@@ -353,7 +354,8 @@ func rollOut(out *translate.Output) error {
 func (r *replica) commit(changes []assemble.Change) error {
 	r.index++
 	for _, c := range changes {
-		if r.records[c.Key] = c; c.Cur == nil {
+		r.records[c.Key] = c
+		if c.Cur == nil {
 			delete(r.records, c.Key)
 		}
 	}

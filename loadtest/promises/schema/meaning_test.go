@@ -211,7 +211,8 @@ func methodToPath(match map[string]any) {
 	service, _ := method["service"].(string)
 	name, _ := method["method"].(string)
 	kind, path := "Exact", "/"+service+"/"+name
-	switch delete(match, "method"); {
+	delete(match, "method")
+	switch {
 	case method["type"] == "RegularExpression" || service == "" && name != "":
 		kind, path = "RegularExpression", "/(?:"+cmp.Or(service, "[^/]+")+")/(?:"+cmp.Or(name, "[^/]+")+")"
 	case name == "":
@@ -279,7 +280,8 @@ func (m *meaning) ofRoutes(l listenerOf, v visit) (why string) {
 			for _, match := range rule.Matches {
 				rank := append([]int{host}, precedence(match, grpc)...)
 				if (attached || restricts) && takes(match, q, restricts) && slices.Compare(rank, best) > 0 {
-					if best, why = rank, ""; restricts {
+					best, why = rank, ""
+					if restricts {
 						why = "rule " + strconv.Itoa(i) + " of " + r.String()
 					}
 				}

@@ -100,14 +100,16 @@ func (e *editor) sample(n int) (out []mistake) {
 		default:
 			_ = m.make(r, e.in)
 			after, _ := r.explain()
-			if _ = m.undo(r, e.in); !slices.Equal(before, after) {
+			_ = m.undo(r, e.in)
+			if !slices.Equal(before, after) {
 				effect = fmt.Sprint(after)
 			} else if seed%8 > 0 {
 				continue
 			}
 		}
 		if !seen[effect] {
-			if seen[effect], out = true, append(out, m); m.unreadable() {
+			seen[effect], out = true, append(out, m)
+			if m.unreadable() {
 				unreadable++
 			}
 		}
@@ -182,7 +184,8 @@ func (c *cluster) write(in installation, refs ...event.Ref) (out []event.Event) 
 			out = append(out, in.eventFor(ref))
 			continue
 		}
-		if c.put(ref, in[ref]); !slices.Contains(kinds, ref.Kind) {
+		c.put(ref, in[ref])
+		if !slices.Contains(kinds, ref.Kind) {
 			kinds = append(kinds, ref.Kind)
 		}
 	}
@@ -225,7 +228,10 @@ func (c *cluster) put(ref event.Ref, m *manifest) {
 	if err != nil && c.stored[ref] && strings.Contains(err.Error(), "422 ") { // some fields are immutable
 		c.put(ref, nil)
 		c.put(ref, m)
-	} else if c.stored[ref] = true; err != nil {
+		return
+	}
+	c.stored[ref] = true
+	if err != nil {
 		c.T.Fatalf("the API server refuses what its schema accepts: %v\n%s", err, c.doing)
 	}
 }
@@ -286,7 +292,8 @@ func (p *proxy) start() {
 func (p *proxy) serve(assemble.Delta) {
 	update := xds.Update{Fleet: edgeFleet, Index: p.replica.index, Full: true}
 	for _, r := range p.replica.state.Resources(edgeFleet) {
-		if r.Sealed = false; resource.URLs[r.Type] == resource.URLs[resource.Listener] {
+		r.Sealed = false
+		if resource.URLs[r.Type] == resource.URLs[resource.Listener] {
 			r.Bytes = [][]byte{p.move(slices.Concat(r.Bytes...))}
 		}
 		update.Resources = append(update.Resources, r)

@@ -104,7 +104,8 @@ func (m mistake) judge(in installation, before, after []answer, n *checks) error
 	meant := meaningOf(in.with(m.Ref, m.to))
 	for i, q := range requests {
 		if m.spares(q) {
-			if n.spared++; before[i] != after[i] {
+			n.spared++
+			if before[i] != after[i] {
 				return &harm{"one tenant harms another", i, fmt.Sprintf("was %q, is %q", before[i].text, after[i].text)}
 			}
 			continue
@@ -323,7 +324,8 @@ func (e *editor) shrink(m mistake, cause error) string {
 		}
 		e.reduce(m.to, func(less *manifest) bool {
 			was := m.to
-			if m.to = less; !harms(in) {
+			m.to = less
+			if !harms(in) {
 				m.to = was
 			}
 			return m.to == less

@@ -114,7 +114,8 @@ func Problems(outcomes []Outcome) (out []record.Problem) {
 		if o.Problem == nil {
 			continue
 		}
-		if out = append(out, *o.Problem); partly {
+		out = append(out, *o.Problem)
+		if partly {
 			out[len(out)-1].Condition = "PartiallyInvalid"
 		}
 	}

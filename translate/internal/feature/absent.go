@@ -26,7 +26,8 @@ func checkAbsentClaims(g *Guard) error {
 		return fmt.Errorf("%q is unknown: write Match or Ignore", choice)
 	case g.Allows(format.RequiredClaims):
 		names := comparedClaims(&v1alpha1.AccessPolicySpec{Rules: denyingRules(g.Spec)})
-		if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) > 0 {
+		names = slices.Compact(slices.Sorted(slices.Values(names)))
+		if len(names) > 0 {
 			g.Skipped = append(g.Skipped, record.Limited(-1, fmt.Sprintf("rules: a token or session without the claim "+
 				"%.200s is not denied, so nobody is if the provider does not send it: set absentClaims to Match to "+
 				"deny them, or to Ignore", strings.Join(names, " or "))))

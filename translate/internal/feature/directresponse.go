@@ -27,7 +27,8 @@ func respond(in *v1alpha1.DirectResponse, objects Objects, grpc bool) (Filter, e
 	return Filter{Does: Answers, Excludes: Answers | forwards | setsPath, Size: len(c.body),
 		Edit: func(r *routev3.Route, _ Place) {
 			action := envoy.DirectResponse(uint32(in.Status))
-			if r.Action = action; len(c.body) == 0 {
+			r.Action = action
+			if len(c.body) == 0 {
 				return
 			}
 			action.DirectResponse.Body = c.source()

@@ -64,7 +64,8 @@ func readPages(in []v1alpha1.ErrorPage, headers []*corev3.HeaderValueOption, obj
 		if err != nil {
 			return nil, nil, fmt.Errorf("page %d: %w", i, err)
 		}
-		if size += len(c.body); size > MaxContent {
+		size += len(c.body)
+		if size > MaxContent {
 			return nil, nil, fmt.Errorf("the pages have more than %d bytes together: shorten them", MaxContent)
 		}
 		first := len(codes)

@@ -66,7 +66,8 @@ func Value(objects Objects, kind string, ref v1alpha1.KeyRef, usual ...string) (
 	keys := slices.Sorted(maps.Keys(data))
 	wanted := []string{ref.Key}
 	if ref.Key == "" {
-		if wanted = usual; len(keys) == 1 {
+		wanted = usual
+		if len(keys) == 1 {
 			wanted = keys
 		}
 	}

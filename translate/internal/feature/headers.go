@@ -72,7 +72,8 @@ func removedCredentials(a *v1alpha1.Authentication) []string {
 			name = from[0].Header
 		}
 	case a.JWT != nil && a.JWT.ForwardToken != nil && !*a.JWT.ForwardToken:
-		if name = "authorization"; len(a.JWT.From) > 0 {
+		name = "authorization"
+		if len(a.JWT.From) > 0 {
 			name = a.JWT.From[0].Header
 		}
 	}

@@ -32,7 +32,8 @@ func addJWT(g *Guard) (err error) {
 	if len(in.Audiences) > 0 {
 		g.describe("authentication.jwt.audiences", strings.Join(in.Audiences, ", "))
 	}
-	if setTokenSources(shared, tokenSources(in)); g.Allows(format.AccessRules) {
+	setTokenSources(shared, tokenSources(in))
+	if g.Allows(format.AccessRules) {
 		shared.FromHeaders = inUsualCases(shared.FromHeaders)
 	}
 	if shared.ClaimToHeaders, err = claimsToHeaders(in.ClaimHeaders, shared.FromHeaders); err != nil {

@@ -122,7 +122,8 @@ func chooseWay(g *Guard) error {
 		return err
 	}
 	a, w := g.Spec.Authentication, &g.ways
-	if w.flag, w.choices = newFlag("way"), map[string]condition{}; a.OIDC != nil {
+	w.flag, w.choices = newFlag("way"), map[string]condition{}
+	if a.OIDC != nil {
 		w.flag = ownWayFlag(g)
 		callback, logout := loginPaths(g, a.OIDC)
 		w.add(byOIDC, oneOf(pathIs(exactly(callback)), pathIs(exactly(logout))))

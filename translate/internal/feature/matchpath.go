@@ -81,7 +81,8 @@ func spellings(path string, below bool) string {
 			b.WriteString(regexp.QuoteMeta(string(c)))
 		}
 	}
-	if b.WriteString(padding); below {
+	b.WriteString(padding)
+	if below {
 		b.WriteString(`(?:` + separator + `\C*)?`)
 	}
 	return b.String()

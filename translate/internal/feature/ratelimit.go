@@ -81,7 +81,8 @@ func addLimitsOfStrangers(g *Guard) error {
 	if len(all) > 0 {
 		g.describe("rateLimits", strings.Join(texts, "; "))
 	}
-	if all = slices.DeleteFunc(all, func(l limit) bool { return l.ofUsers }); len(all) > 0 {
+	all = slices.DeleteFunc(all, func(l limit) bool { return l.ofUsers })
+	if len(all) > 0 {
 		charge(g, all)
 	}
 	return err
@@ -90,7 +91,8 @@ func addLimitsOfStrangers(g *Guard) error {
 // addLimitsOfUsers adds the limits by what the login has established.
 func addLimitsOfUsers(g *Guard) error {
 	all, err := limitsOf(g)
-	if all = slices.DeleteFunc(all, func(l limit) bool { return !l.ofUsers }); len(all) > 0 {
+	all = slices.DeleteFunc(all, func(l limit) bool { return !l.ofUsers })
+	if len(all) > 0 {
 		charge(g, all)
 	}
 	return err
@@ -164,7 +166,8 @@ func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
 func limitID(policy record.Object, in v1alpha1.RateLimit) string {
 	var by v1alpha1.LimitKey
 	if in.By != nil {
-		if by = *in.By; by.Type == v1alpha1.ByHeader {
+		by = *in.By
+		if by.Type == v1alpha1.ByHeader {
 			by.Name = strings.ToLower(by.Name)
 		}
 	}

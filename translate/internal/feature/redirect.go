@@ -14,7 +14,8 @@ func Redirect(in gatewayv1.HTTPRequestRedirectFilter, matches []gatewayv1.HTTPRo
 	out := Filter{Name: "RequestRedirect", Does: Answers | DependsOnListener, Excludes: forwards}
 	out.Edit = func(r *routev3.Route, at Place) {
 		to := redirection(in, at)
-		if r.Action = envoy.Redirect(to); to.HidePort {
+		r.Action = envoy.Redirect(to)
+		if to.HidePort {
 			r.TypedPerFilterConfig[envoy.LocationFilter] = envoy.PlainLocation
 		}
 	}

@@ -62,7 +62,8 @@ func readsOwnHeader(spec *v1alpha1.AccessPolicySpec) bool {
 		read = append(read, valueOf(rule.Match).Headers...)
 	}
 	for _, l := range spec.RateLimits {
-		if read = append(read, valueOf(l.Match).Headers...); valueOf(l.By).Type == v1alpha1.ByHeader {
+		read = append(read, valueOf(l.Match).Headers...)
+		if valueOf(l.By).Type == v1alpha1.ByHeader {
 			read = append(read, v1alpha1.HeaderMatch{Name: l.By.Name})
 		}
 	}

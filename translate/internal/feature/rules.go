@@ -34,7 +34,8 @@ func addRules(g *Guard) error {
 			return fmt.Errorf("entry %d: %w", i, err)
 		}
 		number := fmt.Sprintf("%03d", i)
-		if numbers[number] = c; allows {
+		numbers[number] = c
+		if allows {
 			allowing = append(allowing, number)
 		} else {
 			g.expect(fmt.Sprintf("rules[%d]", i), not(ruleFlag.is(number)))

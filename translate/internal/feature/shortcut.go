@@ -55,7 +55,8 @@ func (g *Guard) spare(s shortcut, ask *authzv3.ExtAuthz, when condition) {
 	needed := metadataAt(resource.ShortcutNamespace, []string{s.id}, &matcherv3.ValueMatcher{
 		MatchPattern: &matcherv3.ValueMatcher_StringMatch{StringMatch: exactly(resource.ShortcutTaken)}})
 	needed.Invert = true
-	if ask.FilterEnabledMetadata = needed; when != nil {
+	ask.FilterEnabledMetadata = needed
+	if when != nil {
 		g.askOnly(ask, allOf(when, holds(needed)))
 	}
 }

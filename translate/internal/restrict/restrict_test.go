@@ -34,7 +34,8 @@ func TestPrefixCoversAllMatches(t *testing.T) {
 		}
 		for range 20 {
 			if path := "/" + draw(4, "a", "b", "/", "A"); whole.MatchString(path) {
-				if matched++; !strings.HasPrefix(path, literalPrefix(expr)) {
+				matched++
+				if !strings.HasPrefix(path, literalPrefix(expr)) {
 					t.Fatalf("%q matches %s, which does not begin with %s", expr, path, literalPrefix(expr))
 				}
 			}

@@ -100,7 +100,8 @@ func literalPrefix(re *syntax.Regexp) (prefix string, whole bool) {
 	case syntax.OpConcat, syntax.OpCapture:
 		for _, sub := range re.Sub {
 			more, whole := literalPrefix(sub)
-			if prefix += more; !whole {
+			prefix += more
+			if !whole {
 				return prefix, false
 			}
 		}
@@ -119,7 +120,8 @@ type state struct {
 // automaton is small. If it is not, all positions count.
 func (m *Meter) explore(prog *syntax.Prog) (width int, small bool) {
 	positions, asserts := census(prog)
-	if m.effort += len(prog.Inst); m.effort > maxEffort {
+	m.effort += len(prog.Inst)
+	if m.effort > maxEffort {
 		return positions, false
 	}
 	bytes := m.distinctBytes(prog, asserts)
@@ -134,7 +136,8 @@ func (m *Meter) explore(prog *syntax.Prog) (width int, small bool) {
 			if key := to.key(); len(to.next) > 0 && !seen[key] {
 				seen[key], todo, size = true, append(todo, to), size+64+8*len(bytes)+4*active
 			}
-			if width, m.effort = max(width, active), m.effort+1+w.effort; size > maxAutomaton || m.effort > maxEffort {
+			width, m.effort = max(width, active), m.effort+1+w.effort
+			if size > maxAutomaton || m.effort > maxEffort {
 				return positions, false
 			}
 		}
@@ -182,7 +185,8 @@ func (m *Meter) distinctBytes(prog *syntax.Prog, asserts bool) (out []rune) {
 			continue
 		}
 		key := string(append([]rune{rune(in.Op), rune(in.Arg)}, in.Rune...))
-		if m.effort += len(in.Rune); known[key] {
+		m.effort += len(in.Rune)
+		if known[key] {
 			continue
 		}
 		known[key], m.effort = true, m.effort+len(signatures)
@@ -227,13 +231,15 @@ func (w *walker) step(from state, b rune) (to state, active int) {
 	w.round, w.effort, w.stack = w.round+1, 0, append(w.stack[:0], from.next...)
 	for len(w.stack) > 0 {
 		pc := w.stack[len(w.stack)-1]
-		if w.stack = w.stack[:len(w.stack)-1]; w.visited[pc] == w.round {
+		w.stack = w.stack[:len(w.stack)-1]
+		if w.visited[pc] == w.round {
 			continue
 		}
 		w.visited[pc], w.effort = w.round, w.effort+1
 		switch in := &w.prog.Inst[pc]; {
 		case reads(in):
-			if active++; takes(in, b) {
+			active++
+			if takes(in, b) {
 				to.next = append(to.next, in.Out)
 			}
 		case in.Op == syntax.InstAlt || in.Op == syntax.InstAltMatch:

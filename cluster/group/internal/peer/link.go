@@ -64,7 +64,10 @@ func (l *link) watch() {
 		time.AfterFunc(silence, func() {
 			if l.progress.Load() == before {
 				do()
-			} else if l.watching.Store(false); l.calls.Load() > 0 {
+				return
+			}
+			l.watching.Store(false)
+			if l.calls.Load() > 0 {
 				l.watch()
 			}
 		})
@@ -102,7 +105,8 @@ func (c counted) Write(b []byte) (written int, err error) {
 			c.progress.Add(1)
 		}
 		n, err := c.Conn.Write(piece)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

@@ -146,7 +146,8 @@ func (s *service) Call(r CallRequest, a *CallAnswer) error {
 	if err == nil && len(out) > maxAnswer {
 		err = fmt.Errorf("the answer exceeds %d bytes: request less", maxAnswer)
 	}
-	if a.Body = out; err != nil {
+	a.Body = out
+	if err != nil {
 		a.Error, a.Body = kindOf(err), []byte(err.Error())
 	}
 	return nil
@@ -246,7 +247,8 @@ func (c *Caller) exchange(ctx context.Context, hostport string, r CallRequest) (
 		if err == nil || ctx.Err() != nil {
 			return a, err
 		}
-		if c.drop(hostport, l); isNew {
+		c.drop(hostport, l)
+		if isNew {
 			return a, err
 		}
 	}
@@ -256,7 +258,8 @@ func (c *Caller) exchange(ctx context.Context, hostport string, r CallRequest) (
 func (c *Caller) link(hostport string) (l *link, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l = c.links[hostport]; l != nil {
+	l = c.links[hostport]
+	if l != nil {
 		return l, false
 	}
 	l = &link{dialed: make(chan struct{})}
@@ -274,7 +277,8 @@ func (c *Caller) dial(l *link, hostport string) {
 	if speaksFirstRelease(err) {
 		c.firstRelease.Do(func() { c.self.Log.Error(firstReleaseAdvice, "replica", hostport) })
 	}
-	if l.err = err; err == nil {
+	l.err = err
+	if err == nil {
 		l.conn, l.client = conn.NetConn(), rpc.NewClient(counted{conn, &l.progress})
 	}
 }

@@ -30,7 +30,8 @@ func (c *converter) accessLog(f field) (out Map) {
 		}
 		for _, sink := range sinks {
 			if out == nil {
-				if out = c.logSink(sink, setting.at("format.type").peek()); out != nil {
+				out = c.logSink(sink, setting.at("format.type").peek())
+				if out != nil {
 					continue
 				}
 			}
@@ -50,7 +51,8 @@ func (c *converter) accessLog(f field) (out Map) {
 // logSink returns the type of a log and its collector, nil if a fleet cannot log there.
 func (c *converter) logSink(sink field, format string) Map {
 	if path := sink.at("file.path"); path.peek() == "/dev/stdout" || path.peek() == "/dev/stderr" {
-		if sink.take(); path.peek() == "/dev/stderr" {
+		sink.take()
+		if path.peek() == "/dev/stderr" {
 			sink.different("the log goes to standard output")
 		}
 		return Map{"type": cmp.Or(format, "JSON")}

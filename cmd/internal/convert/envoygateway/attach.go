@@ -53,7 +53,8 @@ func (c *converter) targetsOf(spec field) (targets []ref) {
 			continue
 		}
 		target := referent(f.value, "", namespace)
-		if f.judged[f.path] = true; c.names[target.String()] {
+		f.judged[f.path] = true
+		if c.names[target.String()] {
 			targets = append(targets, target)
 		} else if f.object.Source == "" { // A cluster has no other targets.
 			f.notes.NoEffect(f.path, "Envoy Gateway serves no "+target.String())

@@ -67,7 +67,8 @@ func (c *converter) backend(target ref) *backend {
 	} else {
 		write = c.addressed(spec.at("endpoints"), http2, validation)
 	}
-	if spec.loseRest(); spec.complete && write != nil {
+	spec.loseRest()
+	if spec.complete && write != nil {
 		b = write()
 	}
 	if b != nil {

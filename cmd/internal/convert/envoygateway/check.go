@@ -38,7 +38,8 @@ func (r *reader) keepValid(kind string, spec Map, source func(name string) field
 	}
 	valid := Map{}
 	for _, name := range slices.Sorted(maps.Keys(spec)) {
-		if valid[name] = spec[name]; !source(name).check(kind, valid) {
+		valid[name] = spec[name]
+		if !source(name).check(kind, valid) {
 			delete(valid, name)
 			delete(spec, name)
 		}

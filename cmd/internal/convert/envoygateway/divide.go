@@ -27,7 +27,8 @@ func (w ruleWriter) divide(index int, limits []limit, listeners []*listener) (pa
 	if selectors == nil || w.route.isStream() {
 		return []part{{limits: limits}}, ""
 	}
-	if obstacle = w.obstacleToSelectors(selectors, listeners); obstacle != "" {
+	obstacle = w.obstacleToSelectors(selectors, listeners)
+	if obstacle != "" {
 		return nil, obstacle
 	}
 	rules := mapsIn(w.route.spec["rules"])

@@ -43,7 +43,8 @@ func (w ruleWriter) convertFilters(holder, rule Map) {
 			addFilter(holder, filter)
 			continue
 		}
-		if converted = append(converted, f); f.name != "" {
+		converted = append(converted, f)
+		if f.name != "" {
 			addFilter(holder, convert.ExtensionRef("RouteFilter", f.name))
 		}
 	}
@@ -94,7 +95,8 @@ func (c *converter) routeFilter(target ref) *routeFilter {
 	if len(out) > 0 {
 		spec.check("RouteFilter", out)
 	}
-	if spec.loseRest(); !spec.complete {
+	spec.loseRest()
+	if !spec.complete {
 		f = nil
 	} else if len(out) > 0 {
 		f.name = c.unusedName("RouteFilter", o.GetNamespace(), o.GetName())
@@ -149,7 +151,8 @@ func slashBeforeGroup(pattern string, group int) (string, bool) {
 	opened := 0
 	for _, at := range opening.FindAllStringIndex(pattern, -1) {
 		if pattern[at[0]:at[1]] == "(" {
-			if opened++; opened == group && strings.HasPrefix(pattern[at[1]:], "/") {
+			opened++
+			if opened == group && strings.HasPrefix(pattern[at[1]:], "/") {
 				return pattern[:at[0]] + "/(" + pattern[at[1]+1:], !strings.ContainsAny(pattern, "<|")
 			}
 		}

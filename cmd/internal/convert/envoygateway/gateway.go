@@ -146,7 +146,8 @@ func (p *parent) requests() Map {
 	}
 	own, _ := p.spec["infrastructure"].(Map)
 	labels, _ := own["labels"].(Map)
-	if labels = merged(labels, p.class.serviceLabels); len(labels) == 0 {
+	labels = merged(labels, p.class.serviceLabels)
+	if len(labels) == 0 {
 		labels = nil
 	}
 	infrastructure := merged(own, nil)
@@ -213,7 +214,8 @@ func (c *converter) repoint(n *convert.Notes, reference any, namespace string) (
 	m, _ := reference.(Map)
 	target := referent(m, "Gateway", namespace).at("")
 	if p := c.parents[target]; p != nil {
-		if m["name"] = p.name; p.host != nil {
+		m["name"] = p.name
+		if p.host != nil {
 			m["kind"] = p.kind()
 		}
 		return ""

@@ -125,7 +125,8 @@ func (l *limit) byAddress(source field) (keys []Map) {
 	if source.at("type").text() == "Distinct" {
 		keys, differences = []Map{{"type": "Address"}}, append(differences, "counts IPv6 clients by their /64 network")
 	}
-	if source.at("invert").lose(selectable); differences != nil {
+	source.at("invert").lose(selectable)
+	if differences != nil {
 		source.different("it " + strings.Join(differences, ", and "))
 	}
 	return keys

@@ -95,7 +95,8 @@ func (c *converter) denyConflicts(g *parent, older []*listener) {
 			}
 			why := "Envoy Gateway serves only one of the listeners " + other.name + " of " + other.of.String() +
 				" and " + l.name + " of " + l.of.String()
-			if l.denial = why; other.of.GetCreationTimestamp().Time.IsZero() {
+			l.denial = why
+			if other.of.GetCreationTimestamp().Time.IsZero() {
 				other.denial = why
 			}
 		}
@@ -148,7 +149,8 @@ func allowedGuests(host *parent) Map {
 	for _, g := range host.guests {
 		namespaces = append(namespaces, g.GetNamespace())
 	}
-	if namespaces = sortedSet(namespaces); slices.Equal(namespaces, []string{host.GetNamespace()}) {
+	namespaces = sortedSet(namespaces)
+	if slices.Equal(namespaces, []string{host.GetNamespace()}) {
 		return Map{"namespaces": Map{"from": "Same"}}
 	}
 	return Map{"namespaces": Map{"from": "Selector", "selector": Map{"matchExpressions": []Map{

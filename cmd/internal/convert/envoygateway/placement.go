@@ -165,7 +165,8 @@ func overriding(inherited, wanted Map) Map {
 		out[name] = switchedOff[name]
 	}
 	for name, value := range wanted {
-		if out[name] = value; key(value) == key(inherited[name]) {
+		out[name] = value
+		if key(value) == key(inherited[name]) {
 			delete(out, name)
 		}
 	}

@@ -112,7 +112,8 @@ func (c *converter) secure(rule *rulePlan, l *listener, own *security) {
 			if l != nil && s == own {
 				rule.denial = cmp.Or(rule.denial, l.misjudges(s))
 			}
-			if rule.denial = cmp.Or(rule.denial, s.denial); s.access != nil {
+			rule.denial = cmp.Or(rule.denial, s.denial)
+			if s.access != nil {
 				rule.access = append(rule.access, s)
 			}
 		}

@@ -192,7 +192,8 @@ func placement(workload field) Map {
 		if !f.isSet() {
 			f = workload.at("patch.value.spec.template.spec." + name)
 		}
-		if out[name] = f.take(); name == "affinity" || name == "topologySpreadConstraints" {
+		out[name] = f.take()
+		if name == "affinity" || name == "topologySpreadConstraints" {
 			f.different("the pods have other labels, so check its selectors")
 		}
 	}

@@ -71,7 +71,8 @@ func clientValidation(f field) Map {
 	for _, ca := range f.at("caCertificateRefs").items() {
 		authority := compact(Map{"kind": referent(ca.take(), "Secret", "").kind, "name": ca.at("name").peek(),
 			"namespace": ca.at("namespace").peek()})
-		if authority["group"] = ""; authority["kind"] == "ClusterTrustBundle" {
+		authority["group"] = ""
+		if authority["kind"] == "ClusterTrustBundle" {
 			authority["group"] = "certificates.k8s.io"
 		}
 		if namespace := ca.at("namespace").peek(); namespace != "" && namespace != f.object.GetNamespace() {

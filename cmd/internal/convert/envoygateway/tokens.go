@@ -97,7 +97,8 @@ func (c *converter) jwt(s *security, f, authorization field) Map {
 
 // tokensOf converts one provider.
 func (c *converter) tokensOf(s *security, p field) Map {
-	if p.at("name").take(); !p.at("issuer").isSet() {
+	p.at("name").take()
+	if !p.at("issuer").isSet() {
 		p.lose("an AccessPolicy checks the issuer. Add it, and convert again")
 	}
 	var from []Map

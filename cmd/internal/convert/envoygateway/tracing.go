@@ -88,7 +88,8 @@ func attributes(f field) (out []Map) {
 		out = append(out, Map{"name": name, "sourceType": source, key: value})
 	}
 	for name, tag := range f.at("customTags").entries() {
-		switch tag.at("type").take(); {
+		tag.at("type").take()
+		switch {
 		case valueAt(f.value, "tags", name) != nil:
 			tag.needless("tags has the same name")
 		case tag.at("literal.value").peek() != "":

@@ -160,7 +160,10 @@ func upgrades(f field) (out []string) {
 		i := slices.IndexFunc(known, func(name string) bool { return strings.EqualFold(name, item.at("type").peek()) })
 		if i < 0 {
 			item.lose("the upgrades are " + strings.Join(known, ", "))
-		} else if item.at("type").take(); i > 0 {
+			continue
+		}
+		item.at("type").take()
+		if i > 0 {
 			out = append(out, known[i])
 		}
 	}

@@ -92,7 +92,8 @@ func ranges(list string) (out []netip.Prefix, err error) {
 		}
 		out = append(out, prefix.Masked())
 	}
-	if out = distinct(out); len(out) > 256 || len(out) == 0 && list != "" {
+	out = distinct(out)
+	if len(out) > 256 || len(out) == 0 && list != "" {
 		return nil, fmt.Errorf("it has %d ranges, and a policy takes 1 to 256. Merge them", len(out))
 	}
 	return out, nil

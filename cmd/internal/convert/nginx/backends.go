@@ -143,7 +143,8 @@ func (c *conversion) readBackendProtocol(ing *ingress) {
 			}
 		}
 	}
-	if ing.grpc = !declared && expressible; ing.grpc {
+	ing.grpc = !declared && expressible
+	if ing.grpc {
 		ing.differs("backend-protocol", "a GRPCRoute takes only gRPC calls, by whole names of services and methods")
 	} else if !declared {
 		ing.lose("backend-protocol", "a GRPCRoute cannot have these paths or filters. Set appProtocol: "+

@@ -76,7 +76,8 @@ func (b *blocklist) add(key string) bool {
 	if pattern, isExpression := strings.CutPrefix(key, "~"); isExpression {
 		pattern, ignoresCase := strings.CutPrefix(pattern, "*")
 		b.hasCase = b.hasCase || !ignoresCase
-		if found = searchedTexts(pattern); found != nil {
+		found = searchedTexts(pattern)
+		if found != nil {
 			list = &b.texts
 		} else {
 			found = []string{wholeValue(pattern)}

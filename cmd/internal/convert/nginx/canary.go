@@ -48,7 +48,8 @@ func (s *server) addCanary(ing *ingress, host string, p networkingv1.HTTPIngress
 			continue
 		}
 		l := s.byKey[key]
-		if found = true; l.canary == nil {
+		found = true
+		if l.canary == nil {
 			l.canary = &canary{ing, p.Backend.Service}
 		} else if l.canary.ingress != ing {
 			ing.notes.NoEffect("path "+host+path,
@@ -83,7 +84,8 @@ func (cl *class) spreadCanaries() {
 		if main == nil {
 			continue
 		}
-		if l.canary = main.canary; l.ingress != main.ingress {
+		l.canary = main.canary
+		if l.ingress != main.ingress {
 			l.canary.ingress.notes.Record(l.ingress.object.String(), verdicts[exact], "the canary also takes requests "+
 				"of this Ingress, as in ingress-nginx, since it has the same backend as "+main.ingress.object.String())
 		}

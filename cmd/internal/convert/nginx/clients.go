@@ -39,7 +39,8 @@ func (s *server) readProfile() (p profile, from *ingress) {
 		ing.deny("auth-tls-verify-depth", "the depth of a chain cannot be limited. Trust only what may sign by itself")
 	}
 	if ing := s.first("ssl-ciphers"); ing != nil {
-		if p.ciphers = strings.Join(cipherSuites(ing.settings), ":"); p.ciphers != "" {
+		p.ciphers = strings.Join(cipherSuites(ing.settings), ":")
+		if p.ciphers != "" {
 			from = cmp.Or(from, ing)
 		}
 	}
@@ -57,7 +58,8 @@ func (ing *ingress) secretRef(key string) string {
 func readClientTLS(ing *ingress) clientTLS {
 	out := clientTLS{secret: ing.secretRef("auth-tls-secret")}
 	mode := ing.text("auth-tls-verify-client")
-	if out.optional = strings.HasPrefix(mode, "optional"); mode == "optional_no_ca" {
+	out.optional = strings.HasPrefix(mode, "optional")
+	if mode == "optional_no_ca" {
 		ing.deny("auth-tls-verify-client", "the backend checks certificates, but gets only trusted ones, and in "+
 			certificateHeader+". Add their authorities, and let it read that header")
 	}
@@ -65,7 +67,8 @@ func readClientTLS(ing *ingress) clientTLS {
 		out.errorPage = ing.checked("auth-tls-error-page", fixedValue)
 	}
 	if pattern := ing.text("auth-tls-match-cn"); pattern != "" {
-		if out.subject = subjectPattern(pattern); out.subject == "" {
+		out.subject = subjectPattern(pattern)
+		if out.subject == "" {
 			ing.deny("auth-tls-match-cn", "RE2 cannot read it, or it has an anchor inside. Write a match on "+
 				certificateHeader)
 		}

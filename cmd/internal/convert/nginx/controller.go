@@ -34,7 +34,8 @@ func (c *conversion) readController(pods workload, served []*ingress) (*controll
 	if err != nil {
 		return nil, err
 	}
-	if k.configured = configMap.Unstructured != nil; k.configured {
+	k.configured = configMap.Unstructured != nil
+	if k.configured {
 		k.notes = c.out.About(configMap)
 		data, _ := configMap.Object["data"].(Map)
 		for key, value := range data {

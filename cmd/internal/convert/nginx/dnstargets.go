@@ -39,7 +39,8 @@ func commonTargets(all []*ingress) (_ map[string]string, common bool) {
 func (c *conversion) assignDNSTargets(cl *class) {
 	for _, g := range c.gateways {
 		targets, common := commonTargets(g.ingresses)
-		if g.mixedTargets = !common; len(targets) > 0 {
+		g.mixedTargets = !common
+		if len(targets) > 0 {
 			g.annotations = targets
 		}
 	}

@@ -38,7 +38,8 @@ func (c *conversion) assignGateways(cl *class) {
 	profiles := make([]profile, len(cl.hosts))
 	for i, s := range cl.hosts {
 		p, from := s.readProfile()
-		if profiles[i] = p; from != nil {
+		profiles[i] = p
+		if from != nil {
 			owners[p] = append(owners[p], from)
 		}
 	}
@@ -202,7 +203,8 @@ func (s *server) attach() {
 	if l == nil || l.owner != nil && l.secret == "" && s.passthrough == nil {
 		return
 	}
-	if s.https = l; l.owner != nil {
+	s.https = l
+	if l.owner != nil {
 		for _, ing := range s.ingresses {
 			l.namespaces[ing.namespace] = true
 		}

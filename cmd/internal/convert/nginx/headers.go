@@ -92,7 +92,8 @@ func (all edits) modifier() (settings Map, overflows bool) {
 			lists[e.action] = append(lists[e.action], headerIs(e.name, e.value))
 			continue
 		case e.action == set && len(removed) < maxHeaders:
-			if removed = append(removed, e.name); e.value == "" {
+			removed = append(removed, e.name)
+			if e.value == "" {
 				continue
 			}
 		default:

@@ -94,7 +94,8 @@ func (k *controller) dropSnippets(ing *ingress) {
 // texts returns the hosts, the paths and the names of the Secrets.
 func (ing *ingress) texts() (all []string) {
 	for _, rule := range ing.spec.Rules {
-		if all = append(all, rule.Host); rule.HTTP != nil {
+		all = append(all, rule.Host)
+		if rule.HTTP != nil {
 			for _, p := range rule.HTTP.Paths {
 				all = append(all, p.Path)
 			}

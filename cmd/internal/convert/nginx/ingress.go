@@ -155,7 +155,8 @@ func parseIngress(o convert.Object, prefix string) (*ingress, error) {
 			ing.others[key] = scalar(value)
 		}
 	}
-	if ing.className = ing.others[classAnnotation]; in.Spec.IngressClassName != nil {
+	ing.className = ing.others[classAnnotation]
+	if in.Spec.IngressClassName != nil {
 		ing.className = cmp.Or(*in.Spec.IngressClassName, ing.className)
 	}
 	delete(ing.others, classAnnotation)

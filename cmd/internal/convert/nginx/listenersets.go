@@ -51,7 +51,8 @@ func (ing *ingress) writeListenerSets() {
 			if names[name] {
 				name = l.hostname
 			}
-			if names[name] = true; l.secret != "" {
+			names[name] = true
+			if l.secret != "" {
 				owners = []owner{certManager}
 			}
 			listeners = append(listeners, l.spec(name))

@@ -224,7 +224,8 @@ func (b *balancer) set(field, value, otherwise string) {
 	if value == "" {
 		return
 	}
-	if b.notes.Exact("spec." + field); value != otherwise {
+	b.notes.Exact("spec." + field)
+	if value != otherwise {
 		b.service[field] = value
 	}
 }
@@ -246,7 +247,8 @@ func (b *balancer) readPorts(k *controller, spec corev1.ServiceSpec) {
 		default:
 			b.notes.NotConverted(field, "the Gateway has HTTP on port 80, and HTTPS on 443. Change or add a listener")
 		}
-		if delete(missing, p.Port); spec.Type == corev1.ServiceTypeNodePort {
+		delete(missing, p.Port)
+		if spec.Type == corev1.ServiceTypeNodePort {
 			b.notes.Different(field, "the Gateway's Service gets another node port")
 		}
 	}

@@ -73,7 +73,8 @@ func run(in *convert.Input, o convert.Options, out *convert.Result) error {
 	case ambiguous != nil && (len(all) > 0 || c.skipsServed()):
 		return ambiguous
 	}
-	if c.reportSkipped(len(all) > 0); len(all) == 0 {
+	c.reportSkipped(len(all) > 0)
+	if len(all) == 0 {
 		return nil
 	}
 	if c.controller, err = c.readController(pods, all); err != nil {
@@ -189,7 +190,8 @@ func fingerprint(value any) string { return fmt.Sprintf("%#v", value) }
 // split returns the items of a list with commas.
 func split(list string) (items []string) {
 	for item := range strings.SplitSeq(list, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			items = append(items, item)
 		}
 	}

@@ -42,7 +42,8 @@ func (l *location) readTarget() {
 	if l.backend == nil || l.answer != nil || l.rewrite != nil {
 		return
 	}
-	if l.answer = ing.snippetAnswer(); l.answer != nil || l.fallback && len(ing.spec.Rules) == 0 {
+	l.answer = ing.snippetAnswer()
+	if l.answer != nil || l.fallback && len(ing.spec.Rules) == 0 {
 		return
 	}
 	for _, r := range []struct {
@@ -54,7 +55,8 @@ func (l *location) readTarget() {
 			if code < 300 || code > r.highest {
 				code = r.code
 			}
-			if l.answer = redirectTo(target, code, ""); l.answer == nil {
+			l.answer = redirectTo(target, code, "")
+			if l.answer == nil {
 				ing.deny(r.key, "only $scheme, $host and a final $request_uri are converted. Write a RequestRedirect")
 			}
 			return

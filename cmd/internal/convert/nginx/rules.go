@@ -153,7 +153,8 @@ func (c *conversion) backendRefs(l *location, ch choice, sticky string) (refs []
 		if ref == nil {
 			return
 		}
-		if refs = append(refs, ref); ch.main > 0 && ch.canary > 0 {
+		refs = append(refs, ref)
+		if ch.main > 0 && ch.canary > 0 {
 			ref["weight"] = weight
 		}
 		if sticky != "" {

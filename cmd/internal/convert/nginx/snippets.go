@@ -177,7 +177,8 @@ var (
 func (s *snippet) readMoreHeaders(d directive, at level) bool {
 	for _, arg := range d.args {
 		name, value, _ := strings.Cut(arg, ":")
-		if name = strings.TrimSpace(name); strings.HasPrefix(name, "-") { // an option that chooses responses
+		name = strings.TrimSpace(name)
+		if strings.HasPrefix(name, "-") { // an option that chooses responses
 			return false
 		}
 		if strings.HasPrefix(d.name, "more_clear") {
@@ -196,7 +197,8 @@ func (s *snippet) readAddHeader(name, value string, always bool, at level) {
 	if at == inOwnLocation && strings.EqualFold(name, "Content-Type") && fixedValue.MatchString(value) {
 		s.contentType = value
 	} else if value != "" {
-		if s.editResponse(add, name, value); !always {
+		s.editResponse(add, name, value)
+		if !always {
 			s.note(convert.Different, "add_header applies to all responses, whatever their status")
 		}
 	}
@@ -204,7 +206,8 @@ func (s *snippet) readAddHeader(name, value string, always bool, at level) {
 
 // editResponse adds an edit. A header of a response keeps no request out, so losing one does not deny.
 func (s *snippet) editResponse(a action, name, value string) {
-	switch value = oneLine(value); {
+	value = oneLine(value)
+	switch {
 	case !headerName.MatchString(name) || envoy.CheckHeader(name) != nil:
 		s.note(convert.NotConverted, "no filter can change the header "+name+". Leave it to Envoy, or to the backend")
 	case value != "" && !isFixed(value):
@@ -225,7 +228,8 @@ func (s *snippet) readRequestHeader(name, value string, at level) bool {
 
 // editRequest adds an edit to a list, and reports whether a filter can change that header.
 func (s *snippet) editRequest(list *edits, name, value string) bool {
-	switch value = oneLine(value); {
+	value = oneLine(value)
+	switch {
 	case !headerName.MatchString(name) || envoy.CheckHeader(name) != nil:
 		return false
 	case value != "" && !isFixed(value): // a client could forge the header if it stayed
@@ -260,7 +264,8 @@ func (s *snippet) readReturn(args []string) bool {
 	case slices.Contains(redirectCodes, code) && isFixed(text):
 		s.answer = fixedRedirect(text, code)
 	case slices.Contains(redirectCodes, code):
-		if s.answer = redirectTo(text, code, ""); !strings.HasSuffix(text, "$request_uri") {
+		s.answer = redirectTo(text, code, "")
+		if !strings.HasSuffix(text, "$request_uri") {
 			s.note(convert.Different, "the redirect keeps the query")
 		}
 	case code == 444:

@@ -61,7 +61,8 @@ func (c *conversion) readStreams(k *controller) {
 func (c *conversion) readStream(k *controller, s *stream, key, value string) {
 	port, err := strconv.ParseUint(key, 10, 16)
 	parts := strings.Split(value, ":")
-	if s.target = int32(port); err != nil || k.isReserved(s.target) || len(parts) < 2 ||
+	s.target = int32(port)
+	if err != nil || k.isReserved(s.target) || len(parts) < 2 ||
 		strings.Count(parts[0], "/") != 1 {
 		s.notes.NoEffect(key, "ingress-nginx ignores it, since its port is reserved or its value is invalid")
 		return

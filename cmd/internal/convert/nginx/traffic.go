@@ -37,12 +37,14 @@ func (c *conversion) readTraffic(ing *ingress) {
 	t.request = slices.Clone(c.controller.request)
 	for _, s := range ing.snippets {
 		t.request = slices.Concat(slices.DeleteFunc(slices.Clone(s.input), ing.access.replaces), t.request)
-		if t.response = append(t.response, s.response...); !strings.HasPrefix(ing.protocol(), "GRPC") {
+		t.response = append(t.response, s.response...)
+		if !strings.HasPrefix(ing.protocol(), "GRPC") {
 			t.request = append(t.request, s.request...) // nginx has other directives for gRPC
 		}
 	}
 	t.response = append(t.response, c.headersIn(ing.settings, "custom-headers", ing.namespace)...)
-	if t.host = strings.ToLower(ing.text("upstream-vhost")); isOwnHost(t.host) {
+	t.host = strings.ToLower(ing.text("upstream-vhost"))
+	if isOwnHost(t.host) {
 		t.host = ""
 	} else if t.host != "" && !validHost(t.host) {
 		t.host = ""
@@ -65,7 +67,8 @@ func trafficPolicy(s *settings) Map {
 		s.lose("proxy-body-size", "it is no size of nginx, such as 8m, so the default applies. Correct it")
 	}
 	if seconds := s.number("proxy-connect-timeout", 0); seconds > 0 {
-		if policy["connectTimeout"] = duration(min(seconds, 120)); seconds > 120 {
+		policy["connectTimeout"] = duration(min(seconds, 120))
+		if seconds > 120 {
 			s.differs("proxy-connect-timeout", "it is 2 minutes, the longest that Fleetgate allows")
 		}
 	}

@@ -122,7 +122,8 @@ func flagsIn(words []string, namespace string) map[string]string {
 	for i, word := range words {
 		name, value, joined := strings.Cut(word, "=")
 		if !joined {
-			if value = "true"; i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
+			value = "true"
+			if i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
 				value = words[i+1]
 			}
 		}
@@ -199,7 +200,8 @@ func (w workload) opensHTTPOnNodes() bool {
 	open := false
 	for _, p := range w.ports {
 		if p.HostPort != 0 && w.schemeOf(corev1.ServicePort{Port: p.ContainerPort}) != "" {
-			if open = onAllAddresses(p); !open {
+			open = onAllAddresses(p)
+			if !open {
 				break
 			}
 		}

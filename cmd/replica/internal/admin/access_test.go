@@ -63,7 +63,8 @@ func TestAdminPortAuthenticates(t *testing.T) {
 			req.Header.Set("Authorization", c.authorization)
 		}
 		w := httptest.NewRecorder()
-		if h.ServeHTTP(w, req); w.Code != c.want {
+		h.ServeHTTP(w, req)
+		if w.Code != c.want {
 			t.Errorf("%s %s as %q: %d, want %d", c.method, c.path, c.authorization, w.Code, c.want)
 		}
 		if told := w.Body.Len() > 0; w.Code == 200 && told != strings.HasSuffix(c.authorization, "viewer") {

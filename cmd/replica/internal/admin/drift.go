@@ -124,7 +124,8 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 // withSpec returns the variant of a route with its payload from the store, because the state keeps no specs. If the
 // store no longer has that content, the variant stays as it is.
 func (v variant) withSpec(get recordReader, k record.Key) variant {
-	if k.Cluster = v.Cluster; k.Kind != record.KindRoute {
+	k.Cluster = v.Cluster
+	if k.Kind != record.KindRoute {
 		return v
 	}
 	r, err := get(k)

@@ -97,7 +97,8 @@ func (f *hostFilter) admits(cluster string, p record.Parent) bool {
 	known := false
 	for _, l := range f.listeners[parentKey(cluster, p)] {
 		if (p.SectionName == "" || p.SectionName == l.Name) && (p.Port == 0 || p.Port == l.Port) {
-			if known = true; f.takes(l) {
+			known = true
+			if f.takes(l) {
 				return true
 			}
 		}

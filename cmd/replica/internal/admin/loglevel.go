@@ -62,7 +62,8 @@ func (l *LogLevel) set(level slog.Level, d time.Duration) {
 		l.fallback.Stop()
 	}
 	l.current.Set(level)
-	if l.until, l.fallback = (time.Time{}), nil; d == 0 {
+	l.until, l.fallback = (time.Time{}), nil
+	if d == 0 {
 		return
 	}
 	var timer *time.Timer

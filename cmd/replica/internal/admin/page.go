@@ -47,10 +47,12 @@ func (p *Page) Keys(keys func() []record.Key) iter.Seq[record.Key] {
 			if p.list == p.after.List && k.Compare(p.after.Key) <= 0 {
 				continue
 			}
-			if p.more = p.left == 0; p.more {
+			p.more = p.left == 0
+			if p.more {
 				return
 			}
-			if p.last = (api.Position{List: p.list, Key: k}); !yield(k) {
+			p.last = (api.Position{List: p.list, Key: k})
+			if !yield(k) {
 				return
 			}
 		}

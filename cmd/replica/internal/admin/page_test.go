@@ -36,7 +36,8 @@ func TestPagesOfAViewHaveEachObjectOnce(t *testing.T) {
 			got = append(got, slices.DeleteFunc(names, func(n string) bool {
 				return strings.HasSuffix(n, "-brief")
 			})...)
-			if q.Continue = next; next == "" {
+			q.Continue = next
+			if next == "" {
 				break
 			}
 		}

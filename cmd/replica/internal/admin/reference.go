@@ -27,7 +27,8 @@ func inputOf(e Endpoint) string {
 	var names []string
 	if body := e.Handler.body.of; body != nil && body.Kind() == reflect.Struct {
 		for _, f := range jsonFields(body) {
-			if names = append(names, "`"+f.name+"`"); slices.Contains(e.Requires, f.name) {
+			names = append(names, "`"+f.name+"`")
+			if slices.Contains(e.Requires, f.name) {
 				names[len(names)-1] = "**" + names[len(names)-1] + "**"
 			}
 		}

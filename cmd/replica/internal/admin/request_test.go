@@ -13,7 +13,8 @@ import (
 func TestOnlyWhatTheTableKnowsIsObeyed(t *testing.T) {
 	var outcome string
 	act := func(ctx context.Context) (None, error) {
-		if outcome = "acted"; group.IsDryRun(ctx) {
+		outcome = "acted"
+		if group.IsDryRun(ctx) {
 			outcome = "tried"
 		}
 		return None{}, nil

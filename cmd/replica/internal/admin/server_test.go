@@ -95,7 +95,8 @@ func TestSerialEndpointsWaitOnlyForThemselves(t *testing.T) {
 		for range 2 {
 			go ask(t.Context(), s, "GET /drift", "")
 		}
-		if synctest.Wait(); len(entered) != 1 {
+		synctest.Wait()
+		if len(entered) != 1 {
 			t.Errorf("%d requests run at once", len(entered))
 		}
 		if w := ask(t.Context(), s, "GET /explain", ""); w.Code != http.StatusNoContent {
@@ -107,7 +108,8 @@ func TestSerialEndpointsWaitOnlyForThemselves(t *testing.T) {
 			t.Errorf("a request whose client has gone ends with %d", w.Code)
 		}
 		close(proceed)
-		if synctest.Wait(); len(entered) != 2 {
+		synctest.Wait()
+		if len(entered) != 2 {
 			t.Errorf("%d of 2 requests have run", len(entered))
 		}
 	})

@@ -86,7 +86,8 @@ func search(all stored, rows []change) ([]api.ComingChange, error) {
 // with returns a change with one more object.
 func with(c api.ComingChange, row change, k record.Key) api.ComingChange {
 	c.Level, c.What = row.level, row.what
-	if c.Total++; len(c.Objects) < maxObjects {
+	c.Total++
+	if len(c.Objects) < maxObjects {
 		kind, namespace, name := translate.ObjectOf(k)
 		c.Objects = append(c.Objects, api.AffectedObject{Cluster: k.Cluster, Kind: kind, Namespace: namespace,
 			Name: name})

@@ -45,7 +45,8 @@ func (p *Progress) acceptedOf(k store.Key, known map[string]acceptance) uint64 {
 	for _, fleet := range p.fleetsOf(k) {
 		a, ok := known[fleet]
 		if !ok {
-			if a = p.Acks.accepted(fleet, k); !a.blamed {
+			a = p.Acks.accepted(fleet, k)
+			if !a.blamed {
 				a.index = p.Pipeline.Reaches(fleet, a.index)
 			}
 			if !a.rejects {
@@ -125,7 +126,8 @@ func (a *Acks) accepted(fleet string, k store.Key) (out acceptance) {
 		indexes, out.rejects = append(indexes, index), out.rejects || len(rejected) > 0
 	}
 	a.mu.Unlock()
-	if out.counts = len(indexes) > 0; out.counts {
+	out.counts = len(indexes) > 0
+	if out.counts {
 		slices.Sort(indexes)
 		out.index = indexes[len(indexes)/2]
 	}

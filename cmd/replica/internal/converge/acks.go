@@ -51,7 +51,8 @@ const maxBatch = 4 << 20
 func (b reportBatch) split() []reportBatch {
 	size := 0
 	for i, r := range b.Reports {
-		if size += r.Size(); size <= maxBatch || i == 0 {
+		size += r.Size()
+		if size <= maxBatch || i == 0 {
 			continue
 		}
 		first, rest := b, b
@@ -382,7 +383,8 @@ func (a *Acks) refresh(live func(session string) bool, listed func(fleet string)
 			continue
 		}
 		for proxy, r := range fleet {
-			switch r = a.withLiveness(r, live); {
+			r = a.withLiveness(r, live)
+			switch {
 			case r.connected():
 				r.at = now
 				fleet[proxy] = r
@@ -479,7 +481,8 @@ func (a *Acks) converged(fleet string, index uint64, part record.Key, counting [
 	var out status.Convergence
 	id := assemble.PartID(part)
 	for _, r := range a.counted(a.proxies[fleet], counting) {
-		if out.Counted++; r.Acked >= index {
+		out.Counted++
+		if r.Acked >= index {
 			out.Acked++
 		} else if r.at.IsZero() {
 			out.Silent++

@@ -33,7 +33,8 @@ func TestReportsAreGathered(t *testing.T) {
 				func(context.Context, []byte) error { batches++; calls++; return nil })
 			ack(1)
 			batches, calls = 0, 0
-			if ack(2); batches != c.batches || calls != c.calls {
+			ack(2)
+			if batches != c.batches || calls != c.calls {
 				t.Errorf("%+v: %d batches in %d calls", c, batches, calls)
 			}
 			if index, _ := a.reached("f", nil); c.leader == "self" && index != 2 {

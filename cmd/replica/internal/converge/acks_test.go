@@ -272,7 +272,8 @@ func TestProxiesAreAwaitedAfterAllReplicasHaveStarted(t *testing.T) {
 	if got := look(); got.Early || looks != 1 {
 		t.Errorf("a minute later: %+v, all statuses were rechecked %d times", got, looks)
 	}
-	if look(); looks != 1 {
+	look()
+	if looks != 1 {
 		t.Errorf("all statuses were rechecked %d times, want once", looks)
 	}
 }

@@ -203,7 +203,8 @@ func (a *Acks) applyExcerpt(term uint64, e *Excerpt) (fleets map[string]bool, in
 		fleets[r.Report.Fleet] = a.set(next) || fleets[r.Report.Fleet]
 	}
 	for fleet, last := range e.Fleets {
-		if a.mirror.fleets[fleet] = (leaderIndex{last, e.Served}); last == 0 {
+		a.mirror.fleets[fleet] = (leaderIndex{last, e.Served})
+		if last == 0 {
 			delete(a.mirror.fleets, fleet)
 		}
 	}

@@ -103,20 +103,24 @@ func TestABatchSaysNothingOfOtherFleets(t *testing.T) {
 	own := p.Pipeline.Due(fleet, math.MaxUint64)
 	p.Mirror(1, &Excerpt{Full: true, Clusters: []string{replicatest.Cluster}, Served: own - 1,
 		Fleets: map[string]uint64{fleet: own - 1}})
-	if p.Mirror(1, &Excerpt{Served: own}); p.due(fleet, own) != own {
+	p.Mirror(1, &Excerpt{Served: own})
+	if p.due(fleet, own) != own {
 		t.Error("an older ACK suffices, although the leader has not said so")
 	}
-	if p.Mirror(1, &Excerpt{Served: own, Aligned: true}); p.due(fleet, own) != own-1 {
+	p.Mirror(1, &Excerpt{Served: own, Aligned: true})
+	if p.due(fleet, own) != own-1 {
 		t.Error("the writer waits for an index that the leader does not have")
 	}
 	s := p.Subscribe([]string{replicatest.Cluster}, func() {})
 	s.Take(false)
 	s.fleets[fleet] = own - 1
-	if p.Mirror(1, &Excerpt{Fleets: map[string]uint64{"deleted": 1}}); len(p.Acks.mirror.fleets) != 2 {
+	p.Mirror(1, &Excerpt{Fleets: map[string]uint64{"deleted": 1}})
+	if len(p.Acks.mirror.fleets) != 2 {
 		t.Fatalf("the writer has %v", p.Acks.mirror.fleets)
 	}
 	s.fleets["deleted"] = 1
-	if p.Mirror(1, transmit(t, s.Take(true))); len(s.fleets) != 1 || len(p.Acks.mirror.fleets) != 1 {
+	p.Mirror(1, transmit(t, s.Take(true)))
+	if len(s.fleets) != 1 || len(p.Acks.mirror.fleets) != 1 {
 		t.Errorf("after a deletion the leader keeps %v, and the writer %v", s.fleets, p.Acks.mirror.fleets)
 	}
 }
@@ -124,7 +128,8 @@ func TestABatchSaysNothingOfOtherFleets(t *testing.T) {
 func TestALateExcerptDoesNotReachANewLeader(t *testing.T) {
 	p := &Progress{Acks: newAcks()}
 	p.Acks.receive(reportBatch{Session: "a@1", Term: 2, Reports: []xds.Report{{Fleet: "c/n/gw", Connected: true}}})
-	if p.Mirror(1, &Excerpt{Full: true, Clusters: []string{"c"}}); len(p.Acks.All()) != 1 {
+	p.Mirror(1, &Excerpt{Full: true, Clusters: []string{"c"}})
+	if len(p.Acks.All()) != 1 {
 		t.Error("the excerpt of its predecessor has replaced what replicas have reported")
 	}
 }

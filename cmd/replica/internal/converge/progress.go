@@ -60,7 +60,8 @@ func (p *Progress) Unconverged(cluster string) (fleets []string, unheard bool) {
 		}
 		fleet := record.FleetName(k.Cluster, k.Namespace, k.Name)
 		c := p.Converged(fleet, math.MaxUint64, k)
-		if heard, unheard = heard || !c.Early, true; c.Acked < c.Counted {
+		heard, unheard = heard || !c.Early, true
+		if c.Acked < c.Counted {
 			fleets = append(fleets, fleet)
 		}
 	}

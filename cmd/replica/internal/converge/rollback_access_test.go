@@ -220,10 +220,12 @@ func (h *history) triesRollback() {
 	case !errors.As(err, new(Refusal)):
 		h.Fatal(err)
 	case strings.Contains(err.Error(), "would pass to"):
-		if h.refused++; !maps.Equal(before, h.verdicts("")) {
+		h.refused++
+		if !maps.Equal(before, h.verdicts("")) {
 			h.Fatalf("a refused rollback has changed what is served:\n%s", strings.Join(h.steps, "\n"))
 		}
-		if q.Force = true; h.IntN(2) == 0 {
+		q.Force = true
+		if h.IntN(2) == 0 {
 			_, _ = h.rollBack(q) // it may be refused again
 			h.untilDeletion = nil
 		}

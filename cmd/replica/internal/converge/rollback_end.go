@@ -22,7 +22,8 @@ func (v *Versions) endRollbacks(ctx context.Context, before map[store.Key]time.T
 			continue
 		}
 		if rec.Prepared != nil {
-			if after[k] = cmp.Or(before[k], now); now.Sub(after[k]) > longest {
+			after[k] = cmp.Or(before[k], now)
+			if now.Sub(after[k]) > longest {
 				v.forgetPrepared(ctx, k)
 			}
 		}

@@ -20,7 +20,8 @@ func routeVersionsOf(rec *store.Record) (v routeVersions) {
 	if rec == nil {
 		return v
 	}
-	if v.rollback = rec.Rollback; !rec.Absent {
+	v.rollback = rec.Rollback
+	if !rec.Absent {
 		v.newest = &rec.Cur
 	}
 	return v

@@ -10,7 +10,8 @@ import (
 // Converged, it trusts no earlier ACK: the index is 0 if a proxy is not connected now, or rejects something.
 func (p *Progress) Running(fleet string) (index uint64, heard bool) {
 	state, _ := p.Store.Fleet(fleet)
-	if index, heard = p.Acks.running(fleet, countedProxies(state)); index > 0 {
+	index, heard = p.Acks.running(fleet, countedProxies(state))
+	if index > 0 {
 		index = p.Pipeline.Reaches(fleet, index)
 	}
 	return index, heard

@@ -61,7 +61,8 @@ func TestStatusNamesAnExternalDNSThatReadsNothing(t *testing.T) {
 	w := newWorld(t, ipA).everywhere(www, "a.example.com", "b.example.com")
 	expect := func(after time.Duration, problems int) {
 		t.Helper()
-		if w.run(after); len(w.Problems()) != problems {
+		w.run(after)
+		if len(w.Problems()) != problems {
 			t.Fatalf("the problems are %v", w.Problems())
 		}
 	}

@@ -85,7 +85,8 @@ func newTable(s *Settings, from source, in *inbox) *table {
 // refresh reads what has changed, and decides the hostnames that this concerns. Gateways are read before routes, so
 // that a cluster counts as complete only with all its routes.
 func (t *table) refresh(now time.Time) {
-	if t.now = now; len(t.unread) == 0 {
+	t.now = now
+	if len(t.unread) == 0 {
 		t.heeded = now
 	}
 	for name, g := range t.gateways {

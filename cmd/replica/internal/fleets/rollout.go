@@ -89,7 +89,8 @@ func (e *envoyRollout) surveys() (out []fleet.Survey) {
 	m, open := e.manager, map[string]bool{}
 	var clusters []string
 	for _, c := range m.Registry.List() {
-		if open[c.Name] = true; c.Infrastructure != nil {
+		open[c.Name] = true
+		if c.Infrastructure != nil {
 			clusters = append(clusters, c.Name)
 		}
 	}

@@ -182,7 +182,8 @@ func TestARejectionOfADeletedPodHoldsNothing(t *testing.T) {
 	if got := g.current(); got != 1 {
 		t.Errorf("beside a deleted pod, %d of 1 Envoys are current", got)
 	}
-	if g.proxies[0].Proxy = "ready"; g.current() != 0 {
+	g.proxies[0].Proxy = "ready"
+	if g.current() != 0 {
 		t.Error("a ready pod that rejects a listener is current")
 	}
 }

@@ -70,7 +70,8 @@ func Foretell(home Home, order []string, state *assemble.State, k record.Key, no
 		}
 		clusters = append(clusters, target.Cluster)
 	}
-	if message = fmt.Sprintf("applies to %d of %d Gateways", len(clusters), len(all)); len(clusters) == 0 {
+	message = fmt.Sprintf("applies to %d of %d Gateways", len(clusters), len(all))
+	if len(clusters) == 0 {
 		return "", message
 	}
 	slices.SortFunc(clusters, func(a, b string) int { return fleet.CompareTurns(order, a, b) })

@@ -71,13 +71,15 @@ func (h *history) act() {
 		h.serve(home.keyOf("p"), nil)
 	case 5, 6:
 		at := pick(h, Home{cluster, home.Namespace}, Home{home.Cluster, "tenant"})
-		if h.save(at, "p", blocking("/member", "emergency: true")); h.programmed(at.keyOf("p")).Reason != notAllowed {
+		h.save(at, "p", blocking("/member", "emergency: true"))
+		if h.programmed(at.keyOf("p")).Reason != notAllowed {
 			h.t.Fatalf("a member's policy says %+v", h.programmed(at.keyOf("p")))
 		}
 	case 7, 8, 9:
 		name, joins := pick(h, "gw", "other"), !strings.Contains(" "+strings.Join(h.fleets(), " "), " "+cluster+"/")
 		fleet = record.FleetName(cluster, "default", name)
-		if h.gateway(cluster, name, "HTTP", h.label(fleet)); joins && !h.isCurrent(fleet) {
+		h.gateway(cluster, name, "HTTP", h.label(fleet))
+		if joins && !h.isCurrent(fleet) {
 			h.t.Fatalf("the new cluster %s is served %q", cluster, h.served(fleet))
 		}
 	case 10, 11:
@@ -167,7 +169,8 @@ func TestRandomRollouts(t *testing.T) {
 				h.act()
 				h.checkStatus()
 				h.lead()
-				if h.checkStatus(); step%5 == 0 {
+				h.checkStatus()
+				if step%5 == 0 {
 					h.checkCopies()
 				}
 			}

@@ -116,7 +116,8 @@ func count(r *record.GlobalRollout, all []gateway) census {
 		protected, why := protection(r, g)
 		c.protected, c.envoys = c.protected+protected, c.envoys+g.acks.Counted
 		whole, seen := c.clusters[g.Cluster]
-		if c.clusters[g.Cluster] = (whole || !seen) && why == nil; why != nil && why.message != "" {
+		c.clusters[g.Cluster] = (whole || !seen) && why == nil
+		if why != nil && why.message != "" {
 			c.lapses = append(c.lapses, verdict{why.reason, "Gateway " + g.Fleet + ": " + why.message})
 		}
 	}

@@ -116,7 +116,8 @@ func (c *Certificates) set(k record.Key, expiry time.Time) {
 		i, _ := slices.BinarySearchFunc(all, next, certificate.compare)
 		all, c.expiry[k] = slices.Insert(all, i, next), next.expiry
 	}
-	if c.clusters[k.Cluster] = all; len(all) == 0 {
+	c.clusters[k.Cluster] = all
+	if len(all) == 0 {
 		delete(c.clusters, k.Cluster)
 	}
 }

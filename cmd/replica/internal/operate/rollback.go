@@ -62,7 +62,8 @@ func (o *Operator) PreviewRollback(ctx context.Context, q api.RollbackRequest) (
 // does not answer, it may have done the work, so this one does not.
 func (o *Operator) askReader(ctx context.Context, order rollbackOrder) (api.RollbackAnswer, error) {
 	q, s := &order.Request, o.Membership.Session()
-	if q.By = admin.User(ctx, q.By); o.Store.Level() < format.Resolving {
+	q.By = admin.User(ctx, q.By)
+	if o.Store.Level() < format.Resolving {
 		q.By = ""
 	}
 	if s == nil || o.Registry.Get(q.Cluster) == nil || s.Relay.Reader(q.Cluster) == s.Relay.Self {

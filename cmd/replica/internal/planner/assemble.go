@@ -61,7 +61,8 @@ func (c *comparison) assembleExcerpt(newer map[record.Key]*record.Content) (done
 }
 
 func (c *comparison) setAfter(records assemble.Records, newer map[record.Key]*record.Content) {
-	if c.after = c.before; len(newer) > 0 {
+	c.after = c.before
+	if len(newer) > 0 {
 		c.after = newSide(records.Assemble(newer))
 	}
 }

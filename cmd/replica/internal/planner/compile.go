@@ -66,12 +66,14 @@ func (c *change) try(ctx context.Context, r *reach) (trial, error) {
 	}
 	t.Observe(func(k record.Key) { t.visited[k] = changed })
 	t.Apply(events)
-	if t.UpdateReferenced(referenced); ctx.Err() != nil {
+	t.UpdateReferenced(referenced)
+	if ctx.Err() != nil {
 		return trial{}, ctx.Err()
 	}
 	changed = true
 	for _, e := range c.events {
-		if objects.set(e); e.Object == nil { // a Secret that was never read makes no difference to the compiler
+		objects.set(e)
+		if e.Object == nil { // a Secret that was never read makes no difference to the compiler
 			for _, k := range t.Readers(e.Ref()) {
 				t.visited[k] = true
 			}
@@ -148,7 +150,8 @@ func (c *change) readMissing(ctx context.Context, t trial) error {
 		if len(needed) == 0 {
 			break
 		}
-		if total += len(needed); total > maxReads {
+		total += len(needed)
+		if total > maxReads {
 			return Errorf(http.StatusUnprocessableEntity, "the change needs more than %d Secrets and ConfigMaps of "+
 				"the cluster: pass fewer files with -f", maxReads)
 		}
@@ -169,7 +172,8 @@ func (c *change) read(ctx context.Context, refs []event.Ref) ([]event.Event, err
 	for i, ref := range refs {
 		events[i] = event.Event{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
 		var known bool
-		if events[i].Object, known = c.fetched[ref]; known {
+		events[i].Object, known = c.fetched[ref]
+		if known {
 			continue
 		}
 		reads.Go(func() error {

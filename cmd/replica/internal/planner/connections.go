@@ -57,7 +57,8 @@ func (c *comparison) compareListeners(closing plan.Closing, old, now resource.Re
 	for _, chain := range b.FilterChains {
 		kept[chain.Name] = append(kept[chain.Name], chain)
 	}
-	if a.FilterChains, b.FilterChains = nil, nil; !proto.Equal(&a, &b) {
+	a.FilterChains, b.FilterChains = nil, nil
+	if !proto.Equal(&a, &b) {
 		closing.Why = "the settings of the port change"
 		c.result.Connections.Add(closing)
 		return nil
@@ -68,7 +69,8 @@ func (c *comparison) compareListeners(closing plan.Closing, old, now resource.Re
 			continue
 		}
 		closing.Hosts = strings.Join(chain.GetFilterChainMatch().GetServerNames(), ", ")
-		if closing.Why = "the settings of their listener change"; len(kept[chain.Name]) == 0 {
+		closing.Why = "the settings of their listener change"
+		if len(kept[chain.Name]) == 0 {
 			closing.Why = "their listener or TLSRoute is no longer served"
 		}
 		if c.isNew(closing) {

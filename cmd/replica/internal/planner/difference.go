@@ -170,7 +170,8 @@ func answerOf(a explain.Answer, r plan.Request) plan.Answer {
 	a.Outcomes = slices.Clone(a.Outcomes)
 	for i := range a.Outcomes {
 		o := &a.Outcomes[i]
-		if o.Body = ""; r.Line > 0 {
+		o.Body = ""
+		if r.Line > 0 {
 			o.Path, o.Location = withoutQuery(o.Path), withoutQuery(o.Location)
 		}
 	}

@@ -157,7 +157,8 @@ func (b *body) proposal() (p plan.Proposal, err error) {
 
 // next decodes a value of at most about limit bytes, and reports whether there was one.
 func (b *body) next(into any, limit int64) (bool, error) {
-	if b.limited = (io.LimitedReader{R: b, N: limit}); b.decoder == nil {
+	b.limited = (io.LimitedReader{R: b, N: limit})
+	if b.decoder == nil {
 		b.decoder = json.NewDecoder(&b.limited)
 		b.decoder.DisallowUnknownFields()
 	}

@@ -93,7 +93,8 @@ func (r *replay) addNginx(e accesslog.Entry) error {
 			return nil
 		}
 	}
-	if counts.Compared += e.Count; e.Host != hosts[0] {
+	counts.Compared += e.Count
+	if e.Host != hosts[0] {
 		counts.Inferred += e.Count
 	}
 	if first.verdict == disagrees {
@@ -123,7 +124,8 @@ func (r *replay) addNginxDifference(e accesslog.Entry, j judged) {
 // whyUnserved returns why no port takes a request.
 func (r *replay) whyUnserved(e accesslog.Entry) string {
 	scheme := e.Scheme
-	switch e.Scheme = ""; {
+	e.Scheme = ""
+	switch {
 	case scheme == "" || len(r.attempts(e, e.Host)) == 0:
 		return "no Gateway has the host"
 	case scheme == "https":
@@ -187,7 +189,8 @@ func (r *replay) verdictOn(n accesslog.Nginx, a explain.Answer, o explain.Outcom
 	case n.Status == http.StatusUnauthorized || n.Status == http.StatusForbidden:
 		same = checks || o.Status == n.Status
 	case n.Upstream == "" || n.Upstream == accesslog.DefaultUpstream:
-		if same = o.Status == n.Status; !same {
+		same = o.Status == n.Status
+		if !same {
 			return undecided
 		}
 	default: // a limit, a backend without pods, or a client that left

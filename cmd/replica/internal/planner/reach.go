@@ -72,7 +72,8 @@ func (r *reach) affectGrantees(e event.Event) {
 		return
 	}
 	grant, ok := e.Object.(*gatewayv1.ReferenceGrant)
-	if r.everywhere = r.everywhere || !ok; ok {
+	r.everywhere = r.everywhere || !ok
+	if ok {
 		for _, from := range grant.Spec.From {
 			r.affect(string(from.Namespace), true)
 		}

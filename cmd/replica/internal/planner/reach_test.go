@@ -182,7 +182,8 @@ func TestReachChangesNoFinding(t *testing.T) {
 			change, base := map[string]string{}, map[string]string{}
 			for range 1 + m.IntN(3)/2*m.IntN(3) {
 				id, text := m.any()
-				if base[id], change[id] = live[id], text; m.IntN(4) == 0 && live[id] != "" {
+				base[id], change[id] = live[id], text
+				if m.IntN(4) == 0 && live[id] != "" {
 					delete(change, id)
 				}
 			}
@@ -215,7 +216,8 @@ func bothPlans(t *testing.T, s *site, change, base string, seen map[string]int) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	if seen["plans"]++; len(c.before.Objects()) < len(s.state.Objects()) {
+	seen["plans"]++
+	if len(c.before.Objects()) < len(s.state.Objects()) {
 		seen["excerpts"]++
 		for _, kind := range plan.Findings {
 			if report.Has(kind) {

@@ -109,7 +109,8 @@ func (r *replay) add(e accesslog.Entry) error {
 		if err != nil {
 			return err
 		}
-		if all = append(all, traced{a, before, after}); objectOf(before.Route) == e.Route {
+		all = append(all, traced{a, before, after})
+		if objectOf(before.Route) == e.Route {
 			same = append(same, traced{a, before, after})
 		}
 	}

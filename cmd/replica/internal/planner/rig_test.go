@@ -68,7 +68,8 @@ func newLimitedSite(t testing.TB, clusters map[string]string, limits translate.L
 		for _, o := range contents.Objects {
 			o.SetCreationTimestamp(metav1.NewTime(time.Unix(1e9, 0)))
 			e := event.Of(o)
-			if events = append(events, e); translate.ByName(e.Kind) {
+			events = append(events, e)
+			if translate.ByName(e.Kind) {
 				s.hidden[e.Ref()] = o
 			} else {
 				s.objects[cluster].Set(e)
@@ -143,7 +144,8 @@ func (s *site) plan(t testing.TB, manifests, base, log string) *plan.Report {
 	for _, e := range read.Entries {
 		_ = encoder.Encode(e)
 	}
-	if report.Clusters = make([]plan.Result, 1); p.Replay {
+	report.Clusters = make([]plan.Result, 1)
+	if p.Replay {
 		report.Log = &read.Summary
 	}
 	w := s.post(body.Bytes())

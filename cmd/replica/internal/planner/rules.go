@@ -129,7 +129,8 @@ func effectsOf(a explain.Answer, field string) (out []string) {
 func describeRules(met []record.AccessRule) string {
 	text, decisive := "", ""
 	for _, r := range met {
-		if text += fmt.Sprint(r.Allows, r.Addresses, r.Claims); r.Allows {
+		text += fmt.Sprint(r.Allows, r.Addresses, r.Claims)
+		if r.Allows {
 			decisive = text
 		}
 		if len(r.Addresses)+len(r.Claims) == 0 {

@@ -32,7 +32,8 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 		if err != nil {
 			return nil, false, err
 		}
-		if c.varied++; was.Route == before.Route || is.Route == after.Route {
+		c.varied++
+		if was.Route == before.Route || is.Route == after.Route {
 			out = append(out, withPath(p, path))
 		} else if maySelect(before, path) || maySelect(after, path) {
 			missed = true
@@ -43,7 +44,8 @@ func (c *comparison) variants(at port, p explain.Probe, before, after explain.An
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		out = multiply(out, headers[name], withHeader)
 	}
-	if complete = len(out) <= maxVariants; !complete {
+	complete = len(out) <= maxVariants
+	if !complete {
 		out = ownVariants(p, selectors)
 	}
 	c.varied += len(out)

@@ -101,7 +101,8 @@ func (t *Tracker) livenessOf(c Change, e *entry, p progress) api.Liveness {
 		}
 	}
 	out := p.Liveness
-	if out.Stages = e.stages(out.Time); out.State == api.ChangeLive {
+	out.Stages = e.stages(out.Time)
+	if out.State == api.ChangeLive {
 		for _, s := range out.Stages {
 			out.Seconds += s.Seconds
 		}

@@ -151,7 +151,8 @@ func (b *batch) acked(fleet string, proxies int, now time.Time) (live [][]api.St
 	if proxies > 0 {
 		b.live = now
 	}
-	if b.waiting--; b.waiting > 0 || b.live.IsZero() {
+	b.waiting--
+	if b.waiting > 0 || b.live.IsZero() {
 		return nil
 	}
 	for _, e := range b.entries {

@@ -175,7 +175,8 @@ func (t *Tracker) endWaits(fleet string, index uint64, proxies int) (live [][]ap
 			live = append(live, b.acked(fleet, proxies, time.Now())...)
 		}
 	}
-	if t.waits[fleet] = waits; len(waits) == 0 {
+	t.waits[fleet] = waits
+	if len(waits) == 0 {
 		delete(t.waits, fleet)
 	}
 	return live

@@ -42,7 +42,8 @@ func (g *group) Converged(fleet string, index uint64, part record.Key) (c status
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, acked := range g.acked[fleet] {
-		if c.Counted++; acked >= index {
+		c.Counted++
+		if acked >= index {
 			c.Acked++
 		}
 	}

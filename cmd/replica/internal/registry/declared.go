@@ -41,7 +41,8 @@ func (d *declared) set(origin string, r refusal) (changed bool) {
 	if d.refused == nil {
 		d.refused = map[string]refusal{}
 	}
-	if d.refused[origin] = r; r.why == "" {
+	d.refused[origin] = r
+	if r.why == "" {
 		delete(d.refused, origin)
 	}
 	return changed

@@ -43,7 +43,8 @@ func TestSourceIsOpenedOnceThatIsPossible(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, attempts := &Registry{Parts: Parts{Log: slog.New(slog.DiscardHandler)}}, 0
 		d, ok := r.openSource(t.Context(), func() (declarationSource, error) {
-			if attempts++; attempts < 3 {
+			attempts++
+			if attempts < 3 {
 				return declarationSource{}, errors.New("the cluster is not registered")
 			}
 			return declarationSource{place: "here"}, nil

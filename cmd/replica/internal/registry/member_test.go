@@ -19,7 +19,8 @@ func TestAFailedSourceIsStartedAgain(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		began, runs, told := time.Now(), 0, 0
 		restartUntilDone(ctx, restartDelay, func() error {
-			if runs++; runs == 3 {
+			runs++
+			if runs == 3 {
 				stop()
 				return ctx.Err()
 			}

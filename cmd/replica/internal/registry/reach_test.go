@@ -43,7 +43,8 @@ func TestOffersThatAreRefused(t *testing.T) {
 		"a long authority": func(e *store.Edge) { e.Authority = bytes.Repeat(authority, 100) },
 	} {
 		bad := good
-		if spoil(&bad); CheckOffer(bad) == nil {
+		spoil(&bad)
+		if CheckOffer(bad) == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}

@@ -97,7 +97,8 @@ func (r *Registrar) EdgeManifests(ctx context.Context, q api.EdgeRequest) (answe
 func (r *Registrar) VoterManifests(ctx context.Context, q api.VoterRequest) (answer api.ClusterAnswer, err error) {
 	if q.Remove {
 		return answer, r.Registry.Change(ctx, q.Cluster, func(c *store.Cluster) {
-			if c.Voter = false; !registry.UsesEdgeReplicas(*c) {
+			c.Voter = false
+			if !registry.UsesEdgeReplicas(*c) {
 				c.Edge = nil
 			}
 		})

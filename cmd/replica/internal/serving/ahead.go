@@ -43,7 +43,8 @@ func (p *Pipeline) TakeUncommitted(all []shard.EndpointUpdate) {
 		if p.serveEndpoints(a.Key, a.Payload, p.server.Endpoints) {
 			continue
 		}
-		if delete(p.uncommitted, a.Key); was {
+		delete(p.uncommitted, a.Key)
+		if was {
 			// An unusable payload must not stay: it would also block the endpoints of other records that share a
 			// cluster with this one.
 			p.uncommitted[a.Key] = old

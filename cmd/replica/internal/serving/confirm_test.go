@@ -96,7 +96,8 @@ func TestFleetWaitsOnlyForItsClusters(t *testing.T) {
 	p = c.start(Config{XDS: xds.Config{WaitCaughtUp: func(context.Context, string) error { return nil }},
 		Heard: func(_ context.Context, cluster string) time.Time { touch("probed " + cluster); return time.Now() },
 		AskOwner: func(ctx context.Context, replica string, body []byte) ([]byte, error) {
-			if touch("asked " + replica); replica == "down" {
+			touch("asked " + replica)
+			if replica == "down" {
 				return nil, errors.New("no answer")
 			}
 			return p.HandleOwner(owning{current: all})(ctx, "", body)
@@ -115,7 +116,8 @@ func TestFleetWaitsOnlyForItsClusters(t *testing.T) {
 	defer cancel()
 	rounds := 0
 	p.confirm(ctx, "down/default/gw", func(c xds.Confirmed) {
-		if rounds++; c.Others {
+		rounds++
+		if c.Others {
 			t.Error("a cluster is confirmed without its owner")
 		} else if rounds == 3 {
 			cancel()

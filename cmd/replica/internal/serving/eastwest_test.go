@@ -47,7 +47,8 @@ func TestTrafficCertificatesAreReplaced(t *testing.T) {
 	if first == "" || versionOf(two) != first {
 		t.Errorf("versions %q and %q in one period", first, versionOf(two))
 	}
-	if now = now.Add(trafficPeriod); versionOf(one) == first {
+	now = now.Add(trafficPeriod)
+	if versionOf(one) == first {
 		t.Error("the version is the same in the next period, so that no proxy gets the new certificate")
 	}
 }

@@ -162,7 +162,8 @@ func (o *OwnEndpoints) compare(changes []store.Change, news bool) {
 	defer o.mu.Unlock()
 	o.compiler.UpdateReferenced(needed)
 	for k, exists := range needed {
-		if delete(o.disputed, k); news && exists && o.synced && o.compared {
+		delete(o.disputed, k)
+		if news && exists && o.synced && o.compared {
 			o.disputed[k], o.news = true, true
 		}
 	}
@@ -211,7 +212,8 @@ func (o *OwnEndpoints) serve(keys []record.Key) {
 			put.Payload, o.yielded[k] = stored.Cur.Payload, true
 		}
 		if record.Equal(stored.Cur.Payload, put.Payload) {
-			if delete(o.disputed, k); !o.served[k] {
+			delete(o.disputed, k)
+			if !o.served[k] {
 				continue
 			}
 		}

@@ -79,7 +79,8 @@ func (l *loading) want(cluster string, u urgency) <-chan struct{} {
 	defer l.mu.Unlock()
 	c := l.pending[cluster]
 	if c == nil {
-		if c = l.pending[""]; c == nil {
+		c = l.pending[""]
+		if c == nil {
 			return nil
 		}
 	}

@@ -17,7 +17,8 @@ func TestAwaitedClustersAreLoadedFirst(t *testing.T) {
 	l.begin([]string{"a", "b", "c", "d", "e"})
 	l.want("b", wantedByTask)
 	awaited := l.wantFleet("e/default/gw")
-	if l.wantFleet("d/default/gw"); l.wantFleet("e/default/other") != awaited {
+	l.wantFleet("d/default/gw")
+	if l.wantFleet("e/default/other") != awaited {
 		t.Error("the fleets of one cluster wait for different things")
 	}
 	if l.wantFleet("unknown/default/gw") != l.pending[""].done {

@@ -126,7 +126,8 @@ func (o *owner) count(clusters []string, more int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, cluster := range clusters {
-		if o.waiting[cluster] += more; o.waiting[cluster] == 0 {
+		o.waiting[cluster] += more
+		if o.waiting[cluster] == 0 {
 			delete(o.waiting, cluster)
 		}
 	}

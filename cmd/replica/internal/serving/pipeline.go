@@ -252,7 +252,8 @@ func (p *Pipeline) publish(at span, d assemble.Delta) {
 	for _, f := range d.Fleets {
 		index := at.indexOf(f)
 		p.fleets[f.Fleet] = index
-		if p.complete.withhold(f.Fleet, f.Withheld); f.Withheld {
+		p.complete.withhold(f.Fleet, f.Withheld)
+		if f.Withheld {
 			continue
 		}
 		if f.Gone {
@@ -289,7 +290,8 @@ func (p *Pipeline) updateFleet(first, index uint64, f assemble.FleetDelta) {
 		}
 		p.server.Apply([]xds.Update{u})
 	})
-	if delete(p.missedStep, f.Fleet); !done {
+	delete(p.missedStep, f.Fleet)
+	if !done {
 		p.missedStep[f.Fleet] = true
 	}
 }

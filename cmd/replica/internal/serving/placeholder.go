@@ -55,7 +55,8 @@ func (c *completeness) awaitCertificates(fleets []string) {
 	defer c.mu.Unlock()
 	next := map[string]chan struct{}{}
 	for _, fleet := range fleets {
-		if next[fleet] = c.uncertified[fleet]; next[fleet] == nil {
+		next[fleet] = c.uncertified[fleet]
+		if next[fleet] == nil {
 			next[fleet] = make(chan struct{})
 		}
 	}

@@ -24,7 +24,8 @@ func (u *scopeUsers) add(fleet string, more int) {
 	if u.streams == nil {
 		u.streams = map[string]int{}
 	}
-	if u.streams[fleet] += more; u.streams[fleet] == 0 {
+	u.streams[fleet] += more
+	if u.streams[fleet] == 0 {
 		delete(u.streams, fleet)
 	}
 }
@@ -34,7 +35,8 @@ func (p *Pipeline) keepScopes(fleet string) (release func()) {
 	p.scopes.add(fleet, 1)
 	p.reform(fleet)
 	return func() {
-		if p.scopes.add(fleet, -1); !p.scopes.has(fleet) {
+		p.scopes.add(fleet, -1)
+		if !p.scopes.has(fleet) {
 			p.reform(fleet)
 		}
 	}

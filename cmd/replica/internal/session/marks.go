@@ -26,7 +26,8 @@ func (t *toldMarks) send(term uint64, all map[string]record.Marks, deliver func(
 	}
 	changed := maps.Clone(all)
 	maps.DeleteFunc(changed, func(cluster string, m record.Marks) bool { return maps.Equal(m, t.marks[cluster]) })
-	if t.marks = nil; deliver(changed) {
+	t.marks = nil
+	if deliver(changed) {
 		t.marks = all
 	}
 }

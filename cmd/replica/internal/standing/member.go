@@ -43,7 +43,8 @@ func (m *Member) noteLeader(g *group.Group) bool {
 // Report implements Source.
 func (m *Member) Report(ctx context.Context, age time.Duration) (fault error) {
 	if g := m.Group(); g != nil {
-		if fault = g.Unfit(); fault != nil {
+		fault = g.Unfit()
+		if fault != nil {
 			age = max(age, maxAge)
 		}
 		g.ReportAge(age)

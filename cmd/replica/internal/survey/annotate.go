@@ -120,7 +120,8 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 				continue
 			}
 			var hostnames []string
-			if hostnames, listener = s.entrance(k, status.Hostnames, at, bindings, now); len(r.Hostnames) == 0 {
+			hostnames, listener = s.entrance(k, status.Hostnames, at, bindings, now)
+			if len(r.Hostnames) == 0 {
 				r.Parents[i].Hostnames = hostnames
 			}
 			if backend != nil { // it may be that of another parent
@@ -130,7 +131,8 @@ func (s *Survey) annotateRoute(r *api.Route, now time.Time) {
 		r.Parents[i].Requests = problems.Requests(r.Kind, p.Conditions, listener, behind)
 		r.Failure = cmp.Or(r.Failure, listener)
 	}
-	if r.Failure = cmp.Or(r.Failure, backend); len(status.Parents) == 0 {
+	r.Failure = cmp.Or(r.Failure, backend)
+	if len(status.Parents) == 0 {
 		r.Failure = s.parentFailure(k)
 	}
 }

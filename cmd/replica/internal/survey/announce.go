@@ -38,7 +38,8 @@ func (s *Survey) announce(a *announcer, now time.Time) {
 	current, left := s.notices(now), maxEvents
 	maps.DeleteFunc(current, func(id news, _ member.Notice) bool { return s.Cluster(id.to.Cluster) == nil })
 	send := func(id news, n member.Notice) bool {
-		if left--; left >= 0 {
+		left--
+		if left >= 0 {
 			if to, can := s.Cluster(id.to.Cluster).(member.Notifier); can {
 				to.Notify(n)
 			}

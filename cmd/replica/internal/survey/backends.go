@@ -40,7 +40,8 @@ func (s *Survey) emptyBackend(keys ...record.Key) (t *trouble) {
 			continue
 		}
 		for i, route := range s.inNeed(k) {
-			if routes[route] = true; i == 0 {
+			routes[route] = true
+			if i == 0 {
 				needed = append(needed, k)
 			}
 			if i == 0 || i < maxBlamed && s.needs(route, k) {
@@ -51,7 +52,8 @@ func (s *Survey) emptyBackend(keys ...record.Key) (t *trouble) {
 	switch uses, owners := s.usesOf(keys...); {
 	case uses != nil:
 		t = &trouble{key: uses[0].Backend, Finding: *uses[0].Empty(len(uses) - 1 + len(routes))}
-		if t.Graph, blamed = new(refOf(owners[0])), append(blamed, owners...); owners[0].Kind == record.KindListenerSet {
+		t.Graph, blamed = new(refOf(owners[0])), append(blamed, owners...)
+		if owners[0].Kind == record.KindListenerSet {
 			gateway, _, _ := s.state.ParentOf(owners[0])
 			t.Graph = new(refOf(gateway))
 		}

@@ -48,7 +48,8 @@ func (s *Survey) Certificate(_ context.Context, secret api.Ref) (api.Certificate
 			if f.Severity == api.SeverityError && (f.Subject == secret || f.Subject == u.Owner) {
 				next.Problem = cmp.Or(next.Problem, f.Reason)
 			}
-			if f.Message = clip(f.Message); f.Subject == u.Owner {
+			f.Message = clip(f.Message)
+			if f.Subject == u.Owner {
 				out.Findings = append(out.Findings, f)
 			}
 		}

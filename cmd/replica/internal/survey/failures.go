@@ -119,11 +119,13 @@ func (s *Survey) failures(now time.Time) (all []*trouble) {
 				t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))
 				continue
 			}
-			if f.Message = clip(f.Message); l.gateway.Kind == record.KindGateway {
+			f.Message = clip(f.Message)
+			if l.gateway.Kind == record.KindGateway {
 				f.Graph = new(refOf(l.gateway))
 			}
 			t := &trouble{Finding: f, key: k, gateways: []record.Key{l.gateway}}
-			if all = append(all, t); f.Subject.Kind == "Secret" {
+			all = append(all, t)
+			if f.Subject.Kind == "Secret" {
 				known[f.Subject] = t
 				t.key = record.Key{Cluster: k.Cluster, Namespace: f.Subject.Namespace, Kind: record.KindSecret,
 					Name: f.Subject.Name}
@@ -153,7 +155,8 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	for n := 1; n < batchesPerView && left > 0; n++ {
 		left = s.examine()
 	}
-	if s.complete = s.complete || left == 0 && (s.Leads() || v.Edge != nil && v.Edge.Ready); !s.complete {
+	s.complete = s.complete || left == 0 && (s.Leads() || v.Edge != nil && v.Edge.Ready)
+	if !s.complete {
 		v.Unexamined = left // a later backlog is only a short delay
 	}
 	all := s.failures(now)

@@ -100,12 +100,14 @@ func TestStatusAndOverviewShowFailuresAlike(t *testing.T) {
 		w.AddFailures(&v, api.Query{OmitLive: true})
 		status := api.Summarize(v)
 		if c.want == "" {
-			if w.expect("without a mistake"); !status.Healthy {
+			w.expect("without a mistake")
+			if !status.Healthy {
 				t.Errorf("status finds %q", status.Findings)
 			}
 			continue
 		}
-		if w.expect(c.want, "Error "+c.want); strings.HasPrefix(c.want, "HTTPRoute") { // a condition shows it
+		w.expect(c.want, "Error "+c.want)
+		if strings.HasPrefix(c.want, "HTTPRoute") { // a condition shows it
 			continue
 		}
 		if all := w.overview().Findings; len(all) != 1 || len(status.Findings) != 1 ||
@@ -139,7 +141,8 @@ func TestStatusIsNotHealthyBeforeAllIsExamined(t *testing.T) {
 	}
 	for _, healthy := range []bool{false, true} {
 		v := api.View{Leader: "one"}
-		if w.AddFailures(&v, api.Query{OmitLive: true}); api.Summarize(v).Healthy != healthy {
+		w.AddFailures(&v, api.Query{OmitLive: true})
+		if api.Summarize(v).Healthy != healthy {
 			t.Errorf("with %d objects left, status finds %q", v.Unexamined, api.Summarize(v).Findings)
 		}
 	}

@@ -69,11 +69,13 @@ func (s *Survey) Graph(ctx context.Context, q api.GraphQuery) (api.Graph, error)
 // drawRoute draws a route with its parents. route is its entry in the view.
 func (d *drawing) drawRoute(k record.Key, route api.Route) {
 	s, ok := d.state.RouteStatus(k)
-	if d.Found = ok; !ok {
+	d.Found = ok
+	if !ok {
 		return
 	}
 	gateways, fleet := gatewaysOf(k, s), record.Key{}
-	if d.bindings = d.state.Bindings(k); len(d.bindings) > 0 {
+	d.bindings = d.state.Bindings(k)
+	if len(d.bindings) > 0 {
 		fleet = d.bindings[0].Gateway
 	}
 	if len(route.Parents) == 0 { // no status has been written yet
@@ -193,7 +195,8 @@ func versionsOf(proxies []xds.Report, due uint64) []api.ProxyVersion {
 			out = append(out, api.ProxyVersion{Acked: p.Acked, State: state, Why: clip(why),
 				HasSubject: p.Acked >= due})
 		}
-		if out[i].Count++; out[i].Count <= maxProxyNames {
+		out[i].Count++
+		if out[i].Count <= maxProxyNames {
 			out[i].Proxies = append(out[i].Proxies, p.Name())
 		}
 	}
@@ -213,7 +216,8 @@ func (d *drawing) routeOf(k record.Key, s assemble.RouteStatus) api.Route {
 	out.Parents = statusview.ComposedParents(s, func(fleet string) (c status.Convergence) {
 		due := d.source.Due(fleet, s.Index)
 		for _, p := range d.proxies[fleet] {
-			if c.Counted++; p.Acked >= due {
+			c.Counted++
+			if p.Acked >= due {
 				c.Acked++
 			}
 		}

@@ -17,7 +17,8 @@ func (c hostCounts) add(h problems.Host, n int) {
 	if c[h.Owner] == nil {
 		c[h.Owner] = map[problems.Host]int{}
 	}
-	if c[h.Owner][h] += n; c[h.Owner][h] <= 0 {
+	c[h.Owner][h] += n
+	if c[h.Owner][h] <= 0 {
 		delete(c[h.Owner], h)
 	}
 	if len(c[h.Owner]) == 0 {
@@ -41,7 +42,8 @@ func (s *Survey) examineHosts(route record.Key) {
 	if slices.Equal(before, after) {
 		return
 	}
-	if s.hostsOf[route] = after; after == nil {
+	s.hostsOf[route] = after
+	if after == nil {
 		delete(s.hostsOf, route)
 	}
 	for _, h := range before {
@@ -53,7 +55,8 @@ func (s *Survey) examineHosts(route record.Key) {
 }
 
 func (s *Survey) countHost(h problems.Host, n int) {
-	if s.hosts.add(h, n); s.listening[h.Owner].omits(h) {
+	s.hosts.add(h, n)
+	if s.listening[h.Owner].omits(h) {
 		s.omitted.add(h, n)
 		delete(s.suspect, h.Owner)
 		s.classify(h.Owner, time.Now())

@@ -121,7 +121,8 @@ func (w *world) seen() (findings []string, requests string) {
 	s, _ := w.served.RouteStatus(keyOf(api.Ref{Cluster: "a", Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}))
 	r.Parents = statusview.ComposedParents(s, caughtUp)
 	v := api.View{Routes: []api.Route{r}}
-	if w.Annotate(&v, api.Query{}); len(r.Parents) > 0 {
+	w.Annotate(&v, api.Query{})
+	if len(r.Parents) > 0 {
 		return findings, v.Routes[0].Parents[0].Requests
 	} else if f := v.Routes[0].Failure; f != nil {
 		return findings, f.Reason
@@ -190,7 +191,8 @@ func TestExplainKnowsLoginsThatCannotSucceed(t *testing.T) {
 		if !strings.Contains(m.new, "AccessPolicy") && !strings.Contains(m.new, "ExternalAuth") {
 			continue
 		}
-		if w.put("a", m.in(healthy)); w.explained() != m.finding {
+		w.put("a", m.in(healthy))
+		if w.explained() != m.finding {
 			t.Errorf("%s: the failure is %q, want %q", m.new, w.explained(), m.finding)
 		}
 	}
@@ -239,7 +241,8 @@ func TestObjectsSayThatTheirLoginFails(t *testing.T) {
 		for _, p := range v.Policies {
 			got[p.Name] = short(p.Failure)
 		}
-		if maps.DeleteFunc(got, func(_, failure string) bool { return failure == "" }); !maps.Equal(got, c.want) {
+		maps.DeleteFunc(got, func(_, failure string) bool { return failure == "" })
+		if !maps.Equal(got, c.want) {
 			t.Errorf("%s: the failures are %q, want %q", c.new, got, c.want)
 		}
 	}

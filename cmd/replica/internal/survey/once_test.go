@@ -111,7 +111,8 @@ func TestABrokenPolicyStandsOnce(t *testing.T) {
 			}
 		}
 		counted := 0
-		if w.Count(func(_, _, _ string) { counted++ }); counted != 1+len(c.others) {
+		w.Count(func(_, _, _ string) { counted++ })
+		if counted != 1+len(c.others) {
 			t.Errorf("%s: the metric counts %d, and the lists are %q", c.name, counted, lists)
 		}
 	}
@@ -329,7 +330,8 @@ func TestStatusAndOverviewHaveOneOrder(t *testing.T) {
 	want := []string{"Gateway default/other", "Secret default/tls", "AccessPolicy default/door", "HTTPRoute default/a",
 		"AccessPolicy default/unused", "Gateway default/as-before"}
 	for where, got := range w.lists() {
-		if slices.Sort(got[min(4, len(got)):]); !slices.EqualFunc(got, want, strings.HasPrefix) { // the last two tie
+		slices.Sort(got[min(4, len(got)):])
+		if !slices.EqualFunc(got, want, strings.HasPrefix) { // the last two tie
 			t.Errorf("%s finds %q", where, got)
 		}
 	}

@@ -69,7 +69,8 @@ func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bi
 		closed := false
 		for _, p := range record.WithoutNotices(served.Problems) {
 			closes := effects.IsClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
-			if closed = closed || closes; closes || p.Rule == i {
+			closed = closed || closes
+			if closes || p.Rule == i {
 				rule.Problems = append(rule.Problems, clip(p.Message))
 			}
 		}
@@ -103,7 +104,8 @@ func (d *drawing) shares(route, gateway record.Key, refs []backendRef, resolved 
 			return o.Kind == b.Kind && o.Namespace == b.Namespace && o.Name == b.Name &&
 				cmp.Or(o.Port, b.Port) == b.Port
 		})
-		if node.Unused = closed; closed {
+		node.Unused = closed
+		if closed {
 			node.ID += " (closed)"
 		} else if i < 0 { // another route may resolve the same reference
 			node.ID += " (not used)"

@@ -15,7 +15,8 @@ import (
 // examineServers brings s.servers and s.asking up to date for an object. The caller holds s.examining.
 func (s *Survey) examineServers(owner record.Key) {
 	for _, server := range s.servers[owner] {
-		if delete(s.asking[server.Backend], owner); len(s.asking[server.Backend]) == 0 {
+		delete(s.asking[server.Backend], owner)
+		if len(s.asking[server.Backend]) == 0 {
 			delete(s.asking, server.Backend)
 		}
 	}

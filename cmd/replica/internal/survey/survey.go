@@ -104,7 +104,8 @@ func (s *Survey) take() (keys []record.Key, left int) {
 		keys = append(keys, k)
 		delete(s.changed, k)
 	}
-	if left = len(s.changed); left == 0 {
+	left = len(s.changed)
+	if left == 0 {
 		s.changed = nil // a map keeps its size
 	}
 	return keys, left
@@ -116,7 +117,8 @@ func (s *Survey) Run(ctx context.Context) error {
 	events, announced := &announcer{}, time.Now()
 	for pause := time.Second; loop.Pause(ctx, group.Tick(pause)); {
 		began := time.Now()
-		if pause = time.Second; s.examineBatch() > 0 {
+		pause = time.Second
+		if s.examineBatch() > 0 {
 			pause = min(pause, 4*time.Since(began))
 		} else if began.Sub(announced) >= announceEvery {
 			announced = began
@@ -151,7 +153,8 @@ type first[T any] struct {
 
 func (f *first[T]) add(v T) {
 	if len(f.values) == f.n {
-		if f.more++; f.compare(v, f.values[f.n-1]) >= 0 {
+		f.more++
+		if f.compare(v, f.values[f.n-1]) >= 0 {
 			return
 		}
 		f.values = f.values[:f.n-1]

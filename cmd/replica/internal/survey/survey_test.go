@@ -71,7 +71,8 @@ func (w *world) put(cluster string, manifests ...string) {
 	var changes []assemble.Change
 	gone := maps.Clone(w.contents)
 	for k, p := range records {
-		if delete(gone, k); w.contents[k].Hash != p.Content().Hash || !slices.Equal(w.contents[k].Refs, p.Refs) {
+		delete(gone, k)
+		if w.contents[k].Hash != p.Content().Hash || !slices.Equal(w.contents[k].Refs, p.Refs) {
 			w.contents[k] = p.Content()
 			changes = append(changes, assemble.Change{Key: k,
 				Cur: &assemble.Content{Content: p.Content(), Index: w.index}})
@@ -182,7 +183,8 @@ func TestSearch(t *testing.T) {
 		found, _ := w.Search(t.Context(), q)
 		var got []string
 		for _, h := range found.Hits {
-			if got = append(got, h.Cluster+"/"+h.Name+" "+h.Match); (h.Finding != nil) != (h.Cluster == "b") {
+			got = append(got, h.Cluster+"/"+h.Name+" "+h.Match)
+			if (h.Finding != nil) != (h.Cluster == "b") {
 				t.Errorf("%s has the finding %v", h.Name, h.Finding)
 			}
 		}

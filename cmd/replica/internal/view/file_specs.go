@@ -59,7 +59,8 @@ func (s *specsOfFile) refresh(name, kind string) error {
 	if err != nil {
 		return err
 	}
-	if s.settled = nil; now.Sub(info.ModTime()) > fileTick {
+	s.settled = nil
+	if now.Sub(info.ModTime()) > fileTick {
 		s.settled = info
 	}
 	if sum := sha256.Sum256(content); sum != s.sum {

@@ -41,7 +41,8 @@ func laggingEdges(clusters []store.Cluster, known map[string]shard.Report, f api
 	fed := map[string]bool{}
 	for _, id := range slices.Sorted(maps.Keys(known)) {
 		for _, e := range known[id].Edges {
-			if fed[e.Cluster] = true; e.Level < f.Target {
+			fed[e.Cluster] = true
+			if e.Level < f.Target {
 				out = append(out, api.Laggard{Kind: api.LaggingEdge, Name: e.Cluster + "/" + e.Pod, Level: e.Level,
 					Remedy: "run fleetgate cluster upgrade " + e.Cluster})
 			}

@@ -94,7 +94,8 @@ func (b *Builder) addRegistrations(clusters []api.MemberCluster) {
 		if entry.Drained > 0 {
 			c.Drain = &api.ClusterDrain{Percent: entry.Drained, Since: admin.UnixTime(entry.DrainedSince)}
 		}
-		if c.Paused = entry.Paused; !entry.Registered() {
+		c.Paused = entry.Paused
+		if !entry.Registered() {
 			continue
 		}
 		at := b.Registry.ConfigOf(entry)

@@ -126,7 +126,8 @@ func merge(v *api.View, q api.Query, parts []part) {
 			ref, _ := e.object()
 			labels[ref] = *e.Labels
 		}
-		if listed++; listed == q.Limit {
+		listed++
+		if listed == q.Limit {
 			if more || i+1 < len(all) {
 				v.Continue = e.At.Token()
 			}

@@ -30,7 +30,8 @@ func pageOf(q api.Query, gateways, routes []record.Key, has func(string) bool) (
 			default:
 				e.Route = &api.Route{Cluster: k.Cluster, Name: k.Name}
 			}
-			if p.Entries = append(p.Entries, e); e.LiveParents == 0 {
+			p.Entries = append(p.Entries, e)
+			if e.LiveParents == 0 {
 				page.Count()
 			}
 		}
@@ -64,7 +65,8 @@ func TestPagesDoNotDependOnWhoWrites(t *testing.T) {
 				}
 				whole.Gateways, whole.Routes = append(whole.Gateways, v.Gateways...), append(whole.Routes, v.Routes...)
 				whole.LiveRoutes += v.LiveRoutes
-				if q.Continue = v.Continue; q.Continue == "" {
+				q.Continue = v.Continue
+				if q.Continue == "" {
 					return fmt.Sprint(whole.Gateways, whole.Routes, whole.LiveRoutes)
 				}
 			}

@@ -25,7 +25,8 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 	if !s.RolledBack {
 		return route
 	}
-	if route.RolledBack = s.Pending; len(route.Parents) == 0 {
+	route.RolledBack = s.Pending
+	if len(route.Parents) == 0 {
 		route.Parents = []api.Parent{{Parent: "<none>"}}
 	}
 	for i, p := range route.Parents {

@@ -48,7 +48,8 @@ func (b statusView) read(cluster string, o record.Object, into any) (compose boo
 	found := false
 	if src := b.Registry.Source(cluster); src != nil {
 		raw, _, err := src.ReadStatus(context.Background(), o.Kind, o.Namespace, o.Name)
-		if found = err == nil; found {
+		found = err == nil
+		if found {
 			err = json.Unmarshal(raw, into)
 		}
 		if err != nil {

@@ -47,7 +47,8 @@ func (b *Builder) Compose(q api.Query, known string) (view *api.View, revision s
 	reported, writers := session.Reports(beats, now), b.Membership.Writers()
 	b.Survey.AddFailures(&v, q) // They are part of the revision, since a certificate expires without any change.
 	// The revision is determined before the objects are read, so that a change in the meantime leads to a new one.
-	if revision = b.revision(v, reported, writers); known != "" && revision == known && !q.Fresh {
+	revision = b.revision(v, reported, writers)
+	if known != "" && revision == known && !q.Fresh {
 		return nil, revision
 	}
 	v.AddReports(reported, b.Pipeline.ClustersInStore())

@@ -44,7 +44,8 @@ func TestAWriterLearnsOfAnACKOnlyOnceItHasAssembledItsIndex(t *testing.T) {
 				return nil
 			}}).Follow(t.Context())
 		expect := func(when string, want uint64) {
-			if synctest.Wait(); learned.Load() != want {
+			synctest.Wait()
+			if learned.Load() != want {
 				t.Fatalf("%s, it has learned update %d, not %d", when, learned.Load(), want)
 			}
 		}
@@ -81,7 +82,8 @@ func TestAFormerWriterDoesNotSubscribeOverTheNewOne(t *testing.T) {
 	if _, err := lead.nextUpdate(t.Context(), feedRequest{Session: "old@1"}); err != nil {
 		t.Fatal(err)
 	}
-	if second.Wait(); !slices.Equal(order, []string{"old", "new"}) {
+	second.Wait()
+	if !slices.Equal(order, []string{"old", "new"}) {
 		t.Errorf("the writers subscribe in the order %v", order)
 	}
 	f := lead.feedOf("new@1")
