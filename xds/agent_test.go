@@ -159,6 +159,32 @@ func TestProxyFollowsAnAgentThatCannotReturn(t *testing.T) {
 	})
 }
 
+// TestProxyFollowsAnAgentThatLeavesLate: a dead stream can end long after the change that the agent has missed.
+func TestProxyFollowsAnAgentThatLeavesLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := plainServer(Config{Gate: true})
+		put(s, 5, routeOf("rc", "1"), secretOf(users, "0"))
+		envoy := openWithAgent(t, s)
+		agent := openAgent(t, s, nil)
+		agent.expect(resource.Secret, users)
+		envoy.ask(resource.Route, "rc")
+		envoy.expect(resource.Route, "rc")
+
+		put(s, 6, secretOf(users, "1"))
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if n := s.Stats().Referrals; n != 0 {
+			t.Fatalf("%d referrals while the agent's stream is open", n)
+		}
+		agent.cancel()
+		<-agent.ended
+		synctest.Wait()
+		if n := s.Stats().Referrals; n != 1 {
+			t.Errorf("%d referrals after the agent has left, want 1", n)
+		}
+	})
+}
+
 // TestCredentialsOutlastTheirRoutes: the agent keeps deleted credentials until Envoy has the routes without them, or
 // for 2 s.
 func TestCredentialsOutlastTheirRoutes(t *testing.T) {

@@ -292,7 +292,9 @@ func (s *Server) join(id Identity, g grpc.ServerStream) (*stream, error) {
 // reconnected.
 func (s *Server) leave(st *stream) {
 	if st.agentOf != nil {
-		st.agentOf.agent.stream.CompareAndSwap(st, nil)
+		if st.agentOf.agent.stream.CompareAndSwap(st, nil) {
+			st.agentOf.notify() // The proxy may have to follow its agent.
+		}
 		return
 	}
 	key := proxyKey{st.fleet.name, st.id.Proxy}
