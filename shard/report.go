@@ -9,6 +9,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate"
+	"github.com/fleetgate/fleetgate/translate/event"
 )
 
 // maxProblems is the maximum number of problems in one heartbeat: a directory may hold thousands of broken files.
@@ -81,6 +82,11 @@ type Problem struct {
 	Field    string
 	Message  string // ends with what to do
 	Since    time.Time
+
+	// Reason, Subject and Class are as in member.Problem.
+	Reason  string    `json:",omitempty" level:"10"`
+	Subject event.Ref `json:",omitzero" level:"10"`
+	Class   string    `json:",omitempty" level:"10"`
 }
 
 // Stamped returns the report with Since set in each entry: copied from the same entry in before, or now for a new

@@ -50,8 +50,9 @@ func attachGuard(g *feature.Guard, section string) record.Attached {
 		return out
 	}
 	if len(g.Problems) > 0 {
-		out.Guard.Problem = new(unresolved(reasonInvalidPolicy, fmt.Sprintf(
-			"AccessPolicy %s cannot be enforced, so nobody may enter: %s", g.Policy.Name, g.Problems[0].Message)))
+		p := unresolved(reasonInvalidPolicy, fmt.Sprintf(
+			"AccessPolicy %s cannot be enforced, so nobody may enter: %s", g.Policy.Name, g.Problems[0].Message))
+		out.Guard.Problem = new(p.CausedBy(record.CodePolicyInvalid, g.Policy.AsCause()))
 		return out
 	}
 	out.Guard.Digest, out.Guard.Addresses, out.Guard.Refs = g.Digest(), g.Addresses, g.Refs
@@ -81,8 +82,10 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 		if v.reports(p) {
 			result = "it reports nothing"
 		}
-		out.Problems = append(out.Problems, accepted(string(gatewayv1.PolicyReasonInvalid),
-			"a reference cannot be resolved, so "+result+"; see ResolvedRefs"))
+		refusal := accepted(string(gatewayv1.PolicyReasonInvalid),
+			"a reference cannot be resolved, so "+result+"; see ResolvedRefs")
+		refusal.Code = record.CodeUnresolvedRefs
+		out.Problems = append(out.Problems, refusal)
 	}
 	describeGlobal(v, p, out)
 }
@@ -98,6 +101,7 @@ func refuseAccessTarget(v *view, p *attach.Policy, t attach.Target) *record.Prob
 	problem := absentSection(v, p.Object.Namespace, t)
 	if problem != nil && v.closesStrays(t) && v.refusesSome(p) && absentTarget(v, p.Object.Namespace, t) == nil {
 		problem.Message += "; until then, its parts without an AccessPolicy of their own admit nobody"
+		problem.Code = record.CodeSectionNotFound
 	}
 	return problem
 }

@@ -41,7 +41,7 @@ type action struct {
 // compileAction returns the action of the rule. If the rule must answer 500, it records the problem and returns nil.
 func (r *ruleCompiler) compileAction() *action {
 	a := &action{grpc: r.spec.grpc, corsOfAnswers: r.view.c.cfg.Allows(format.CORSOfAnswers)}
-	ok := r.filters(r.rule.Filters, a, r.refuse)
+	ok := r.filters(r.rule.Filters, a, r.refuseFor)
 	ok = r.guard(a) && ok
 	if err := r.timeouts(a); err != nil {
 		r.refuse("UnsupportedValue", err.Error())

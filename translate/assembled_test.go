@@ -133,10 +133,54 @@ func renderStatuses(t testing.TB, c *Compiler, s *assemble.State) string {
 			if k.Cluster != testConfig().Cluster {
 				fmt.Fprintf(&out, "# cluster %s:\n", k.Cluster)
 			}
-			fmt.Fprintf(&out, "# %s\n%s", name(k), toYAML(t, prune(plain)))
+			fmt.Fprintf(&out, "# %s\n%s", name(k), toYAML(t, prune(onlyCodes(plain))))
 		}
 	}
 	return out.String()
+}
+
+// onlyCodes reduces each problem in a status to one line with its condition, its code, its cause and its field. It
+// removes the problems that have neither a code nor a field, because the conditions show all the rest.
+func onlyCodes(v any) any {
+	switch v := v.(type) {
+	case []any:
+		for i := range v {
+			v[i] = onlyCodes(v[i])
+		}
+		if kept := slices.DeleteFunc(v, func(item any) bool { return item == nil }); len(kept) > 0 || len(v) == 0 {
+			return kept
+		}
+		return nil
+	case map[string]any:
+		if v["condition"] != nil && v["rule"] != nil {
+			return codeOf(v)
+		}
+		for field, x := range v {
+			v[field] = onlyCodes(x)
+		}
+		if byListener, ok := v["Problems"].(map[string]any); ok {
+			maps.DeleteFunc(byListener, func(_ string, problems any) bool { return problems == nil })
+			if len(byListener) == 0 {
+				delete(v, "Problems")
+			}
+		}
+	}
+	return v
+}
+
+func codeOf(problem map[string]any) any {
+	if problem["code"] == nil && problem["field"] == nil {
+		return nil
+	}
+	cause, _ := problem["cause"].(map[string]any)
+	var words []string
+	for _, word := range []any{problem["condition"], problem["code"], problem["field"], cause["kind"], cause["namespace"],
+		cause["name"], cause["part"]} {
+		if word != nil {
+			words = append(words, fmt.Sprint(word))
+		}
+	}
+	return strings.Join(words, " ")
 }
 
 // prune removes empty fields, and fields without information for a reader: indexes, the object's own name, and times

@@ -23,7 +23,7 @@ import (
 func readExternalAuth(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
 	auth, server, problem := resolveAuthorization(r.view, r.spec.object, f.ExternalAuth)
 	if problem != nil {
-		return problem.Reason, errors.New(problem.Message)
+		return problem.Reason, causedError{errors.New(problem.Message), problem.Code, problem.Cause}
 	}
 	r.use(server)
 	a.auths = append(a.auths, auth)

@@ -208,7 +208,8 @@ func compileCluster(v *view, k record.Key, policies []record.Attached) compiled 
 		p := unresolved(string(gatewayv1.RouteReasonUnsupportedProtocol),
 			fmt.Sprintf("port %d of Service %s/%s has appProtocol %s, %s", port.port, k.Namespace, serviceOfKey(k),
 				port.app, why))
-		out.Missing, out.Problem = true, &p
+		cause := record.Cause{Kind: "Service", Namespace: k.Namespace, Name: serviceOfKey(k), Part: fmt.Sprint(port.port)}
+		out.Missing, out.Problem = true, new(p.CausedBy(record.CodeReferentInvalid, cause))
 		return compiled{value: out}
 	}
 	switch {
@@ -425,7 +426,7 @@ func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRefe
 			reason = reasonServiceType
 		}
 		p := unresolved(reason, fmt.Sprintf("Service %s/%s %s", namespace, name, why))
-		return record.Key{}, &p
+		return record.Key{}, new(v.blame(p, to.asCause("Service", fmt.Sprint(number))))
 	}
 	return to.key(record.KindBackend, backendName(name, number, consumer)), nil
 }

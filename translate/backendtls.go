@@ -94,15 +94,19 @@ func readTrust(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidati
 		}
 		bundle, reason := authorities(v, string(ref.Kind), in, string(ref.Name))
 		if reason != "" {
-			problems = append(problems, unresolved(string(gatewayv1.BackendTLSPolicyReasonInvalidCACertificateRef),
-				fmt.Sprintf("%s %s %s", ref.Kind, ref.Name, reason)))
+			p := unresolved(string(gatewayv1.BackendTLSPolicyReasonInvalidCACertificateRef),
+				fmt.Sprintf("%s %s %s", ref.Kind, ref.Name, reason))
+			problems = append(problems,
+				v.blame(p, record.Cause{Kind: string(ref.Kind), Namespace: in, Name: string(ref.Name)}))
 			continue
 		}
 		out.Trust = append(out.Trust, bundle...)
 	}
 	if len(out.Trust) == 0 {
-		problems = append(problems, accepted(string(gatewayv1.BackendTLSPolicyReasonNoValidCACertificate),
-			"none of the CA certificates can be used, so nothing is sent to the backend; see ResolvedRefs"))
+		p := accepted(string(gatewayv1.BackendTLSPolicyReasonNoValidCACertificate),
+			"none of the CA certificates can be used, so nothing is sent to the backend; see ResolvedRefs")
+		p.Code = record.CodeUnresolvedRefs
+		problems = append(problems, p)
 	}
 	return problems
 }

@@ -98,8 +98,9 @@ func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections
 		for _, t := range p.Targets {
 			if t.Whole() == target.Whole() && t.Section != "" && !slices.Contains(sections, t.Section) &&
 				v.refusesSome(p) {
-				return new(unresolved(reasonInvalidPolicy, fmt.Sprintf("nobody may enter, because AccessPolicy %s is "+
-					"for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t)))
+				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("nobody may enter, because AccessPolicy %s is "+
+					"for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
+				return new(why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()))
 			}
 		}
 	}
@@ -125,7 +126,7 @@ func closeStrays(v *view, owner record.Object, object any, listeners []record.Li
 		if l := &listeners[i]; schemes[gatewayv1.ProtocolType(l.Protocol)] != "" {
 			l.Filters = &record.Filters{Problems: []record.Problem{*why}} // it keeps its connections
 		} else {
-			l.Problems = append(l.Problems, accepted(why.Reason, why.Message))
+			l.Problems = append(l.Problems, accepted(why.Reason, why.Message).CausedBy(why.Code, why.Cause))
 		}
 	}
 	return listeners

@@ -30,6 +30,9 @@ func guardable(k record.Key) bool {
 
 // atLevel returns the output of a unit in a form that the group's format level allows.
 func (v *view) atLevel(content compiled) compiled {
+	if !v.c.cfg.Allows(format.Causes) {
+		content.value = withoutCauses(content.value)
+	}
 	if v.access == "" || v.c.cfg.Allows(format.Policies) {
 		return content
 	}

@@ -75,7 +75,7 @@ func Resolve(cfg Config, events []event.Event, route record.Key, earlier record.
 func compileEarlier(v *view, k record.Key) compiled {
 	stored := fact[earlierFact](v, inputEarlier, k.Namespace, k.Name)
 	if replaced, _ := k.Replaces(); replaced.Kind != record.KindRoute {
-		return revokeListeners(v, replaced.Kind, stored.content)
+		return v.atLevel(revokeListeners(v, replaced.Kind, stored.content))
 	}
 	var route record.Route
 	if record.UnmarshalWhole(stored.content.Payload, &route) != nil {
@@ -138,6 +138,7 @@ func revoke(v *view, r *record.Route) (revoked bool) {
 			}
 			p := unresolved(string(gatewayv1.RouteReasonRefNotPermitted), fmt.Sprintf("no ReferenceGrant in namespace %s "+
 				"allows %ss of %s to use %s %s any more", k.Namespace, r.Object.Kind, r.Object.Namespace, kind, name))
+			p = p.CausedBy(record.CodeNoReferenceGrant, record.Cause{Kind: kind, Namespace: k.Namespace, Name: name})
 			p.Rule, revoked = i, true
 			if !slices.Contains(r.Problems, p) {
 				r.Problems = append(r.Problems, p)

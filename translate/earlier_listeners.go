@@ -46,8 +46,10 @@ func (r *revocation) forbids(fromKind string, k record.Key, problems *[]record.P
 		return false
 	}
 	r.revoked = true
-	*problems = append(*problems, unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+
-		"%ss of %s to use %s %s any more", to.namespace, fromKind, r.owner.Namespace, to.kind, to.name)))
+	p := unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+
+		"%ss of %s to use %s %s any more", to.namespace, fromKind, r.owner.Namespace, to.kind, to.name))
+	*problems = append(*problems, p.CausedBy(record.CodeNoReferenceGrant,
+		record.Cause{Kind: to.kind, Namespace: to.namespace, Name: to.name}))
 	return true
 }
 

@@ -28,13 +28,19 @@ func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (re
 		return "UnsupportedValue", errors.New("an AccessPolicy cannot apply to one backend: name it in the rule")
 	case ref.Group == policyv1.Group && ref.Kind == kindAccess: // readPolicies has found it
 		if fact[attach.Policy](r.view, kindAccess, r.spec.object.Namespace, string(ref.Name)) == nil {
-			return reasonInvalidPolicy, fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it",
-				ref.Name)
+			return reasonInvalidPolicy, r.missingFilter(kindAccess, string(ref.Name),
+				fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it", ref.Name))
 		}
 		return "", nil
 	default:
 		return "InvalidKind", fmt.Errorf("%s.%s %s is not a supported filter: remove it", ref.Kind, ref.Group, ref.Name)
 	}
+}
+
+// missingFilter returns an error whose cause is the missing object of an ExtensionRef.
+func (r *ruleCompiler) missingFilter(kind, name string, err error) error {
+	return causedError{err, record.CodeReferentNotFound,
+		record.Cause{Kind: kind, Namespace: r.spec.object.Namespace, Name: name}}
 }
 
 // readRouteFilter adds a RouteFilter to an action, and lists it in the record of the route.
@@ -44,7 +50,7 @@ func (r *ruleCompiler) readRouteFilter(name string, a *action) error {
 	}
 	p := fact[attach.Policy](r.view, policyv1.KindRouteFilter, r.spec.object.Namespace, name)
 	if p == nil {
-		return errors.New("it does not exist: create it, or name another")
+		return r.missingFilter(policyv1.KindRouteFilter, name, errors.New("it does not exist: create it, or name another"))
 	}
 	f, setting, err := feature.Extension{Spec: specOf[policyv1.RouteFilterSpec](p), GRPC: r.spec.grpc,
 		Objects: objectsOf{r.view, p.Object}, CheckRegex: r.checkRewrite}.Compile()

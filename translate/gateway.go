@@ -61,8 +61,10 @@ func compileGateway(v *view, k record.Key) compiled {
 		out.Problems = append(out.Problems, problems...)
 	}
 	if controller == "" {
-		out.Problems = append(out.Problems, accepted("Pending",
-			fmt.Sprintf("GatewayClass %q does not exist: create it, or name another in spec.gatewayClassName", class)))
+		p := accepted("Pending",
+			fmt.Sprintf("GatewayClass %q does not exist: create it, or name another in spec.gatewayClassName", class))
+		out.Problems = append(out.Problems,
+			p.CausedBy(record.CodeClassNotFound, record.Cause{Kind: "GatewayClass", Name: string(class)}))
 		return compiled{value: out}
 	}
 	out.Tracing, out.RateLimitService = compileTracing(v, f.object), v.c.cfg.rateLimitService()

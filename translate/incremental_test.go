@@ -88,7 +88,7 @@ var reached = []string{
 	"export ", "Managed: true", "NoService", "InvalidServiceType", "ServiceImport:v1/80/own-retry",
 	"ServiceImport:v1/0/tcp",
 	"previous_priorities", "Entrance:", "Network: eu", "192.0.2.1",
-	"addresses.allow", "addresses.deny", "maxRequestBody", "cannot be enforced", "does not exist, so nobody may enter",
+	"addresses.allow", "addresses.deny", "maxRequestBody", record.CodePolicyInvalid, "filter ExtensionRef: AccessPolicy",
 	"Section: ", "Unverified: true", "Field: sendTo",
 }
 

@@ -62,22 +62,28 @@ func (v *view) fleet(ref *parametersRef) (v1alpha1.EnvoyFleetSpec, error) {
 	}
 	f := fact[fleetFact](v, v1alpha1.Kind, ref.namespace, ref.name)
 	if f == nil && v.c.unreadable[input{v1alpha1.Kind, ref.namespace, ref.name}] {
-		return v1alpha1.EnvoyFleetSpec{}, fmt.Errorf("%s %s/%s cannot be read: see its events", v1alpha1.Kind,
-			ref.namespace, ref.name)
+		return v1alpha1.EnvoyFleetSpec{}, ref.blame(record.CodeReferentInvalid,
+			fmt.Errorf("%s %s/%s cannot be read: see its events", v1alpha1.Kind, ref.namespace, ref.name))
 	}
 	if f == nil {
-		return v1alpha1.EnvoyFleetSpec{}, fmt.Errorf(
+		return v1alpha1.EnvoyFleetSpec{}, ref.blame(record.CodeReferentNotFound, fmt.Errorf(
 			"%s %s/%s does not exist: create it, or name another in parametersRef", v1alpha1.Kind,
-			ref.namespace, ref.name)
+			ref.namespace, ref.name))
 	}
 	return f.spec, nil
+}
+
+// blame returns an error whose cause is the EnvoyFleet that ref names.
+func (ref *parametersRef) blame(code string, err error) error {
+	return causedError{err, code, record.Cause{Kind: v1alpha1.Kind, Namespace: ref.namespace, Name: ref.name}}
 }
 
 // parameters is like fleet, and also fails for an invalid spec.
 func (v *view) parameters(ref *parametersRef) (v1alpha1.EnvoyFleetSpec, error) {
 	spec, err := v.fleet(ref)
 	if invalid := spec.Validate(); invalid != nil {
-		return v1alpha1.EnvoyFleetSpec{}, fmt.Errorf("%s %s/%s: %w", v1alpha1.Kind, ref.namespace, ref.name, invalid)
+		return v1alpha1.EnvoyFleetSpec{}, ref.blame(record.CodeReferentInvalid,
+			fmt.Errorf("%s %s/%s: %w", v1alpha1.Kind, ref.namespace, ref.name, invalid))
 	}
 	return spec, err
 }
@@ -100,8 +106,10 @@ func compileInfrastructure(v *view, g *gatewayFact) (*record.Infrastructure, []r
 	merged.Allowed = nil // does not affect the fleet itself
 	text, failed := json.Marshal(merged)
 	if err = errors.Join(err, failed); err != nil {
-		problems = append(problems, accepted("InvalidParameters", err.Error()))
-		problems = append(problems, v.replaceInvalid(g, out)...)
+		problems = append(problems, withCauseOf(accepted("InvalidParameters", err.Error()), err))
+		for _, p := range v.replaceInvalid(g, out) {
+			problems = append(problems, withCauseOf(p, err))
+		}
 	} else if string(text) != "{}" {
 		out.Parameters, out.AccessLog, out.Edge = string(text), accessLog(merged.AccessLog), edge(merged)
 		out.RouteMetrics = uint32(merged.RouteMetrics.Matches()) //nolint:gosec // validated
@@ -125,9 +133,13 @@ func (v *view) mergedParameters(g *gatewayFact) (v1alpha1.EnvoyFleetSpec, error)
 	own := gatewayParameters(g)
 	over, err := v.parameters(own)
 	if refused := over.CheckGateways(); refused != nil {
-		err = fmt.Errorf("%s %s/%s: %w", v1alpha1.Kind, own.namespace, own.name, refused)
+		err = own.blame(record.CodeReferentInvalid,
+			fmt.Errorf("%s %s/%s: %w", v1alpha1.Kind, own.namespace, own.name, refused))
 	}
 	merged := v1alpha1.Merge(base, over)
+	if classErr != nil && err != nil { // The error has two causes, so it names none.
+		return merged, errors.New(errors.Join(classErr, err).Error())
+	}
 	if err = errors.Join(classErr, err); err == nil {
 		err = errors.Join(merged.Validate(), checkAccessLog(merged.AccessLog), v.checkLevel(merged))
 	}

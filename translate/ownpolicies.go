@@ -202,14 +202,16 @@ func (o objectsOf) Data(kind, name string) (map[string][]byte, error) {
 	case *authoritiesFact:
 		return f.data, nil
 	}
-	return nil, &feature.Unresolved{Reason: feature.ReasonInvalidData,
+	return nil, &feature.Unresolved{Reason: feature.ReasonInvalidData, Code: record.CodeReferentNotFound,
+		Cause:   record.Cause{Kind: kind, Namespace: o.owner.Namespace, Name: name},
 		Message: fmt.Sprintf("%s %s %s", kind, name, o.v.absence(kind, o.owner.Namespace, name))}
 }
 
 func (o objectsOf) Server(ref gatewayv1.BackendObjectReference, grpc bool) (feature.Server, error) {
 	k, problem := resolveServer(o.v, o.owner, ref, record.RoleForward, grpc)
 	if problem != nil {
-		return feature.Server{}, &feature.Unresolved{Reason: problem.Reason, Message: problem.Message}
+		return feature.Server{}, &feature.Unresolved{Reason: problem.Reason, Message: problem.Message,
+			Code: problem.Code, Cause: problem.Cause}
 	}
 	return feature.Server{Key: k, Cluster: record.ClusterName(k), Authority: authority(o.v, k)}, nil
 }

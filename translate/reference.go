@@ -22,6 +22,11 @@ func (r referent) key(kind record.Kind, name string) record.Key {
 	return record.Key{Cluster: r.cluster, Namespace: r.namespace, Kind: kind, Name: name}
 }
 
+// asCause returns the object, or a part of it, as the cause of a problem.
+func (r referent) asCause(kind, part string) record.Cause {
+	return record.Cause{Kind: kind, Namespace: r.namespace, Name: r.name, Part: part}
+}
+
 // refer checks a reference to an object of a namespace, nil = that of from. invalid is the reason of the problem if no
 // object can have its name.
 func (v *view) refer(from record.Object, kind string, namespace *gatewayv1.Namespace, name gatewayv1.ObjectName,
@@ -32,8 +37,9 @@ func (v *view) refer(from record.Object, kind string, namespace *gatewayv1.Names
 			"the reference", kind, to.name, to.namespace)))
 	}
 	if !v.granted(from.Kind, from.Namespace, kind, to.namespace, to.name) {
-		return referent{}, new(unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+
-			"%ss of %s to use %s %s: create one", to.namespace, from.Kind, from.Namespace, kind, to.name)))
+		p := unresolved("RefNotPermitted", fmt.Sprintf("no ReferenceGrant in namespace %s allows "+
+			"%ss of %s to use %s %s: create one", to.namespace, from.Kind, from.Namespace, kind, to.name))
+		return referent{}, new(p.CausedBy(record.CodeNoReferenceGrant, to.asCause(kind, "")))
 	}
 	return to, nil
 }

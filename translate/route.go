@@ -174,9 +174,11 @@ type ruleCompiler struct {
 }
 
 // refuse records a problem that prevents the rule from being served, so that the rule answers 500.
-func (r *ruleCompiler) refuse(reason, message string) {
-	p := accepted(reason, message)
-	if isReferenceReason(reason) {
+func (r *ruleCompiler) refuse(reason, message string) { r.refuseFor(accepted(reason, message)) }
+
+// refuseFor is like refuse, for a problem that may have a cause.
+func (r *ruleCompiler) refuseFor(p record.Problem) {
+	if isReferenceReason(p.Reason) {
 		p.Condition = "ResolvedRefs"
 	}
 	r.note(&p)

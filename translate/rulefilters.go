@@ -13,24 +13,23 @@ import (
 
 // filters reads the filters of a rule or of a backend into a, in order. It passes the problems to refuse, and reports
 // whether there were none.
-func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action,
-	refuse func(reason, message string)) bool {
+func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, refuse func(record.Problem)) bool {
 	ok := true
 	for i := range filters {
 		f := &filters[i]
 		read, known := filterReaders[f.Type]
 		if !known {
-			refuse("UnsupportedValue", fmt.Sprintf("filter %s is not supported: remove it", f.Type))
+			refuse(accepted("UnsupportedValue", fmt.Sprintf("filter %s is not supported: remove it", f.Type)))
 			ok = false
 			continue
 		}
 		if reason, err := read(r, f, a); err != nil {
-			refuse(reason, fmt.Sprintf("filter %s: %v", f.Type, err))
+			refuse(withCauseOf(accepted(reason, fmt.Sprintf("filter %s: %v", f.Type, err)), err))
 			ok = false
 		}
 	}
 	if err := a.filters.Conflict(); err != nil {
-		refuse("IncompatibleFilters", err.Error())
+		refuse(accepted("IncompatibleFilters", err.Error()))
 		ok = false
 	}
 	return ok

@@ -32,11 +32,12 @@ func secretName(k record.Key) string { return record.Join(k.Cluster, k.Namespace
 func compileSecret(v *view, k record.Key) compiled {
 	out := record.Secret{Name: secretName(k)}
 	plain, reason := []byte(nil), v.absence("Secret", k.Namespace, k.Name)
-	if policy, ok := credentialsOf(k); ok {
+	policy, ofPolicy := credentialsOf(k)
+	if ofPolicy {
 		plain, reason = plainCredentials(v, k, policy)
 	} else if f := fact[secretFact](v, "Secret", k.Namespace, k.Name); f != nil {
 		plain, out.Hosts, reason = plainSecret(out.Name, f)
-	} else if reason == notFound && v.issued(k.Namespace, k.Name) {
+	} else if v.c.answers[input{"Secret", k.Namespace, k.Name}] != denied && v.issued(k.Namespace, k.Name) {
 		reason = fmt.Sprintf("does not exist until cert-manager has issued it: "+
 			"see kubectl -n %s describe certificate %s", k.Namespace, k.Name)
 	}
@@ -49,6 +50,9 @@ func compileSecret(v *view, k record.Key) compiled {
 		reason = fmt.Sprintf("cannot be sealed (%v): check the sealing key of the replicas", err)
 	}
 	p := unresolved("InvalidCertificateRef", fmt.Sprintf("Secret %s/%s %s", k.Namespace, k.Name, reason))
+	if !ofPolicy {
+		p = v.blame(p, record.Cause{Kind: "Secret", Namespace: k.Namespace, Name: k.Name})
+	}
 	out.Problem = &p
 	return compiled{value: out}
 }

@@ -64,7 +64,7 @@ func serviceFieldProblems(v *view, p *attach.Policy) (out []record.Problem) {
 		for _, t := range p.Targets {
 			for _, why := range f.faults(v, p, t) {
 				problem := record.Problem{Condition: "PartiallyInvalid", Reason: "UnsupportedValue", Rule: -1,
-					Message: f.name + ": " + why}
+					Message: f.name + ": " + why, Field: f.name}
 				if why != "" && !slices.Contains(out, problem) {
 					out = append(out, problem)
 				}

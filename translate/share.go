@@ -61,7 +61,7 @@ func (r *ruleCompiler) share(ref *gatewayv1.HTTPBackendRef) share {
 	}
 	// Read the filters even if the backend does not exist, so that the user sees all problems at once.
 	own := &action{ofBackend: true}
-	understood := r.filters(ref.Filters, own, func(reason, message string) { r.refuseShare(ref, reason, message) })
+	understood := r.filters(ref.Filters, own, func(p record.Problem) { r.refuseShare(ref, p) })
 	if problem != nil || !understood {
 		return out
 	}
@@ -91,13 +91,9 @@ func (r *ruleCompiler) consumer() string {
 }
 
 // refuseShare records why requests for one backend get a 500.
-func (r *ruleCompiler) refuseShare(ref *gatewayv1.HTTPBackendRef, reason, message string) {
-	p := record.Problem{Condition: "PartiallyInvalid", Reason: reason,
-		Message: fmt.Sprintf("backend %s: %s", ref.Name, message)}
-	if isReferenceReason(reason) {
-		p.Condition = "ResolvedRefs"
-	}
-	r.note(&p)
+func (r *ruleCompiler) refuseShare(ref *gatewayv1.HTTPBackendRef, p record.Problem) {
+	p.Condition, p.Message = "PartiallyInvalid", fmt.Sprintf("backend %s: %s", ref.Name, p.Message)
+	r.refuseFor(p)
 }
 
 // onlyHeaders reports whether an action changes only headers, which is all that a weighted cluster of Envoy supports.

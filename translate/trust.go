@@ -120,17 +120,14 @@ func compileTrust(v *view, k record.Key) compiled {
 	if reason == "" {
 		return compiled{value: record.Trust{PEM: []byte(bundle)}}
 	}
+	cause := record.Cause{Kind: kind, Namespace: k.Namespace, Name: name}
 	if k.Namespace != "" {
 		name = k.Namespace + "/" + name
 	}
 	p := unresolved(string(gatewayv1.ListenerReasonInvalidCACertificateRef),
 		fmt.Sprintf("%s %s %s", kind, name, reason))
-	return compiled{value: record.Trust{Problem: &p}}
+	return compiled{value: record.Trust{Problem: new(v.blame(p, cause))}}
 }
-
-// placeOfPEM maps each kind to the field that holds its certificates.
-var placeOfPEM = map[string]string{"ConfigMap": "key ca.crt", "Secret": "key ca.crt",
-	kindTrustBundle: "spec.trustBundle"}
 
 // authorities returns the CA certificates of a ConfigMap, a Secret or a ClusterTrustBundle, or the reason why there are
 // none. The result is stored without being sealed, so it must contain nothing but certificates.
@@ -139,14 +136,17 @@ func authorities(v *view, kind, namespace, name string) (bundle, reason string) 
 	if secret := fact[secretFact](v, kind, namespace, name); secret != nil {
 		f = &authoritiesFact{pem: secret.authorities}
 	}
-	place := placeOfPEM[kind]
+	field, place := "ca.crt", "key ca.crt"
+	if kind == kindTrustBundle {
+		field, place = "spec.trustBundle", "spec.trustBundle"
+	}
 	if f == nil {
 		return "", v.absence(kind, namespace, name)
 	}
 	if f.pem == "" {
 		return "", fmt.Sprintf("has no %s: put PEM certificates there", place)
 	}
-	return cleanBundle(f.pem, place)
+	return cleanBundle(f.pem, field)
 }
 
 // cleanBundle returns only the certificates of a PEM bundle. It rejects a bundle with a malformed certificate, because
@@ -162,15 +162,13 @@ func cleanBundle(in, place string) (bundle, reason string) {
 			continue
 		}
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
-			return "", fmt.Sprintf("holds a malformed certificate (%v): correct %s", err,
-				strings.TrimPrefix(place, "key "))
+			return "", fmt.Sprintf("holds a malformed certificate (%v): correct %s", err, place)
 		}
 		out.Write(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes}))
 	}
 	if out.Len() > 0 {
 		return out.String(), ""
 	}
-	place = strings.TrimPrefix(place, "key ")
 	if why := cmp.Or(whyNotPEM(place, []byte(in)), whyOtherFormat(place, []byte(in))); why != "" {
 		return "", "holds no certificate, because " + why
 	}

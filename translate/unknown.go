@@ -57,10 +57,8 @@ func (v *view) absence(kind, namespace, name string) string {
 		return fmt.Sprintf("cannot be read, because RBAC forbids Fleetgate to list and watch it: grant its service "+
 			"account access to %ss, as deploy/rbac.yaml does, or only in namespace %s", kind, namespace)
 	}
-	return notFound
+	return "does not exist: create it"
 }
-
-const notFound = "does not exist: create it"
 
 // setUnknown updates the set of unknown objects, and reports whether it changed.
 func (c *Compiler) setUnknown(events []event.Event) (changed bool) {

@@ -47,12 +47,12 @@ func resolveXBackend(v *view, from record.Object, ref gatewayv1.BackendObjectRef
 	if f == nil {
 		p := unresolved("BackendNotFound", fmt.Sprintf("XBackend %s/%s does not exist: create it, or name another",
 			from.Namespace, name))
-		return record.Key{}, &p
+		return record.Key{}, new(p.CausedBy(record.CodeReferentNotFound, to.asCause(kindXBackend, "")))
 	}
 	if port := f.spec.Port.Number; ref.Port != nil && int32(*ref.Port) != int32(port) {
 		p := unresolved("BackendNotFound", fmt.Sprintf("XBackend %s/%s has port %d, not %d: omit the port",
 			from.Namespace, name, port, *ref.Port))
-		return record.Key{}, &p
+		return record.Key{}, new(p.CausedBy(record.CodeReferentInvalid, to.asCause(kindXBackend, fmt.Sprint(*ref.Port))))
 	}
 	return to.key(record.KindBackend, backendName(xbackendPrefix+name, 0, consumer)), nil
 }
@@ -78,18 +78,18 @@ func compileXBackend(v *view, k record.Key, name string) compiled {
 		out.Missing = true
 		return compiled{value: out}
 	}
-	x := readXBackend(v, f)
+	x, cause := readXBackend(v, f), record.Cause{Kind: kindXBackend, Namespace: k.Namespace, Name: name}
 	if x.refused() {
 		p := unresolved(string(gatewayv1.RouteReasonUnsupportedValue),
 			fmt.Sprintf("XBackend %s/%s is not accepted: see its conditions", k.Namespace, name))
-		out.Missing, out.Problem = true, &p
+		out.Missing, out.Problem = true, new(p.CausedBy(record.CodeReferentInvalid, cause))
 		return compiled{value: out}
 	}
 	protocol, reason := f.protocol(consumer, x.tls != nil)
 	if reason != "" {
 		p := unresolved(string(gatewayv1.RouteReasonUnsupportedProtocol),
 			fmt.Sprintf("XBackend %s/%s %s", k.Namespace, name, reason))
-		out.Missing, out.Problem = true, &p
+		out.Missing, out.Problem = true, new(p.CausedBy(record.CodeReferentInvalid, cause))
 		return compiled{value: out}
 	}
 	out.TLS = x.tls

@@ -78,6 +78,7 @@ type Provisioner struct {
 	decided  sync.Map // workqueue.ID -> Gateway: as of the last reconciliation
 	rendered sync.Map // workqueue.ID -> rendering
 	applied  sync.Map // workqueue.ID -> map[write]bool: the writes of the last pass
+	failed   sync.Map // workqueue.ID -> error: why the last pass could not render or apply the fleet
 
 	view atomic.Pointer[View] // nil = not complete yet
 	turn atomic.Pointer[Turn]
@@ -146,6 +147,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	case Forget:
 		p.applied.Delete(id)
 		p.rendered.Delete(id)
+		p.failed.Delete(id)
 		p.clearAssigned(id, nil)
 		p.recordAttempt(workqueue.Attempt{Of: id}, nil)
 		p.publish(ctx, id, nil)
@@ -153,6 +155,7 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	case Remove:
 		p.applied.Delete(id)
 		p.rendered.Delete(id)
+		p.failed.Delete(id)
 		p.clearAssigned(id, nil)
 		// Objects with the Gateway's new class belong to its new controller, which may be another Fleetgate.
 		ours := slices.DeleteFunc(slices.Clone(have),
@@ -174,6 +177,9 @@ func (p *Provisioner) reconcile(ctx context.Context, view View, id [2]string) {
 	state.Refused = p.clearAssigned(id, lacking)
 	if err != nil {
 		state.Problem = err.Error()
+		p.failed.Store(id, err)
+	} else {
+		p.failed.Delete(id)
 	}
 	state.addTrouble(want, have)
 	p.publish(ctx, id, &state)

@@ -2,7 +2,7 @@ package fleet
 
 import (
 	"cmp"
-	"strings"
+	"fmt"
 	"time"
 )
 
@@ -56,8 +56,8 @@ func (p *Provisioner) Survey(now time.Time) (s Survey) {
 		}
 		if !f.Outdated {
 			f.Failure = failure(workload, have, now)
-		} else if state := p.PublishedState(id[0], id[1]); state != nil && !strings.HasPrefix(state.Problem, reported) {
-			f.Failure = state.Problem // trouble with the old release does not prevent an update
+		} else if err, failed := p.failed.Load(id); failed {
+			f.Failure = fmt.Sprint(err) // trouble with the old release does not prevent an update
 		}
 		s.Pending = append(s.Pending, f)
 	}

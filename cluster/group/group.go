@@ -196,7 +196,8 @@ func (g *Group) identify() error {
 	return nil
 }
 
-// misplacedPrefix is the beginning of the reason why a replica on another replica's volume is damaged.
+// misplacedPrefix is the beginning of the reason why a replica on another replica's volume is damaged. Releases
+// have stored it in markFile, so it must keep its bytes.
 const misplacedPrefix = "this volume was that of replica "
 
 // backWithOwner reports whether a volume is marked as damaged only because another replica ran on it, and is back with

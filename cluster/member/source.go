@@ -141,6 +141,11 @@ type Problem struct {
 	Message  string `json:"message"` // ends with the remedy
 	// Contained means that the source has read everything but this object, so the cluster is healthy.
 	Contained bool `json:"-"`
+	// Reason is that of the finding that replicas have about the same mistake, "" = they have none. Subject is then the
+	// object, and Class is the GatewayClass that it lacks, if any.
+	Reason  string `json:"-"`
+	Subject Ref    `json:"-"`
+	Class   string `json:"-"`
 }
 
 // String formats the problem like a compiler error, with file:line first, so that editors and terminals can jump there.

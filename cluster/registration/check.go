@@ -34,6 +34,7 @@ type Point struct {
 	OK     bool
 	Detail string
 	Remedy string // what to do if it is not OK
+	Right  *Right // the rule of a role that it is about, nil = none
 }
 
 // maxSkew is the largest harmless difference between the clocks of a cluster and of the control plane. Beyond it, new
@@ -93,7 +94,7 @@ func Check(ctx context.Context, to *rest.Config, uid string, of scope.Scope) []P
 // WithoutRenewal returns the points that matter if Fleetgate does not renew its credentials itself.
 func WithoutRenewal(all []Point) []Point {
 	return slices.DeleteFunc(slices.Clone(all), func(p Point) bool {
-		return strings.Contains(p.What, "serviceaccounts/token")
+		return p.Right != nil && slices.Contains(p.Right.Resources, "serviceaccounts/token")
 	})
 }
 
@@ -195,12 +196,12 @@ func CheckRights(ctx context.Context, client dynamic.Interface, of scope.Scope) 
 
 // checkRight requests a review of each verb and resource of a right.
 func checkRight(ctx context.Context, client dynamic.Interface, r Right) Point {
-	p := Point{What: "right to " + r.String() + r.Where(), OK: true, Remedy: RemedyUpgrade}
+	p := Point{What: "right to " + r.String() + r.Where(), OK: true, Remedy: RemedyUpgrade, Right: &r}
 	var missing []string
 	for _, a := range attributes(r) {
 		ok, err := allowed(ctx, client, a)
 		if err != nil {
-			return Point{What: p.What, Detail: kubeclient.SanitizeError(err).Error(), Remedy: applyAgain}
+			return Point{What: p.What, Detail: kubeclient.SanitizeError(err).Error(), Remedy: applyAgain, Right: &r}
 		}
 		if !ok {
 			what := a.Verb + " " + strings.TrimSuffix(a.Resource+"/"+a.Subresource, "/")

@@ -11,7 +11,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -193,8 +192,10 @@ func routeProgrammed(s assemble.RouteStatus, p assemble.ParentStatus, converge f
 	case p.Closed != "":
 		c.Reason, c.Message = cmp.Or(p.ClosedReason, record.ReasonNotEnforced), p.Closed
 	case p.Attached:
-		c = converge(p.Fleet).condition(c.Type, c.ObservedGeneration, present)
-		if p.Overruled != "" && !strings.HasSuffix(c.Message, p.Overruled) {
+		convergence := converge(p.Fleet)
+		c = convergence.condition(c.Type, c.ObservedGeneration, present)
+		kept := convergence.Early && c.Status == metav1.ConditionTrue // The present condition has its whole message.
+		if p.Overruled != "" && !kept {
 			c.Message += "; " + p.Overruled
 		}
 	}

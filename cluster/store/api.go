@@ -46,6 +46,9 @@ type Rollback struct {
 	Until    int64  `cbor:",omitempty"` // Unix seconds at which it ends; 0 = when the object changes
 	// Resolved is the index at which Content was last replaced, because an object that it refers to changed; 0 = never.
 	Resolved uint64 `cbor:",omitempty" level:"3"`
+	// Version and Note are the parts of Reason that name the earlier version, and that the operator has written.
+	Version string `cbor:",omitempty" level:"10"`
+	Note    string `cbor:",omitempty" level:"10"`
 }
 
 // Op is one change of a batch. A nil Content deletes the record.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -198,7 +199,8 @@ type Certificate struct {
 	Issuer   string    `json:"issuer"`
 	NotAfter time.Time `json:"notAfter"`
 	// Problem is the reason of the finding about it, such as CertificateExpired; "" = there is none.
-	Problem string `json:"problem,omitempty"`
+	Problem  string `json:"problem,omitempty"`
+	Severity string `json:"severity,omitempty"` // of that finding
 }
 
 // Route is a route of any kind.
@@ -262,6 +264,12 @@ type Condition struct {
 	Reason             string `json:"reason"`
 	Message            string `json:"message"`
 	ObservedGeneration int64  `json:"observedGeneration"`
+
+	// Grade is what Graded sets. Replicas of earlier releases do not send it.
+	Grade string `json:"severity,omitempty"`
+	// Code and Cause are as in a Finding.
+	Code  string       `json:"code,omitempty"`
+	Cause record.Cause `json:"cause,omitzero"`
 }
 
 // Shard is a range of namespace hashes of a member cluster, and the replica that compiles it.
@@ -347,6 +355,9 @@ type Problem struct {
 
 	Since    time.Time `json:"since,omitzero"`
 	Replicas []string  `json:"replicas,omitempty"` // the replicas that report it
+
+	// Finding is set if replicas find the same mistake in what they serve. It has no message.
+	Finding *Finding `json:"finding,omitempty"`
 }
 
 // FleetRequest is the body of POST /v1/fleets.

@@ -149,10 +149,11 @@ type ClusterAnswer struct {
 
 // CheckPoint is the result of checking one thing that the group needs of a member cluster.
 type CheckPoint struct {
-	What   string `json:"what"`
-	OK     bool   `json:"ok"`
-	Detail string `json:"detail,omitempty"`
-	Remedy string `json:"remedy,omitempty"`
+	What       string `json:"what"`
+	OK         bool   `json:"ok"`
+	Detail     string `json:"detail,omitempty"`
+	Remedy     string `json:"remedy,omitempty"`
+	Permission bool   `json:"permission,omitempty"` // it is about one rule of a role
 }
 
 // IsPaused reports whether the changes of a cluster are not applied. Replicas of earlier releases say so only in its

@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -33,6 +32,19 @@ func (c Condition) Severity() string {
 		c.Type != record.ConditionDNS)
 }
 
+// Graded returns the condition with its severity for JSON: Error or Warning if it is bad, and otherwise Notice or None.
+func (c Condition) Graded() Condition {
+	switch {
+	case c.Bad():
+		c.Grade = c.Severity()
+	case c.Notice():
+		c.Grade = severityNotice
+	default:
+		c.Grade = severityNone
+	}
+	return c
+}
+
 // noticeTypes are the conditions that describe a choice of the object's author, with which the object is served.
 var noticeTypes = []string{"OverlappingTLSConfig", "InsecureFrontendValidationMode", "fleetgate.io/SettingsLimited",
 	record.ConditionUnverifiedTLS}
@@ -60,16 +72,16 @@ func FirstBad(list []Condition) *Condition {
 	return nil
 }
 
-// Cause is like FirstBad. If the message of that condition only refers to ResolvedRefs, it returns a copy that ends
-// with the message of the latter.
+// Cause is like FirstBad. If that condition only refers to ResolvedRefs, it returns a copy with the message, the code
+// and the cause of ResolvedRefs added.
 func Cause(list []Condition) *Condition {
 	bad := FirstBad(list)
 	if bad == nil {
 		return nil
 	}
 	out, refs := *bad, FindCondition(list, "ResolvedRefs")
-	if text, refers := strings.CutSuffix(out.Message, "; see ResolvedRefs"); refers && refs.Status == "False" {
-		out.Message = text + ": " + refs.Message
+	if out.Code == record.CodeUnresolvedRefs && refs.Status == "False" {
+		out.Message, out.Code, out.Cause = out.Message+": "+refs.Message, refs.Code, refs.Cause
 	}
 	return &out
 }

@@ -57,7 +57,7 @@ func Conditions(in []metav1.Condition) []Condition {
 	out := make([]Condition, 0, len(in))
 	for _, c := range in {
 		out = append(out, Condition{Type: c.Type, Status: string(c.Status), Reason: c.Reason, Message: c.Message,
-			ObservedGeneration: c.ObservedGeneration})
+			ObservedGeneration: c.ObservedGeneration}.Graded())
 	}
 	return out
 }

@@ -1,5 +1,7 @@
 package api
 
+import "github.com/fleetgate/fleetgate/translate/changes"
+
 // Drift is an object that is not served alike in all member clusters that have its namespace. GET /v1/drift returns all
 // of them, for the parameters of a HistoryQuery: cluster, namespace, kind and name.
 type Drift struct {
@@ -24,4 +26,6 @@ type DriftGroup struct {
 	Clusters    []string `json:"clusters"`
 	Missing     bool     `json:"missing,omitempty"`     // they do not have the object
 	Differences []string `json:"differences,omitempty"` // from the most common version to theirs
+	// Details has the facts in each of Differences.
+	Details []changes.Difference `json:"details,omitempty"`
 }

@@ -22,6 +22,9 @@ type Explanation struct {
 	Hostname  string `json:"hostname"`           // the most specific one that matches
 	Route     string `json:"route"`              // Kind namespace/name, rule N, match N; "" = none
 	Answer    string `json:"answer"`             // what the proxies do, in words
+	// RouteRef and Rule are the object and the rule in Route; nil = there is none.
+	RouteRef *Ref `json:"routeRef,omitempty"`
+	Rule     int  `json:"rule,omitempty"`
 	// Others are further routes that match, but have a lower precedence.
 	Others []string `json:"others,omitempty"`
 

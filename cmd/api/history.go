@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/fleetgate/fleetgate/translate/changes"
 )
 
 // Change is an entry of the history: an object whose compiled configuration changed. It names the object, although a
@@ -22,6 +24,8 @@ type Change struct {
 	// Differences names the fields that changed, with their values. It is empty for Created and Deleted, and if nothing
 	// changed for Envoy.
 	Differences []string `json:"differences,omitempty"`
+	// Details has the facts in each of Differences. It is empty for an operator's action.
+	Details []changes.Difference `json:"details,omitempty"`
 	// Operation is set if the entry is an operator's action. It is the path of the request after /v1/, such as
 	// replicas/drain. By is then the user, Action is Changed, and Differences says what was done.
 	Operation string `json:"operation,omitempty"`

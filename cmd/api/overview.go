@@ -55,6 +55,10 @@ func (t *Tally) Add(severity string) {
 const (
 	SeverityError   = "Error"   // requests fail, or changes do not take effect
 	SeverityWarning = "Warning" // it is temporary or intended, or it does not affect requests
+
+	// Only conditions have these severities.
+	severityNotice = "Notice" // it is worth knowing, but no problem
+	severityNone   = "None"
 )
 
 // Finding is something that needs attention.
@@ -67,6 +71,11 @@ type Finding struct {
 	// Graph is the Gateway or route whose Graph shows it, nil = none.
 	Graph     *Ref     `json:"graph,omitempty"`
 	Hostnames []string `json:"hostnames,omitempty"` // the first ones of a route
+
+	// Code says what is wrong where Reason is not exact, and Cause is the object that causes it. Both may be empty, and
+	// most are below format level 10.
+	Code  string       `json:"code,omitempty"`
+	Cause record.Cause `json:"cause,omitzero"`
 }
 
 // String describes a finding about an object in one line.
@@ -77,9 +86,10 @@ func (f Finding) String() string {
 
 // ClusterSummary is a member cluster in an Overview.
 type ClusterSummary struct {
-	Name    string `json:"name"`
-	State   string `json:"state"`             // as MemberCluster.State returns it, or Unknown
-	Drained int    `json:"drained,omitempty"` // percent
+	Name     string `json:"name"`
+	State    string `json:"state"`              // as MemberCluster.State returns it, or Unknown
+	Drained  int    `json:"drained,omitempty"`  // percent
+	Severity string `json:"severity,omitempty"` // of its state, "" = it is Synced
 	Tally
 	Proxies      Count            `json:"proxies"`
 	Gateways     []GatewaySummary `json:"gateways"`
@@ -128,6 +138,14 @@ func (c MemberCluster) State() string {
 	return "Synced"
 }
 
+// StateSeverity returns the severity of the state of a cluster, "" = it is Synced.
+func (c MemberCluster) StateSeverity() string {
+	if state := c.State(); state != "Synced" {
+		return errorIf(state != "Paused")
+	}
+	return ""
+}
+
 // Findings returns what Summarize finds about the group, the member clusters, the Gateways and the proxies of a view,
 // each with its subject.
 func (v View) Findings() []Finding {
@@ -138,8 +156,8 @@ func (v View) Findings() []Finding {
 	for _, p := range v.otherProblems() {
 		f := Finding{Severity: SeverityError, Subject: clusterRef(p.Cluster), Reason: "Problem",
 			Message: p.Where() + ": " + p.Message}
-		if p.reason() != "" {
-			f.Reason, f.Subject = p.reason(), p.subject()
+		if same := p.Finding; same != nil {
+			f.Reason, f.Subject, f.Code, f.Cause = same.Reason, same.Subject, same.Code, same.Cause
 		}
 		out = append(out, f)
 	}
@@ -206,13 +224,12 @@ func (v View) groupFindings() (out []Finding) {
 func (v View) clusterFindings(c MemberCluster) (out []Finding) {
 	s, reason := summary{Status: Status{Knowledge: v.Knowledge}}, c.State()
 	s.member(c)
-	grave := reason != "Synced" && reason != "Paused"
 	if reason == "Synced" {
 		reason = "NeedsAttention"
 	}
 	if len(s.Findings) > 0 {
-		out = append(out, Finding{Severity: errorIf(grave), Subject: clusterRef(c.Name), Reason: reason,
-			Message: strings.Join(s.Findings, "\n")})
+		out = append(out, Finding{Severity: cmp.Or(c.StateSeverity(), SeverityWarning), Subject: clusterRef(c.Name),
+			Reason: reason, Message: strings.Join(s.Findings, "\n")})
 	}
 	if c.Drain != nil {
 		out = append(out, Finding{Severity: errorIf(false), Subject: clusterRef(c.Name), Reason: "ClusterDrained",
@@ -228,7 +245,7 @@ func (v View) clusterFindings(c MemberCluster) (out []Finding) {
 func (g Gateway) findings() (out []Finding) {
 	ref := Ref{Cluster: g.Cluster, Kind: "Gateway", Namespace: g.Namespace, Name: g.Name}
 	add := func(c Condition, prefix string) {
-		out = append(out, Finding{Severity: g.severity(c), Subject: ref, Graph: &ref,
+		out = append(out, Finding{Severity: g.severity(c), Subject: ref, Graph: &ref, Code: c.Code, Cause: c.Cause,
 			Reason: cmp.Or(c.Reason, "Unknown"), Message: prefix + cmp.Or(c.Message, "it has no status yet")})
 	}
 	for _, c := range g.problems() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/shard"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // AddReports adds the reports of replicas, by replica id, to a view. inStore lists the member clusters that have
@@ -111,7 +112,7 @@ func viewProblems(reports map[string]shard.Report) []Problem {
 				i = len(out)
 				at[p] = i
 				out = append(out, Problem{Cluster: p.Cluster, File: p.File, Document: p.Document, Line: p.Line,
-					Object: p.Object, Field: p.Field, Message: p.Message, Since: since})
+					Object: p.Object, Field: p.Field, Message: p.Message, Since: since, Finding: findingOf(p)})
 			}
 			if since.Before(out[i].Since) {
 				out[i].Since = since
@@ -120,4 +121,17 @@ func viewProblems(reports map[string]shard.Report) []Problem {
 		}
 	}
 	return out
+}
+
+// findingOf returns the value of Problem.Finding.
+func findingOf(p shard.Problem) *Finding {
+	if p.Reason == "" {
+		return nil
+	}
+	f := &Finding{Severity: SeverityError, Reason: p.Reason,
+		Subject: Ref{Cluster: p.Cluster, Kind: p.Subject.Kind, Namespace: p.Subject.Namespace, Name: p.Subject.Name}}
+	if p.Class != "" {
+		f.Code, f.Cause = record.CodeClassNotFound, record.Cause{Kind: "GatewayClass", Name: p.Class}
+	}
+	return f
 }

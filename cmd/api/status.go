@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/fleetgate/fleetgate/cmd/internal/effects"
+	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -69,16 +69,17 @@ func (o objectFinding) part(text string) objectFinding {
 // condition notes the finding that a condition of an object shows.
 func (s *summary) condition(o objectFinding, c Condition, severity string) {
 	o.Severity, o.Reason, o.Message = severity, cmp.Or(c.Reason, "<none>"), c.Message
+	o.Code, o.Cause = c.Code, c.Cause
 	s.objects = append(s.objects, o)
 }
 
 // addObjects adds the findings about objects, each cause once, and by their kinds in the order of the console. Objects
 // whose requests are still answered come last.
 func (s *summary) addObjects() {
-	read := func(o objectFinding) effects.Finding {
-		return effects.Finding{Subject: effects.Object(o.Subject), Reason: o.Reason, Message: o.Message}
+	read := func(o objectFinding) rootcause.Finding {
+		return rootcause.Finding{Subject: rootcause.Object(o.Subject), Reason: o.Reason, Code: o.Code, Cause: o.Cause}
 	}
-	all := effects.Fold(s.objects, read, func(cause objectFinding, _ []objectFinding, text string) objectFinding {
+	all := rootcause.Fold(s.objects, read, func(cause objectFinding, _ []objectFinding, text string) objectFinding {
 		cause.Message += text
 		return cause
 	})
@@ -176,9 +177,10 @@ func (s *summary) unexamined(v View) {
 // failures notes the causes of failing requests that no condition shows. Those that are only warnings are notices.
 func (s *summary) failures(v View) {
 	for _, p := range v.Problems {
-		if p.reason() != "" {
-			s.objects = append(s.objects, objectFinding{Finding{Severity: SeverityError, Subject: p.subject(),
-				Reason: p.reason(), Message: p.Message + inParentheses(since(p.Since))}, p.Where()})
+		if p.Finding != nil {
+			f := *p.Finding
+			f.Message = p.Message + inParentheses(since(p.Since))
+			s.objects = append(s.objects, objectFinding{f, p.Where()})
 		}
 	}
 	for _, f := range v.Failures {
@@ -208,25 +210,8 @@ func (s *summary) moreFailures(v View) {
 // itself, with the file and the line.
 func (v *View) Repeats(f Finding) bool {
 	return f.Reason != "" && slices.ContainsFunc(v.Problems, func(p Problem) bool {
-		return p.reason() == f.Reason && p.subject() == f.Subject
+		return p.Finding != nil && p.Finding.Reason == f.Reason && p.Finding.Subject == f.Subject
 	})
-}
-
-// reason returns the reason of the finding that has the same cause as a problem, "" = there is none.
-func (p Problem) reason() string {
-	switch {
-	case p.Field == "spec.gatewayClassName" && strings.HasPrefix(p.Message, "GatewayClass "):
-		return "ClassNotFound"
-	case strings.HasSuffix(p.Field, "].backendRefs") && strings.HasPrefix(p.Message, "all weights are 0"):
-		return "NoBackend"
-	}
-	return ""
-}
-
-func (p Problem) subject() Ref {
-	kind, name, _ := strings.Cut(p.Object, " ")
-	namespace, name, _ := strings.Cut(name, "/")
-	return Ref{Cluster: p.Cluster, Kind: kind, Namespace: namespace, Name: name}
 }
 
 // gateways checks Gateways and ListenerSets. It reports no unprogrammed Gateway of a cluster that is no longer
@@ -269,7 +254,7 @@ func anyFails(listeners []Listener) bool {
 func (g Gateway) problems() (out []Condition) {
 	for _, c := range g.Conditions {
 		if (c.Type == "Accepted" || c.Type == "ResolvedRefs" || c.Type == record.ConditionDNS) && c.Status == "False" &&
-			!strings.HasPrefix(c.Reason, "ListenersNot") {
+			c.Reason != "ListenersNotValid" && c.Reason != "ListenersNotResolved" {
 			out = append(out, c)
 		}
 	}
@@ -340,7 +325,7 @@ func (s *summary) members(v View) {
 		s.member(c)
 	}
 	for _, p := range v.otherProblems() {
-		if p.reason() == "" { // it is among the failures
+		if p.Finding == nil { // it is among the failures
 			s.problem(p)
 		}
 	}
@@ -348,11 +333,14 @@ func (s *summary) members(v View) {
 
 func (s *summary) problem(p Problem) {
 	cluster := p.Cluster
-	if strings.HasPrefix(p.File, "cluster ") { // the file already names the cluster
+	if p.ofWholeCluster() { // the file already names the cluster
 		cluster = ""
 	}
 	s.find(cluster, "%s: %s%s", p.Where(), p.Message, inParentheses(since(p.Since)))
 }
+
+// ofWholeCluster reports whether a problem has its cluster in place of a file.
+func (p Problem) ofWholeCluster() bool { return p.File == "cluster "+p.Cluster }
 
 // otherProblems returns the problems of a view, except the reasons for which clusters are not read. The finding about
 // such a cluster has its reason.
@@ -369,7 +357,7 @@ func (v *View) otherProblems() []Problem {
 	}
 	return slices.DeleteFunc(slices.Clone(v.Problems), func(p Problem) bool {
 		key := [2]string{p.Cluster, p.Message}
-		return unread[key] || disconnected[key] && p.File == "cluster "+p.Cluster // a reason names no file
+		return unread[key] || disconnected[key] && p.ofWholeCluster() // a reason names no file
 	})
 }
 

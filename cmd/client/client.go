@@ -177,6 +177,12 @@ type failure struct{ error }
 // Refusal is the error of a replica that rejects a request. The other replicas would reject it, too.
 type Refusal struct{ error }
 
+// Is reports whether the reason of the refusal is target.
+func (r Refusal) Is(target error) bool { return errors.Is(r.error, target) }
+
+// ErrUnknownCommand is the reason of a Refusal for a path that the replica does not have.
+var ErrUnknownCommand = errors.New("the replica seems to run an earlier release, which lacks this command")
+
 // ErrNoLeader means that replicas answered, but none could have a change committed.
 var ErrNoLeader = errors.New("no leader")
 
@@ -271,7 +277,7 @@ func (c *Client) do(ctx context.Context, method, url string, header http.Header,
 func statusError(url string, resp *http.Response, body []byte) error {
 	why := strings.TrimSpace(string(body))
 	if why == "404 page not found" { // net/http's text for a route that does not exist
-		why = "the replica seems to run an earlier release, which lacks this command"
+		return Refusal{ErrUnknownCommand}
 	}
 	if resp.StatusCode/100 == 4 {
 		return Refusal{errors.New(cmp.Or(why, resp.Status))}

@@ -218,15 +218,18 @@ func proxyChanges(old, v api.View) []string {
 	return out
 }
 
-// newFindings returns the findings of v that old does not have.
+// newFindings returns the findings of v that old does not have. It leaves out those about Gateways and proxies, whose
+// changes have lines of their own.
 func newFindings(old, v api.View) []string {
 	before := map[string]bool{}
-	for _, f := range api.Summarize(old).Findings {
+	own := api.View{Leader: "any", Knowledge: api.Knowledge{Time: v.Knowledge.Time}, Gateways: v.Gateways,
+		Proxies: v.Proxies}
+	for _, f := range append(api.Summarize(old).Findings, api.Summarize(own).Findings...) {
 		before[f] = true
 	}
 	var out []string
 	for _, f := range api.Summarize(v).Findings {
-		if !before[f] && !strings.HasPrefix(f, "Gateway ") && !strings.HasPrefix(f, "proxy ") {
+		if !before[f] {
 			out = append(out, f)
 		}
 	}

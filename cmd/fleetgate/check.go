@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/translate/format"
 )
 
@@ -168,7 +170,7 @@ func checkProxies(v api.View) api.CheckPoint {
 func (a *replicaClient) checkKeys(ctx context.Context) api.CheckPoint {
 	var keys []api.Key
 	if err := a.client().Read(ctx, "/v1/keys", &keys); err != nil {
-		earlier := strings.Contains(err.Error(), "earlier release") // which rotates none
+		earlier := errors.Is(err, client.ErrUnknownCommand) // Such a release rotates none.
 		return checkPoint("keys", earlier, err.Error(), "see fleetgate keys list")
 	}
 	var problems []string

@@ -133,11 +133,6 @@ func (a *replicaClient) explain(err error) error {
 	return fmt.Errorf("%w; %s", err, a.howToReach())
 }
 
-// lacksCommand reports whether a request has failed because a replica runs an earlier release.
-func lacksCommand(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "earlier release, which")
-}
-
 // howToReach returns a hint for users who reached no replica.
 func (a *replicaClient) howToReach() string {
 	if !a.hasKubeconfig() {

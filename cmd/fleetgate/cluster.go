@@ -14,6 +14,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/registration"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/cmd/table"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -310,7 +311,7 @@ func newClusterRemove(a *replicaClient) *cobra.Command {
 			return err
 		}
 		answer, err := a.changeCluster(cmd.Context(), "remove", api.ClusterRequest{Cluster: args[0]})
-		if a.dryRun && lacksCommand(err) { // what the removal would end is known all the same
+		if a.dryRun && errors.Is(err, client.ErrUnknownCommand) { // what the removal would end is known all the same
 			return nil
 		}
 		if err != nil {

@@ -39,9 +39,6 @@ func newClusterCheck(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
-// isRight reports whether a point is about one rule of a role.
-func isRight(p api.CheckPoint) bool { return strings.HasPrefix(p.What, "right to ") }
-
 // checkWidth is the number of columns that the table of checks fits into.
 const checkWidth = 120
 
@@ -51,7 +48,7 @@ func checkTable(all []api.CheckPoint) *table.Table {
 	var points []api.CheckPoint
 	granted, rules, widest := 0, 0, len("permissions")
 	for _, p := range all {
-		if isRight(p) {
+		if p.Permission {
 			rules++
 			if p.OK {
 				granted++

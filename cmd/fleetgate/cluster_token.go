@@ -86,7 +86,7 @@ func (a *replicaClient) awaitRightsOfReplicas(ctx context.Context, cluster strin
 	for begin := time.Now(); ; {
 		last := time.Since(begin) >= rightsTimeout
 		answer, err := a.changeCluster(ctx, "check", api.ClusterRequest{Cluster: cluster})
-		i := slices.IndexFunc(answer.Checks, func(p api.CheckPoint) bool { return isRight(p) && !p.OK })
+		i := slices.IndexFunc(answer.Checks, func(p api.CheckPoint) bool { return p.Permission && !p.OK })
 		switch {
 		case err != nil || i < 0:
 			return err

@@ -26,7 +26,7 @@ var ranks = []struct {
 }{
 	{"leaves", []string{"cluster/atomicfile", "cluster/contain", "cluster/fleet/v1alpha1", "cluster/handshake",
 		"cluster/policy/v1alpha1", "cluster/retry", "cluster/scope", "cluster/suggest", "cluster/workqueue",
-		"cmd/internal/effects", "cmd/internal/escape", "cmd/loopback", "cmd/supervisor", "cmd/table", "deploy",
+		"cmd/internal/escape", "cmd/internal/rootcause", "cmd/loopback", "cmd/supervisor", "cmd/table", "deploy",
 		"translate/address", "translate/credential", "translate/event", "translate/format", "translate/jwks", "translate/kinds",
 		"translate/login", "translate/parallel", "translate/record", "translate/smallset", "xds/resource"}},
 	{"the compiler", []string{"translate/..."}},

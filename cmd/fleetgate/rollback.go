@@ -130,8 +130,7 @@ func (a *replicaClient) previewRollbacks(ctx context.Context, q api.RollbackRequ
 			errs = append(errs, fmt.Errorf("%s: %w", r, err))
 			continue
 		}
-		would := strings.Replace(r.answer.Serves, " is ", " would be ", 1) // replicas word it as if it were done
-		_, _ = fmt.Fprintf(a.out, "%s: %s (dry run)\n", r, would)
+		_, _ = fmt.Fprintf(a.out, "%s: %s (dry run)\n", r, r.answer.Serves)
 		for _, difference := range r.answer.Differences {
 			_, _ = fmt.Fprintln(a.out, " ", escape.Line(difference))
 		}

@@ -120,7 +120,7 @@ func describeRoute(a *replicaClient, g api.Graph) {
 		a.line(1, "file %s", r.Where)
 	}
 	if r.RolledBack != "" {
-		a.line(1, "rolled back: %s", strings.TrimPrefix(r.RolledBack, "rolled back: "))
+		a.line(1, "%s", r.RolledBack)
 	}
 	for _, p := range r.Parents {
 		a.line(1, "parent %s", p.Name())

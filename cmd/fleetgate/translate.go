@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/dev"
-	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/cmd/table"
 	"github.com/fleetgate/fleetgate/cmd/translation"
+	"github.com/fleetgate/fleetgate/translate/event"
 )
 
 // translateFlags are the flags of `fleetgate translate`.
@@ -104,32 +104,32 @@ func (f *translateFlags) run(t terminal) error {
 
 // tableLine has the first bad condition of an object or of a part of it.
 type tableLine struct {
-	object, part string
-	bad          *api.Condition // nil = all are fine
+	object api.Ref
+	part   string
+	bad    *api.Condition // nil = all are fine
 }
 
-func (l tableLine) finding() effects.Finding {
+func (l tableLine) finding() rootcause.Finding {
 	if l.bad == nil {
-		return effects.Finding{}
+		return rootcause.Finding{}
 	}
-	kind, name, _ := strings.Cut(l.object, " ")
-	namespace, name, _ := strings.Cut(name, "/")
-	return effects.Finding{Subject: effects.Object{Kind: kind, Namespace: namespace, Name: name},
-		Reason: l.bad.Reason, Message: l.bad.Message}
+	return rootcause.Finding{Subject: rootcause.Object(l.object), Reason: l.bad.Reason, Code: l.bad.Code,
+		Cause: l.bad.Cause}
 }
 
 // tableLines returns one line for each object or part, except for those that only repeat another.
 func tableLines(t *translation.Translation) (all []tableLine) {
-	add := func(object, part string, conditions []api.Condition) {
+	add := func(object api.Ref, part string, conditions []api.Condition) {
 		all = append(all, tableLine{object, part, api.Cause(conditions)})
 	}
-	t.Each(add)
+	t.EachRef(add)
 	for _, r := range t.Routes {
 		for _, m := range r.MissingParents {
-			add(r.Kind+" "+r.Namespace+"/"+r.Name, "parent "+m, statusview.MissingParent(m, 0).Conditions)
+			add(api.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}, "parent "+m,
+				statusview.MissingParent(m, 0).Conditions)
 		}
 	}
-	return effects.Fold(all, tableLine.finding, func(cause tableLine, _ []tableLine, text string) tableLine {
+	return rootcause.Fold(all, tableLine.finding, func(cause tableLine, _ []tableLine, text string) tableLine {
 		cause.bad = new(*cause.bad)
 		cause.bad.Message += text
 		return cause
@@ -145,10 +145,11 @@ func translationTable(t *translation.Translation) *table.Table {
 		partly[u.Object] = "rest"
 	}
 	for _, l := range tableLines(t) {
+		object := event.Ref{Kind: l.object.Kind, Namespace: l.object.Namespace, Name: l.object.Name}.String()
 		if c := l.bad; c != nil {
-			out.Add([]string{l.object, l.part, c.Type, c.Status, c.Reason, c.Message})
+			out.Add([]string{object, l.part, c.Type, c.Status, c.Reason, c.Message})
 		} else {
-			out.Add([]string{l.object, l.part, cmp.Or(partly[l.object], "all"), "fine", "", ""})
+			out.Add([]string{object, l.part, cmp.Or(partly[object], "all"), "fine", "", ""})
 		}
 	}
 	for _, u := range t.Unchecked {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/client"
 	"github.com/fleetgate/fleetgate/cmd/internal/escape"
 	"github.com/fleetgate/fleetgate/translate/format"
 )
@@ -32,7 +33,7 @@ func (a *replicaClient) comingChanges(ctx context.Context, f *api.Format,
 	c := *a.client()
 	c.Timeout = timeout
 	err := c.Read(ctx, "/v1/upgrade/changes", &changes)
-	if lacksCommand(err) {
+	if errors.Is(err, client.ErrUnknownCommand) {
 		return nil, errCannotName
 	}
 	return changes, a.explain(err)

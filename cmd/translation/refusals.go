@@ -17,7 +17,7 @@ type Refusal struct {
 func Refusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
 	all, known := statusview.Refusals(state, k)
 	for _, r := range all {
-		out = append(out, Refusal(r))
+		out = append(out, Refusal{r.Part, r.Reason, r.Message})
 	}
 	return out, known
 }

@@ -208,14 +208,16 @@ func (t *Translation) statuses(state *assemble.State, cluster string, objects []
 	for _, k := range state.Gateways() {
 		s, _ := state.GatewayStatus(k)
 		t.Gateways = append(t.Gateways, Gateway{Namespace: k.Namespace, Name: k.Name,
-			Conditions: api.Conditions(s.Conditions), Listeners: api.Listeners(s.Listeners, s.Facts, s.Listeners)})
+			Conditions: statusview.Conditions(s.Conditions, s.Problems[""]),
+			Listeners:  statusview.WithCauses(api.Listeners(s.Listeners, s.Facts, s.Listeners), s.Problems)})
 	}
 	for _, k := range state.ListenerSets() {
 		s, _ := state.ListenerSetStatus(k)
 		all := api.ListenersOfEntries(s.Listeners)
 		t.ListenerSets = append(t.ListenerSets, ListenerSet{Namespace: k.Namespace, Name: k.Name,
 			Gateway:    s.Gateway.Namespace + "/" + s.Gateway.Name,
-			Conditions: api.Conditions(s.Conditions), Listeners: api.Listeners(all, s.Facts, all)})
+			Conditions: statusview.Conditions(s.Conditions, s.Problems[""]),
+			Listeners:  statusview.WithCauses(api.Listeners(all, s.Facts, all), s.Problems)})
 	}
 	for _, k := range state.Routes() {
 		s, _ := state.RouteStatus(k)
@@ -299,31 +301,37 @@ func (t *Translation) Complete() bool {
 
 // Each calls do with all conditions, and with the object and the part of it that they concern.
 func (t *Translation) Each(do func(object, part string, conditions []api.Condition)) {
-	listeners := func(object string, all []api.Listener) {
-		for _, l := range all {
+	t.EachRef(func(o api.Ref, part string, conditions []api.Condition) {
+		do(member.Ref{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name}.String(), part, conditions)
+	})
+}
+
+// EachRef is like Each, with the kind, the namespace and the name of each object apart.
+func (t *Translation) EachRef(do func(object api.Ref, part string, conditions []api.Condition)) {
+	owner := func(object api.Ref, conditions []api.Condition, listeners []api.Listener) {
+		do(object, "", conditions)
+		for _, l := range listeners {
 			do(object, "listener "+l.Name, l.Conditions)
 		}
 	}
 	for _, c := range t.Classes {
-		do("GatewayClass "+c.Name, "", c.Conditions)
+		do(api.Ref{Kind: "GatewayClass", Name: c.Name}, "", c.Conditions)
 	}
 	for _, g := range t.Gateways {
-		do("Gateway "+g.Namespace+"/"+g.Name, "", g.Conditions)
-		listeners("Gateway "+g.Namespace+"/"+g.Name, g.Listeners)
+		owner(api.Ref{Kind: "Gateway", Namespace: g.Namespace, Name: g.Name}, g.Conditions, g.Listeners)
 	}
 	for _, l := range t.ListenerSets {
-		do("ListenerSet "+l.Namespace+"/"+l.Name, "", l.Conditions)
-		listeners("ListenerSet "+l.Namespace+"/"+l.Name, l.Listeners)
+		owner(api.Ref{Kind: "ListenerSet", Namespace: l.Namespace, Name: l.Name}, l.Conditions, l.Listeners)
 	}
 	for _, r := range t.Routes {
 		for _, p := range r.Parents {
-			do(r.Kind+" "+r.Namespace+"/"+r.Name, "parent "+p.Parent, p.Conditions)
+			do(api.Ref{Kind: r.Kind, Namespace: r.Namespace, Name: r.Name}, "parent "+p.Parent, p.Conditions)
 		}
 	}
 	for _, p := range t.Policies {
-		do(p.Kind+" "+p.Namespace+"/"+p.Name, "", p.Conditions)
+		do(api.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}, "", p.Conditions)
 	}
 	for _, e := range t.Exports {
-		do("ServiceExport "+e.Namespace+"/"+e.Name, "", e.Conditions)
+		do(api.Ref{Kind: "ServiceExport", Namespace: e.Namespace, Name: e.Name}, "", e.Conditions)
 	}
 }

@@ -23,7 +23,8 @@ type Unchecked struct {
 	Part    string `json:"part,omitempty"`
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
-	Bad     bool   `json:"bad,omitempty"` // the reason is probably a mistake
+	Bad     bool   `json:"bad,omitempty"`  // the reason is probably a mistake
+	Code    string `json:"code,omitempty"` // as in api.Finding
 }
 
 // Values of Unchecked.Reason.
@@ -41,10 +42,11 @@ const (
 // auditor accounts for everything that the compiler gave no status.
 type auditor struct {
 	*inputs
-	t         *Translation
-	checked   map[string]bool     // objects with conditions
-	foreign   map[member.Ref]bool // whether an object, or all uses of a backend, belong to other controllers
-	mayBeOurs bool                // some Gateway, or the parent of some route, may be Fleetgate's
+	t             *Translation
+	checked       map[string]bool     // objects with conditions
+	foreign       map[member.Ref]bool // whether an object, or all uses of a backend, belong to other controllers
+	mayBeOurs     bool                // some Gateway, or the parent of some route, may be Fleetgate's
+	othersGateway bool                // some Gateway belongs to another controller
 }
 
 // audit fills in what was not checked, and returns the problems of the manifests that concern Fleetgate.
@@ -86,6 +88,7 @@ func (a *auditor) auditOwner(ref member.Ref) {
 	u := a.why(ref)
 	a.foreign[ref] = u.Reason == otherController
 	a.mayBeOurs = a.mayBeOurs || ref.Kind == "Gateway" && !a.foreign[ref]
+	a.othersGateway = a.othersGateway || ref.Kind == "Gateway" && a.foreign[ref]
 	if u.Reason != "" {
 		a.add(ref.String(), "", u)
 	}
@@ -124,7 +127,7 @@ func (a *auditor) whyAbsent(ref member.Ref) Unchecked {
 	if guess := suggest.Nearest(ref.Name, a.classNames()); guess != "" {
 		remedy = fmt.Sprintf("write %q", guess)
 	}
-	return Unchecked{Reason: unknownClass, Bad: true, Message: fmt.Sprintf(
+	return Unchecked{Reason: unknownClass, Code: record.CodeClassNotFound, Bad: true, Message: fmt.Sprintf(
 		"the manifests contain no %s: %s, or name it with --gateway-class if it is installed elsewhere", ref, remedy)}
 }
 
@@ -204,9 +207,7 @@ func (a *auditor) concernsOthers(all []reference) bool {
 	if len(named) > 0 && !slices.ContainsFunc(named, func(r reference) bool { return !a.foreign[r.Ref] }) {
 		return true
 	}
-	return !a.mayBeOurs && slices.ContainsFunc(a.t.Unchecked, func(u Unchecked) bool {
-		return u.Reason == otherController && strings.HasPrefix(u.Object, "Gateway ")
-	})
+	return !a.mayBeOurs && a.othersGateway
 }
 
 var forOthers = Unchecked{Reason: otherController, Message: "it applies only to traffic of other controllers"}

@@ -8,6 +8,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"math/big"
@@ -66,13 +67,13 @@ func (s *Server) forSubtest(t *testing.T) *Server {
 	t.Cleanup(func() {
 		for _, path := range slices.Backward(*sub.applied) {
 			if err := sub.Do("DELETE", path+"?gracePeriodSeconds=0", "", "", nil); err != nil &&
-				!strings.Contains(err.Error(), "404") {
+				!hasStatus(err, http.StatusNotFound) {
 				t.Error(err)
 			}
 			if strings.Contains(path, "/customresourcedefinitions/") { // a finalizer keeps it for a moment
 				s.WaitFor("the deletion of "+path, func() bool {
 					err := s.Do("GET", path, "", "", nil)
-					return err != nil && strings.Contains(err.Error(), "404")
+					return hasStatus(err, http.StatusNotFound)
 				})
 			}
 		}
@@ -303,9 +304,21 @@ func (s *Server) Do(method, path, contentType, body string, answer *[]byte) erro
 		*answer = b
 	}
 	if resp.StatusCode >= 300 {
-		return fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, b)
+		return statusError{fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, b), resp.StatusCode}
 	}
 	return err
+}
+
+// statusError is an answer of the API server that is no success.
+type statusError struct {
+	error
+	status int
+}
+
+// hasStatus reports whether an error of Do is an answer with an HTTP status.
+func hasStatus(err error, status int) bool {
+	e, ok := errors.AsType[statusError](err)
+	return ok && e.status == status
 }
 
 // Apply creates or changes an object with server-side apply, as a field manager other than Fleetgate.
@@ -317,7 +330,8 @@ func (s *Server) Apply(path, object string) {
 	err := apply()
 	// On a busy machine, a request can exceed the API server's timeout, or arrive before it serves a CRD.
 	passes := func(err error) bool {
-		return strings.Contains(err.Error(), "504 ") || strings.Contains(err.Error(), "404 page not found")
+		// Only the text of net/http tells an unknown path from a missing namespace.
+		return hasStatus(err, http.StatusGatewayTimeout) || strings.Contains(err.Error(), "404 page not found")
 	}
 	for began := time.Now(); err != nil && time.Since(began) < Patience && passes(err); err = apply() {
 		time.Sleep(50 * time.Millisecond)

@@ -96,7 +96,12 @@ type GatewayStatus struct {
 	Routability bool
 	Ports       []int32         // served ports, including those of ListenerSets
 	Facts       []ListenerFacts // in the order of Listeners
+	Problems    OwnerProblems
 }
+
+// OwnerProblems has the problems that the conditions of a Gateway or a ListenerSet report, because a metav1.Condition
+// has no fields for a code and a cause. The key is the name of a listener, or "" for the object itself.
+type OwnerProblems map[string][]record.Problem
 
 // ListenerFacts are the properties of a listener that a view shows beside its status.
 type ListenerFacts struct {
@@ -116,6 +121,7 @@ type ListenerSetStatus struct {
 	Conditions []metav1.Condition
 	Listeners  []gatewayv1.ListenerEntryStatus
 	Facts      []ListenerFacts // in the order of Listeners
+	Problems   OwnerProblems
 }
 
 // RouteStatus is the status of a route as far as it follows from committed records.
@@ -159,4 +165,6 @@ type ParentStatus struct {
 	Conditions []metav1.Condition // Accepted, ResolvedRefs (fleetgate.io/Programmed is the status writer's)
 
 	ClosedReason string // the reason of Closed, "" = record.ReasonNotEnforced
+	// Problems are behind Conditions and Closed, and have their codes and causes.
+	Problems []record.Problem
 }

@@ -6,6 +6,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A listener whose AccessPolicies cannot be enforced denies all requests. The statuses of its owner and its routes
@@ -26,14 +28,24 @@ func withBarred(conditions []metav1.Condition, listeners []*listener, generation
 		Limit(fmt.Sprintf("listener %q is closed: %s", listeners[at].Name, why.Message)), generation))
 }
 
-// closedBy returns the message for a route of which some listener is barred, "" = none is. The reason is left to the
-// listener, since it may change without the attachment being recomputed.
-func closedBy(bindings []binding) string {
+// closing returns why the listeners of a route deny its requests, nil = they do not. Why a listener is barred is left
+// to that listener, since it may change without the attachment being recomputed.
+func (g *gateway) closing(route record.Key, bindings []binding) *record.Problem {
+	if p := g.globals.closing(bindings); p != nil {
+		return p
+	}
 	for _, b := range bindings {
-		if b.listener.barred() {
-			return fmt.Sprintf("listener %q admits nobody, because an AccessPolicy cannot be enforced; see the "+
-				"conditions of that listener", b.listener.Name)
+		if l := b.listener; l.barred() {
+			p := routeClosed(record.ReasonNotEnforced, fmt.Sprintf("listener %q admits nobody, because an AccessPolicy "+
+				"cannot be enforced; see the conditions of that listener", l.Name))
+			return new(p.CausedBy(record.CodeListenerClosed, g.causeOf(l.set, l.Name)))
 		}
 	}
-	return ""
+	if why := g.closedForRanges(bindings); why != "" {
+		return new(routeClosed(record.ReasonNotEnforced, why))
+	}
+	if why := g.closedForBudgets(route, bindings); why != "" {
+		return new(routeClosed("OverBudget", why))
+	}
+	return nil
 }

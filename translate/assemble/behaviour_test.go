@@ -485,8 +485,7 @@ func TestRefusedRouteAnswers500AndDoesNotCount(t *testing.T) {
 	k := routeKey("a", "r")
 	r := routeRecord(k, nil, []record.Parent{parentOf(theGateway)}, rule(t, k, 0, theService, "prefix /"),
 		rule(t, k, 1, theService, "prefix /a"))
-	r.Problems = []record.Problem{{Condition: "Accepted", Reason: "UnsupportedValue", Message: "rule 0: no such filter",
-		Rule: 0}}
+	r.Problems = []record.Problem{{Condition: "Accepted", Reason: "UnsupportedValue", Message: "no such filter", Rule: 0}}
 	s.Apply([]Change{w.put(k, r)})
 	status, _ := s.RouteStatus(k)
 	if got := find(t, status.Parents[0].Conditions, "PartiallyInvalid"); show(got) != "True UnsupportedValue" ||

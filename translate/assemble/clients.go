@@ -49,7 +49,8 @@ func (s *State) clientsOf(g *gateway, port int32) *clients {
 			out.notes = append(out.notes, unresolvedTrust(string(gatewayv1.ListenerReasonInvalidCACertificateRef),
 				fmt.Sprintf("%s of %s does not exist; create it", k.Name, k.Namespace)))
 		case t.Problem != nil:
-			out.notes = append(out.notes, unresolvedTrust(t.Problem.Reason, t.Problem.Message))
+			out.notes = append(out.notes,
+				unresolvedTrust(t.Problem.Reason, t.Problem.Message).CausedBy(t.Problem.Code, t.Problem.Cause))
 		default:
 			out.bundle = append(out.bundle, t.PEM...)
 		}
@@ -79,7 +80,7 @@ func (c *clients) obstacle() *record.Problem {
 	}
 	return &record.Problem{
 		Condition: string(gatewayv1.ListenerConditionAccepted),
-		Reason:    string(gatewayv1.ListenerReasonNoValidCACertificate), Rule: -1,
+		Reason:    string(gatewayv1.ListenerReasonNoValidCACertificate), Rule: -1, Code: record.CodeUnresolvedRefs,
 		Message: "none of the CA certificates in tls.frontend can be used, so the listener is not served; see " +
 			"ResolvedRefs",
 	}

@@ -27,19 +27,23 @@ func (m meeting) withoutEndpoints(rule int, b routeBackend) (out []record.Proble
 	if !b.viaClusterIP() {
 		return nil
 	}
-	add := func(setting string) {
-		out = append(out, record.Limited(rule, fmt.Sprintf("%s cannot tell the pods of %s apart, because proxies "+
-			"connect to its cluster IP: remove the setting, or set sendTo to Endpoints", setting, describe(b.key))))
+	add := func(field string, policy *record.Object) {
+		setting := field
+		if policy != nil {
+			setting += " of TrafficPolicy " + policy.Name
+		}
+		out = append(out, limited(rule, field, policy, fmt.Sprintf("%s cannot tell the pods of %s apart, because "+
+			"proxies connect to its cluster IP: remove the setting, or set sendTo to Endpoints", setting, describe(b.key))))
 	}
 	for _, c := range m.gateway.chosenSettings(b.key, b.Backend, false) {
 		if len(c.Cluster) > 0 && slices.Contains(endpointFields, c.Field) {
-			add(c.Field + " of TrafficPolicy " + c.policy.Name)
+			add(c.Field, &c.policy)
 		}
 	}
 	if slices.ContainsFunc(m.route.Rules[rule].Matches, func(match record.Match) bool {
 		return bytes.Contains(match.Bytes, []byte(envoy.SessionFilter))
 	}) {
-		add("sessionPersistence")
+		add("sessionPersistence", nil)
 	}
 	return out
 }

@@ -22,13 +22,21 @@ type Enforcement struct {
 // lapse is why a policy is not enforced.
 type lapse struct {
 	reason, message string
-	idle            bool // the policy has nothing to do for one target, which does not count against the others
+	idle            bool   // the policy has nothing to do for one target, which does not count against the others
+	code            string // as in record.Problem
+	cause           record.Cause
+	field           string
 }
 
 const reasonPending = "Pending"
 
 func (l *lapse) condition(policy record.Object) metav1.Condition {
 	return condition(conditionProgrammed, false, l.reason, Limit(l.message), policy.Generation)
+}
+
+func (l *lapse) problem() record.Problem {
+	return record.Problem{Condition: conditionProgrammed, Reason: l.reason, Message: l.message, Rule: -1, Code: l.code,
+		Cause: l.cause, Field: l.field}
 }
 
 // enforcedOn returns what enforces a policy on a Gateway, or else why the Gateway does not enforce it.
@@ -181,7 +189,7 @@ func whyUnlisted(u use, l live, policy record.Object, entries []record.Attached)
 			problems = r.Problems
 			if len(entries) == 0 && policy.Kind == record.AccessPolicy && u.target != nil && u.target.Section == "" &&
 				allRulesGuarded(r) {
-				return &lapse{"Overridden", "each of its rules has an AccessPolicy of its own", true}
+				return &lapse{reason: "Overridden", message: "each of its rules has an AccessPolicy of its own", idle: true}
 			}
 		case *record.Gateway:
 			problems = r.Problems
@@ -189,8 +197,8 @@ func whyUnlisted(u use, l live, policy record.Object, entries []record.Attached)
 			problems = r.Problems
 		case *record.Backend:
 			if !slices.ContainsFunc(entries, func(a record.Attached) bool { return a.Policy != policy }) {
-				return &lapse{ReasonNotServed, "no setting of the policy applies to a port that this Gateway uses",
-					true}
+				return &lapse{reason: ReasonNotServed, idle: true,
+					message: "no setting of the policy applies to a port that this Gateway uses"}
 			}
 		}
 	}
@@ -256,7 +264,8 @@ func (s *State) lapseOfPlaces(g *gateway, route record.Key, entries []record.Att
 	access, idle, reached := entries[0].Guard != nil, (*lapse)(nil), false
 	for _, b := range a.bindings {
 		if b.claims {
-			idle = &lapse{record.ReasonNotEnforced, "a parent does not accept it; see its status", !access}
+			idle = &lapse{reason: record.ReasonNotEnforced, message: "a parent does not accept it; see its status",
+				idle: !access, code: record.CodeTargetNotAccepted}
 		}
 		for _, p := range g.places(route, b) {
 			if b.claims || !slices.ContainsFunc(entries, func(a record.Attached) bool { return p.in(a) }) {
@@ -267,8 +276,8 @@ func (s *State) lapseOfPlaces(g *gateway, route record.Key, entries []record.Att
 				reached = true
 			} else if idle == nil || idle.idle {
 				o := by.route.Object
-				idle = &lapse{ReasonNotServed, fmt.Sprintf("%s %s/%s takes its requests at %s, without the policy; "+
-					"remove one of the two rules", o.Kind, o.Namespace, o.Name, p.name), !access}
+				idle = &lapse{reason: ReasonNotServed, idle: !access, message: fmt.Sprintf("%s %s/%s takes its requests "+
+					"at %s, without the policy; remove one of the two rules", o.Kind, o.Namespace, o.Name, p.name)}
 			}
 		}
 	}
@@ -303,8 +312,9 @@ func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, sec
 		}
 		served = true
 		if l.barred() && (policy.Kind != record.AccessPolicy || slices.ContainsFunc(l.guard.policies.access, has)) {
-			return &lapse{reason: record.ReasonNotEnforced,
-				message: fmt.Sprintf("listener %q is closed: %s", l.Name, l.guard.problems[0].Message)}
+			why := l.guard.problems[0]
+			return &lapse{reason: record.ReasonNotEnforced, code: why.Code, cause: why.Cause,
+				message: fmt.Sprintf("listener %q is closed: %s", l.Name, why.Message)}
 		}
 		if l.guard != nil && l.guard.crowded && slices.ContainsFunc(l.guard.policies.access,
 			func(a *record.Attached) bool { return has(a) && a.Guard.Reports }) {
@@ -316,7 +326,8 @@ func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, sec
 		}
 	}
 	if !served {
-		return &lapse{ReasonNotServed, "no listener that the policy applies to is served; see their conditions", true}
+		return &lapse{reason: ReasonNotServed, idle: true,
+			message: "no listener that the policy applies to is served; see their conditions"}
 	}
 	if g.passesToSets(owner, section) {
 		return lapseOfHeaders(policy, g.inherited.headersOfPolicies(g.edge()))

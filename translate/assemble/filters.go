@@ -81,10 +81,10 @@ func (l *listener) setFilters(s *State, g *gateway) {
 // unusable returns the problem of a filter whose backend exists but is not served, which is known only from the
 // backend's record.
 func unusable(filter int, k record.Key, b *record.Backend) record.Problem {
-	return record.Problem{
+	return causedByBackend(record.Problem{
 		Condition: string(gatewayv1.ListenerConditionResolvedRefs), Reason: "InvalidListenerFilterRef", Rule: -1,
 		Message: fmt.Sprintf("filters.requests[%d]: %s", filter, whyUnserved(k, b)),
-	}
+	}, b)
 }
 
 // whyUnserved returns why a backend has no cluster.

@@ -2,7 +2,6 @@ package assemble
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -66,7 +65,7 @@ func (s *State) Limits(k record.Key, field string) bool {
 			continue
 		}
 		if slices.ContainsFunc(s.meetingOf(v.route(), v.Refs, a).limitedSettings(), func(p record.Problem) bool {
-			return strings.HasPrefix(p.Message, field)
+			return p.Field == field
 		}) {
 			return true
 		}

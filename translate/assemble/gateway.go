@@ -1,7 +1,6 @@
 package assemble
 
 import (
-	"fmt"
 	"iter"
 	"reflect"
 	"slices"
@@ -202,14 +201,14 @@ func (g *gateway) setClientCertificate(s *State) {
 		g.secrets[*k]++
 		return
 	}
-	message := fmt.Sprintf("Secret %s/%s does not exist; create it", k.Namespace, k.Name)
+	why := missingSecret(*k)
 	if secret != nil {
-		message = secret.Problem.Message
+		why = *secret.Problem
 	}
 	g.problems = append(g.problems, record.Problem{
 		Condition: string(gatewayv1.GatewayConditionResolvedRefs),
 		Reason:    string(gatewayv1.GatewayReasonInvalidClientCertificateRef), Rule: -1,
-		Message: "tls.backend.clientCertificateRef: " + message,
+		Message: "tls.backend.clientCertificateRef: " + why.Message, Code: why.Code, Cause: why.Cause,
 	})
 }
 

@@ -130,16 +130,17 @@ func isClosed(p *record.GlobalPolicy) bool { return p.Attached.Guard.Problem != 
 // closed returns the policies that refuse every request because the Gateway cannot determine client addresses.
 func (g globals) closed() []*record.GlobalPolicy { return filter(g.policies, isClosed) }
 
-// closing returns a message if a closed policy applies to one of a route's bindings, and "" otherwise.
-func (g globals) closing(bindings []binding) string {
+// closing returns a problem if a closed policy applies to one of a route's bindings, and nil otherwise.
+func (g globals) closing(bindings []binding) *record.Problem {
 	for _, p := range g.closed() {
 		if slices.ContainsFunc(bindings, func(b binding) bool {
 			return b.listener.http() || p.Attached.Guard.Addresses != nil && b.listener.Protocol != protocolUDP
 		}) {
-			return "the global " + p.Attached.Guard.Problem.Message
+			why := routeClosed("InvalidParameters", "the global "+p.Attached.Guard.Problem.Message)
+			return new(why.CausedBy(record.CodeAddressesUnknown, p.Attached.Policy.AsCause()))
 		}
 	}
-	return ""
+	return nil
 }
 
 // setGlobals replaces the global policies, and marks the streams and routes that this changes.

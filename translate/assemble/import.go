@@ -194,9 +194,10 @@ func (c clusterset) port(k record.Key, i *record.Import) (record.ExportedPort, *
 	fits := filter(c.ports, func(p record.ExportedPort) bool {
 		return p.Protocol == i.Protocol && (p.Port == i.Port || i.Port == 0)
 	})
-	why := ""
+	why, code, cause := "", record.CodeReferentInvalid, backendCause(k, fmt.Sprint(i.Port))
 	switch {
 	case len(c.exports) == 0:
+		code, cause.Part = record.CodeReferentNotFound, ""
 		why = fmt.Sprintf("does not exist, because no cluster exports Service %s/%s: create a ServiceExport of that "+
 			"name beside it", k.Namespace, i.Service)
 	case len(fits) == 0 && i.Port == 0:
@@ -208,7 +209,8 @@ func (c clusterset) port(k record.Key, i *record.Import) (record.ExportedPort, *
 	default:
 		return fits[0], nil
 	}
-	return record.ExportedPort{}, unresolvedImport(gatewayv1.RouteReasonBackendNotFound, describe(k)+" "+why)
+	p := unresolvedImport(gatewayv1.RouteReasonBackendNotFound, describe(k)+" "+why)
+	return record.ExportedPort{}, new(p.CausedBy(code, cause))
 }
 
 // exporter is a port of a Service in one of the clusters that export it, or a backend that is no import.

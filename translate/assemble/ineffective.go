@@ -39,7 +39,8 @@ func lapseOfStream(r *record.Route, entries []record.Attached) *lapse {
 	if !isStream(r) || slices.ContainsFunc(entries, actsOnStreams) {
 		return nil
 	}
-	return &lapse{ReasonNotServed, "the policy has only settings for HTTP requests: target another route", true}
+	return &lapse{reason: ReasonNotServed, idle: true,
+		message: "the policy has only settings for HTTP requests: target another route"}
 }
 
 // passesToSets reports whether a policy with a target also applies to the ListenerSets that the Gateway may get.
@@ -56,17 +57,19 @@ func (g *gateway) lapseOfProtocols(owner *listenerSet, a record.Attached) (idle 
 		switch {
 		case a.Section != "" && a.Section != l.Name:
 		case !g.policiesFor(l).has(a.Policy):
-			idle = &lapse{"Overridden", "each listener that could run it has an AccessPolicy of its own", true}
+			idle = &lapse{reason: "Overridden", idle: true,
+				message: "each listener that could run it has an AccessPolicy of its own"}
 		case l.Protocol == protocolEastWest && !isPublic(a):
-			idle = &lapse{ReasonNotServed, fmt.Sprintf("listener %q serves other clusters, and runs no policy: name "+
-				"other listeners in sectionName, and restrict its addresses at its load balancer", l.Name),
-				!a.Enforces() || a.Guard.Addresses == nil}
+			idle = &lapse{reason: ReasonNotServed, idle: !a.Enforces() || a.Guard.Addresses == nil,
+				message: fmt.Sprintf("listener %q serves other clusters, and runs no policy: name other listeners in "+
+					"sectionName, and restrict its addresses at its load balancer", l.Name)}
 			if !idle.idle {
 				return idle
 			}
 		case l.streams() && !actsOnStreams(a):
-			idle = &lapse{ReasonNotServed, fmt.Sprintf("listener %q has the protocol %s, and the policy has only "+
-				"settings for HTTP requests: target another listener", l.Name, l.Protocol), true}
+			idle = &lapse{reason: ReasonNotServed, idle: true,
+				message: fmt.Sprintf("listener %q has the protocol %s, and the policy has only "+
+					"settings for HTTP requests: target another listener", l.Name, l.Protocol)}
 		default:
 			acts = true
 		}

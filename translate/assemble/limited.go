@@ -133,7 +133,7 @@ func (m meeting) skippedCORS(rule int, route *routev3.Route) []record.Problem {
 	case route.GetRedirect() == nil:
 		return nil
 	}
-	return []record.Problem{record.Limited(rule, "CORS has no effect beside "+answer+
+	return []record.Problem{limited(rule, "CORS", nil, "CORS has no effect beside "+answer+
 		" until the upgrade is finished: run `fleetgate upgrade finish`")}
 }
 
@@ -145,7 +145,7 @@ func (m meeting) failingUpgrades(rule int, action *routev3.RouteAction, forwards
 		return nil
 	}
 	add := func(why, cure string) {
-		out = append(out, record.Limited(rule, "upgrades of a TrafficPolicy fail "+why+": "+cure+
+		out = append(out, limited(rule, "upgrades", nil, "upgrades of a TrafficPolicy fail "+why+": "+cure+
 			", or set upgrades to [] for this rule"))
 	}
 	if forwardsBody || slices.ContainsFunc(allowing, func(b binding) bool { return b.listener.forwardsBody() }) {
@@ -168,9 +168,9 @@ func (m meeting) endsAsErrors(rule int, action *routev3.RouteAction) (out []reco
 	upgrades := slices.ContainsFunc(m.bindings, func(b binding) bool { return b.listener.allowsUpgrades(action) })
 	for _, b := range m.named(envoy.Destinations(action)) {
 		if b.ejects != nil && (b.WebSockets || upgrades) && envoy.ProtocolOf(b.Bytes) != envoy.HTTP2 {
-			out = append(out, record.Limited(rule, "outlierDetection of TrafficPolicy "+b.ejects.Name+" counts each "+
-				"WebSocket or upgraded connection that "+describe(b.key)+" closes as an error: set its "+
-				"consecutiveErrors to 0, and use a healthCheck"))
+			out = append(out, limited(rule, record.FieldOutliers, b.ejects, "outlierDetection of TrafficPolicy "+
+				b.ejects.Name+" counts each WebSocket or upgraded connection that "+describe(b.key)+" closes as an "+
+				"error: set its consecutiveErrors to 0, and use a healthCheck"))
 		}
 	}
 	return out

@@ -259,12 +259,12 @@ func checkCertificate(k record.Key, secret secretOf) (*record.Problem, bool) {
 	case pending != "":
 		p = invalidCertificate(fmt.Sprintf("Secret %s/%s: %s", k.Namespace, k.Name, pending))
 	case s == nil:
-		p = invalidCertificate(fmt.Sprintf("Secret %s/%s does not exist; create it", k.Namespace, k.Name))
+		p = missingSecret(k)
 	case s.Problem == nil:
 		return nil, true
 	}
 	if s != nil && s.Problem != nil {
-		p = invalidCertificate(s.Problem.Message)
+		p = invalidCertificate(s.Problem.Message).CausedBy(s.Problem.Code, s.Problem.Cause)
 		p.Reason = cmp.Or(s.Problem.Reason, p.Reason)
 	}
 	return &p, s != nil && s.Problem == nil

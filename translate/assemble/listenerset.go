@@ -126,6 +126,7 @@ func (s *State) refuseSet(k record.Key, g *record.Gateway, set record.Key) *reco
 		Message: fmt.Sprintf(
 			"Gateway %s/%s does not allow ListenerSets from namespace %s; ask its owner to widen allowedListeners",
 			k.Namespace, k.Name, set.Namespace),
+		Code: record.CodeListenerSetNotAllowed, Cause: record.Cause{Kind: "Gateway", Namespace: k.Namespace, Name: k.Name},
 	}
 }
 

@@ -18,6 +18,7 @@ type PolicyStatus struct {
 	Object     record.Object
 	Ancestors  []PolicyAncestor // managed Gateways that the policy names, or whose routes lead to its targets; sorted
 	Conditions []metav1.Condition
+	Problems   []record.Problem // behind Conditions, with their codes and causes
 	// Unserved is the entry that an AccessPolicy or a TrafficPolicy has instead of Ancestors, if there are none.
 	Unserved *UnservedPolicy
 	// Global means that it is a global policy, or that an earlier version is still in force as one.
@@ -29,6 +30,7 @@ type PolicyAncestor struct {
 	Gateway    record.Key
 	Controller string
 	Conditions []metav1.Condition // set if they may differ from those on other Gateways; nil = the policy's
+	Problems   []record.Problem   // behind the conditions that the policy has on this Gateway
 	// Enforcement is set if only ACKs decide about the condition Programmed, which Conditions then lacks.
 	Enforcement *Enforcement
 }
@@ -42,17 +44,17 @@ func (s *State) PolicyStatus(k record.Key) (PolicyStatus, bool) {
 		return PolicyStatus{}, false
 	}
 	p = s.withCollector(s.withSecret(p))
-	out := PolicyStatus{Object: p.Object, Conditions: policyConditions(p)}
+	out := PolicyStatus{Object: p.Object, Conditions: policyConditions(p), Problems: p.Problems}
 	if record.HasTargets(p.Object.Kind) {
 		out.Ancestors, out.Unserved = s.enforcement(k, p)
 		if r := s.rolloutOf(k, p); (r != nil || p.Global != nil) && len(s.config.ControllerNames) > 0 {
 			out.Global, out.Unserved = true, s.unserved(&record.Policy{Object: p.Object}, false)
-			out.Unserved.Conditions = globalConditions(p, r)
+			out.Unserved.Conditions, out.Unserved.Problems = globalConditions(p, r), p.Problems
 		}
 		return out, true
 	}
 	for _, g := range s.ancestors(s.entries[k]) {
-		out.Ancestors = append(out.Ancestors, PolicyAncestor{Gateway: g,
+		out.Ancestors = append(out.Ancestors, PolicyAncestor{Gateway: g, Problems: p.Problems,
 			Controller: s.fleets[g].gateway.class.ControllerName, Conditions: overruledConditions(p, g)})
 	}
 	return out, true
@@ -120,7 +122,8 @@ func (s *State) withSecret(p *record.Policy) *record.Policy {
 	out := *p
 	out.Problems = append(slices.Clip(out.Problems),
 		record.Problem{Condition: string(gatewayv1.PolicyConditionAccepted), Reason: secret.Problem.Reason, Rule: -1,
-			Message: "tls.clientCertificateRef: " + secret.Problem.Message})
+			Message: "tls.clientCertificateRef: " + secret.Problem.Message, Code: secret.Problem.Code,
+			Cause: secret.Problem.Cause})
 	return &out
 }
 
@@ -140,9 +143,9 @@ func (s *State) withCollector(p *record.Policy) *record.Policy {
 	}
 	out := *p
 	out.Problems = append(slices.Clip(out.Problems),
-		record.Problem{Condition: string(gatewayxv1alpha1.TelemetryPolicyConditionResolvedRefs),
+		causedByBackend(record.Problem{Condition: string(gatewayxv1alpha1.TelemetryPolicyConditionResolvedRefs),
 			Reason: string(gatewayxv1alpha1.TelemetryPolicyReasonBackendNotFound), Rule: -1,
-			Message: "nothing is traced, because tracing.provider cannot be used: " + why})
+			Message: "nothing is traced, because tracing.provider cannot be used: " + why}, b))
 	return &out
 }
 

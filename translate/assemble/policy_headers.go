@@ -38,7 +38,7 @@ func lapseOfHeaders(policy record.Object, all []lostHeader) *lapse {
 	if at < 0 {
 		return nil
 	}
-	return &lapse{reason: all[at].Reason, message: all[at].Message}
+	return &lapse{reason: all[at].Reason, message: all[at].Message, field: all[at].Field}
 }
 
 // headerTrail is what has happened to the headers of a request so far.
@@ -80,12 +80,13 @@ func (t *headerTrail) read(rule int, policy record.Object, field, header string)
 	if c.why == "" {
 		return nil
 	}
+	reaches, by := "never reaches", policy
 	if c.sometimes {
-		message := fmt.Sprintf("header %q does not always reach %s, because %s", header, reader, c.why)
-		return []lostHeader{{Problem: headerDropped(rule, message)}}
+		reaches, by = "does not always reach", record.Object{}
 	}
-	message := fmt.Sprintf("header %q never reaches %s, because %s", header, reader, c.why)
-	return []lostHeader{{headerDropped(rule, message), policy}}
+	p := headerDropped(rule, fmt.Sprintf("header %q %s %s, because %s", header, reaches, reader, c.why))
+	p.Field = field
+	return []lostHeader{{p, by}}
 }
 
 // passOwner follows the request through the checks of one owner, and returns their problems. One is that they set a

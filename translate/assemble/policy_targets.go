@@ -26,6 +26,7 @@ type UnservedPolicy struct {
 	Ref        gatewayv1.ParentReference // the policy's first target, or else the policy itself
 	Controller string
 	Conditions []metav1.Condition
+	Problems   []record.Problem // behind Conditions, with their codes and causes
 }
 
 // use is a record that a policy applies to, or is meant to.
@@ -175,13 +176,14 @@ func (s *State) enforcement(k record.Key, p *record.Policy) (out []PolicyAncesto
 		here := problemsOn(p, on[key], served)
 		here.Problems = append(here.Problems, s.withheldSettings(s.fleets[key], p.Object, on[key])...)
 		here.Problems = append(here.Problems, s.unverifiedOfPolicy(g, p.Object, on[key])...)
-		a := PolicyAncestor{Gateway: key, Controller: g.class.ControllerName, Conditions: policyConditions(here)}
+		a := PolicyAncestor{Gateway: key, Controller: g.class.ControllerName, Conditions: policyConditions(here),
+			Problems: here.Problems}
 		why := whyRefused(here)
 		if why == nil {
 			a.Enforcement, why = s.enforcedOn(g, p.Object, on[key])
 		}
 		if why != nil {
-			a.Conditions = append(a.Conditions, why.condition(p.Object))
+			a.Conditions, a.Problems = append(a.Conditions, why.condition(p.Object)), append(a.Problems, why.problem())
 		}
 		out = append(out, a)
 	}
@@ -254,13 +256,14 @@ func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
 	case why != nil:
 	case used:
 		why = &lapse{reason: ReasonNotServed, message: "no Gateway of Fleetgate serves what it applies to: see the " +
-			"status of its targets"}
+			"status of its targets", code: record.CodeTargetNotServed}
 	default:
 		why = &lapse{reason: string(gatewayv1.PolicyReasonTargetNotFound), message: "it applies to nothing: add " +
 			"targetRefs, or name it in a filter of type ExtensionRef"}
 	}
 	return &UnservedPolicy{Controller: s.config.ControllerNames[0],
 		Conditions: append(policyConditions(p), why.condition(p.Object)),
+		Problems:   append(slices.Clip(p.Problems), why.problem()),
 		Ref: gatewayv1.ParentReference{Group: new(gatewayv1.Group(group)), Kind: new(gatewayv1.Kind(kind)),
 			Namespace: new(gatewayv1.Namespace(p.Object.Namespace)), Name: gatewayv1.ObjectName(name)}}
 }

@@ -94,7 +94,7 @@ func (s *State) withheldSettings(f *fleet, policy record.Object, uses []use) (ou
 		}
 		said[c.Field] = true
 		out = append(out, record.Problem{Condition: string(gatewayv1.RouteConditionPartiallyInvalid),
-			Reason: string(gatewayv1.RouteReasonUnsupportedValue), Rule: -1,
+			Reason: string(gatewayv1.RouteReasonUnsupportedValue), Rule: -1, Code: record.CodeSettingWithheld, Field: c.Field,
 			Message: fmt.Sprintf("%s (%s): no effect on the proxies' own requests to %s, which have no client's "+
 				"connection: set another value for that server", c.Field, c.Value, nameOf(c.server))})
 	}

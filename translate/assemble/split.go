@@ -48,9 +48,9 @@ func (m meeting) scatteredKeys(rule int, backends []routeBackend, actions []*rou
 			return !envoy.SplitsBy(a, b.hash)
 		}
 		if b.hash != nil && len(backends) > 1 && slices.ContainsFunc(actions, scatters) {
-			out = append(out, record.Limited(rule, "loadBalancing of TrafficPolicy "+b.hashed.Name+" keeps a key on "+
-				"one endpoint only within each backend, because weight does not choose among the backendRefs by that "+
-				"key: give all of them the same key, and no filters but header modifiers"))
+			out = append(out, limited(rule, record.FieldLoadBalancing, b.hashed, "loadBalancing of TrafficPolicy "+
+				b.hashed.Name+" keeps a key on one endpoint only within each backend, because weight does not choose "+
+				"among the backendRefs by that key: give all of them the same key, and no filters but header modifiers"))
 		}
 	}
 	return out

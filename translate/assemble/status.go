@@ -1,7 +1,6 @@
 package assemble
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -56,6 +55,7 @@ func gatewayStatus(g *gateway) GatewayStatus {
 		Listeners: []gatewayv1.ListenerStatus{},
 
 		Routability: g.class.Experimental,
+		Problems:    ownerProblems(g.problems, g.listeners),
 	}
 	any := false
 	for _, p := range g.ports {
@@ -190,6 +190,7 @@ func listenerSetStatus(g *gateway, set *listenerSet) ListenerSetStatus {
 		Valid: accepted.Status == metav1.ConditionTrue,
 		Conditions: append([]metav1.Condition{accepted}, others(set.record.Problems, set.record.Object.Generation,
 			accepted.Type)...),
+		Problems: ownerProblems(setProblems(g, set, accepted.Reason), set.listeners),
 	}
 	out.Conditions = withBarred(out.Conditions, set.listeners, set.record.Object.Generation)
 	if !out.Valid {
@@ -305,8 +306,8 @@ func summary(problems []record.Problem, kind string) (reason, message string, ba
 			reason = p.Reason
 		}
 		m := p.Message
-		if prefix := fmt.Sprintf("rule %d: ", p.Rule); p.Rule >= 0 && !strings.HasPrefix(m, prefix) {
-			m = prefix + m
+		if p.Rule >= 0 {
+			m = fmt.Sprintf("rule %d: %s", p.Rule, m)
 		}
 		if !slices.Contains(messages, m) {
 			messages = append(messages, m)
@@ -372,8 +373,10 @@ func partial(r *record.Route) []metav1.Condition {
 	if !bad {
 		return nil
 	}
-	if !strings.HasPrefix(message, "Dropped Rule") && !strings.HasPrefix(message, "Fall Back") {
-		message = "Dropped Rule: " + message // the API requires this prefix
+	// The API requires one of two prefixes. The only such problem of a whole route is the compiler's "Fall Back".
+	first := slices.IndexFunc(r.Problems, func(p record.Problem) bool { return p.Condition == kind })
+	if first < 0 || r.Problems[first].Rule >= 0 {
+		message = "Dropped Rule: " + message
 	}
 	return []metav1.Condition{condition(kind, true, reason, Limit(message), r.Object.Generation)}
 }
@@ -422,16 +425,17 @@ func reference(p record.Parent) gatewayv1.ParentReference {
 // no overruling routes are reported for it.
 func parentStatus(k record.Key, r *record.Route, o outcome, a *attachment, l live, newest *decoded) ParentStatus {
 	out := ParentStatus{Ref: reference(*o.parent), Controller: a.gateway.class.ControllerName,
-		Conditions: routeConditions(r, o), Pending: l.pending, Rejected: l.rejected}
+		Conditions: routeConditions(r, o), Pending: l.pending, Rejected: l.rejected,
+		Problems: slices.Concat(a.gateway.refusedParent(o), r.Problems)}
 	bindings := a.bindingsOf(o)
 	if len(bindings) == 0 || o.reason != gatewayv1.RouteReasonAccepted {
 		return out
 	}
-	out.Closed = cmp.Or(closedBy(bindings), a.gateway.closedForRanges(bindings))
-	if why := a.gateway.globals.closing(bindings); why != "" {
-		out.Closed, out.ClosedReason = why, string(gatewayv1.GatewayReasonInvalidParameters)
-	} else if why := a.gateway.closedForBudgets(k, bindings); why != "" && out.Closed == "" {
-		out.Closed, out.ClosedReason = why, "OverBudget"
+	if p := a.gateway.closing(k, bindings); p != nil {
+		out.Closed, out.Problems = p.Message, append(out.Problems, *p)
+		if p.Reason != record.ReasonNotEnforced {
+			out.ClosedReason = p.Reason
+		}
 	}
 	everywhere := false
 	if l.decoded == newest {

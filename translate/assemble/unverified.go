@@ -37,7 +37,8 @@ func (g *gateway) refusal(k record.Key) record.Problem {
 func unverifiedRefusal(k record.Key, why string) record.Problem {
 	return record.Problem{Condition: string(gatewayv1.RouteConditionResolvedRefs), Rule: -1,
 		Reason:  string(gatewayv1.RouteReasonUnsupportedProtocol),
-		Message: describe(k) + " has unverifiedTLS in its TrafficPolicy, but " + why}
+		Message: describe(k) + " has unverifiedTLS in its TrafficPolicy, but " + why,
+		Code:    record.CodeReferentInvalid, Cause: backendCause(k, "")}
 }
 
 func unverifiedNotice(k record.Key) record.Problem {

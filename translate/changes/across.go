@@ -17,6 +17,12 @@ type Version struct {
 // Across returns the differences between an object in two member clusters, one per line. Names that begin with the name
 // of the cluster, such as those of Envoy clusters, are compared without it.
 func Across(kind record.Kind, a, b Version) ([]string, error) {
+	all, err := CompareAcross(kind, a, b)
+	return Lines(all), err
+}
+
+// CompareAcross is like Across, with the facts in each line.
+func CompareAcross(kind record.Kind, a, b Version) ([]Difference, error) {
 	treeA, err := a.portable(kind)
 	if err != nil {
 		return nil, err
@@ -36,7 +42,7 @@ func Across(kind record.Kind, a, b Version) ([]string, error) {
 
 // routesAcross describes two routes by their specs, policies and problems, and not by what Envoy gets. It returns nil
 // if a spec is unknown, or if all of these are the same.
-func routesAcross(a, b Version, treeA, treeB any) []string {
+func routesAcross(a, b Version, treeA, treeB any) []Difference {
 	specA, specB := a.spec(), b.spec()
 	if specA == nil || specB == nil {
 		return nil

@@ -9,7 +9,7 @@ import (
 
 // causeOf describes a change by its cause, where the records tell it, and not by its many effects on Envoy's
 // configuration. It returns nil if they do not.
-func causeOf(kind record.Kind, before, after []byte) []string {
+func causeOf(kind record.Kind, before, after []byte) []Difference {
 	switch kind {
 	case record.KindRoute:
 		var a, b record.Route
@@ -41,7 +41,7 @@ type listening struct {
 
 // listeningCause returns the policies and the settings of EnvoyFleets that changed a Gateway or a ListenerSet, with the
 // problems that they cause.
-func listeningCause(a, b listening) []string {
+func listeningCause(a, b listening) []Difference {
 	out := policyCause(a.Policies, b.Policies)
 	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid
 	if !invalid { // the record of an invalid one lacks the settings that were asked for
@@ -74,7 +74,7 @@ func (l listening) allProblems() []record.Problem {
 
 // routeCause returns what the author changed, or else the problems that a change of another object caused or solved.
 // With both it names the policies that changed.
-func routeCause(a, b record.Route) []string {
+func routeCause(a, b record.Route) []Difference {
 	policies := policyCause(a.Policies, b.Policies)
 	var specA, specB any
 	if json.Unmarshal(a.Spec, &specA) == nil && json.Unmarshal(b.Spec, &specB) == nil {
@@ -98,14 +98,14 @@ func messages(problems []record.Problem) (out []any) {
 	return out
 }
 
-func backendCause(a, b record.Backend) []string {
+func backendCause(a, b record.Backend) []Difference {
 	switch {
 	case a.Missing == b.Missing:
 		return policyCause(a.Policies, b.Policies)
 	case a.Missing:
-		return []string{"can be used again"}
+		return []Difference{{Text: "can be used again"}}
 	case b.Problem != nil:
-		return []string{"cannot be used: " + b.Problem.Message}
+		return []Difference{{Text: "cannot be used: " + b.Problem.Message}}
 	}
-	return []string{"deleted, or its port cannot be used any more"}
+	return []Difference{{Text: "deleted, or its port cannot be used any more"}}
 }

@@ -23,6 +23,12 @@ import (
 // Between returns the differences between two payloads of a record of a kind, one per line. A nil payload means that
 // there was no record. The result is empty if the difference does not concern Envoy, such as a new generation.
 func Between(kind record.Kind, before, after []byte) ([]string, error) {
+	all, err := Compare(kind, before, after)
+	return Lines(all), err
+}
+
+// Compare is like Between, with the facts in each line.
+func Compare(kind record.Kind, before, after []byte) ([]Difference, error) {
 	if cause := causeOf(kind, before, after); cause != nil {
 		return cause, nil
 	}
@@ -159,6 +165,11 @@ func shortenProblems(v any) {
 			shortenProblems(v[i])
 		}
 	case map[string]any:
+		if v["reason"] != nil && v["message"] != nil { // These fields appear when an upgrade is finished.
+			delete(v, "code")
+			delete(v, "cause")
+			delete(v, "field")
+		}
 		for _, below := range v {
 			shortenProblems(below)
 		}
@@ -166,7 +177,7 @@ func shortenProblems(v any) {
 }
 
 // differences compares two trees below a path.
-func differences(path string, a, b any) []string {
+func differences(path string, a, b any) []Difference {
 	a, b = withoutEmpty(a), withoutEmpty(b)
 	fieldsA, isMapA := a.(map[string]any)
 	fieldsB, isMapB := b.(map[string]any)
@@ -182,18 +193,18 @@ func differences(path string, a, b any) []string {
 	case (isListA || a == nil) && (isListB || b == nil):
 		return differingItems(path, listA, listB)
 	case a == nil:
-		return []string{path + ": added" + suffix(b)}
+		return []Difference{added(path, shown(b))}
 	case b == nil:
-		return []string{path + ": removed" + suffix(a)}
+		return []Difference{removed(path, shown(a))}
 	case text(a) == text(b):
 		return nil
-	case suffix(a) == "" || suffix(b) == "":
-		return []string{path + ": changed"}
+	case shown(a) == "" || shown(b) == "":
+		return []Difference{{Path: path, Text: "changed"}}
 	}
-	return []string{fmt.Sprintf("%s: %s -> %s", path, text(a), text(b))}
+	return []Difference{{Type: Replaced, Path: path, Text: text(a) + " -> " + text(b), Old: text(a), New: text(b)}}
 }
 
-func differingFields(path string, a, b map[string]any) (out []string) {
+func differingFields(path string, a, b map[string]any) (out []Difference) {
 	names := map[string]any{}
 	maps.Copy(names, a)
 	maps.Copy(names, b)
@@ -208,40 +219,46 @@ func differingFields(path string, a, b map[string]any) (out []string) {
 }
 
 // differingSets compares lists whose order does not matter to a reader, such as hostnames.
-func differingSets(path string, a, b []any) []string {
+func differingSets(path string, a, b []any) []Difference {
 	if path == "problems" {
 		return differingProblems(a, b)
 	}
-	var parts []string
+	var parts, gone, come []string
 	for _, x := range a {
 		if !slices.Contains(b, x) {
-			parts = append(parts, "-"+text(x))
+			parts, gone = append(parts, "-"+text(x)), append(gone, text(x))
 		}
 	}
 	for _, y := range b {
 		if !slices.Contains(a, y) {
-			parts = append(parts, "+"+text(y))
+			parts, come = append(parts, "+"+text(y)), append(come, text(y))
 		}
 	}
+	d := Difference{Path: path, Text: strings.Join(parts, " "), Old: strings.Join(gone, " "), New: strings.Join(come, " ")}
 	switch {
 	case len(parts) > 0:
-		return []string{path + ": " + strings.Join(parts, " ")}
+		if gone == nil {
+			d.Type = Added
+		} else if come == nil {
+			d.Type = Removed
+		}
+		return []Difference{d}
 	case !slices.Equal(a, b):
-		return []string{path + ": in another order"}
+		return []Difference{{Path: path, Text: "in another order"}}
 	}
 	return nil
 }
 
 // differingProblems has a line for each problem that is new, and then for each that is solved.
-func differingProblems(a, b []any) (out []string) {
+func differingProblems(a, b []any) (out []Difference) {
 	for _, y := range b {
 		if !slices.Contains(a, y) {
-			out = append(out, "new problem: "+text(y))
+			out = append(out, Difference{Type: NewProblem, Text: "new problem: " + text(y)})
 		}
 	}
 	for _, x := range a {
 		if !slices.Contains(b, x) {
-			out = append(out, "solved: "+text(x))
+			out = append(out, Difference{Type: SolvedProblem, Text: "solved: " + text(x)})
 		}
 	}
 	return out
@@ -280,11 +297,11 @@ func areScalars(list []any) bool {
 	})
 }
 
-// suffix returns a value for the end of a line, or "" if it is too long to be shown.
-func suffix(v any) string {
+// shown returns a value for the end of a line, or "" if it is too long to be shown.
+func shown(v any) string {
 	const longest = 100
 	if s := text(v); areScalars([]any{v}) && len(s) <= longest && !strings.Contains(s, "\n") {
-		return " " + s
+		return s
 	}
 	return ""
 }

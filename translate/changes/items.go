@@ -10,17 +10,17 @@ import (
 
 // differingItems compares two lists. Items that both have are aligned first, so that one inserted rule is one line, and
 // not a change of all that follow it.
-func differingItems(path string, a, b []any) (out []string) {
+func differingItems(path string, a, b []any) (out []Difference) {
 	i, j := 0, 0
 	for _, next := range append(common(a, b), [2]int{len(a), len(b)}) {
 		for ; i < next[0] && j < next[1]; i, j = i+1, j+1 {
 			out = append(out, differences(fmt.Sprintf("%s[%d]", path, j), a[i], b[j])...)
 		}
 		for ; i < next[0]; i++ {
-			out = append(out, fmt.Sprintf("%s[%d]: removed%s", path, i, outline(a[i])))
+			out = append(out, removed(fmt.Sprintf("%s[%d]", path, i), outline(a[i])))
 		}
 		for ; j < next[1]; j++ {
-			out = append(out, fmt.Sprintf("%s[%d]: added%s", path, j, outline(b[j])))
+			out = append(out, added(fmt.Sprintf("%s[%d]", path, j), outline(b[j])))
 		}
 		i, j = i+1, j+1
 	}
@@ -71,7 +71,7 @@ func outline(item any) string {
 	case len(values) > most:
 		values = append(values[:most], "...")
 	}
-	return " (" + strings.Join(values, ", ") + ")"
+	return "(" + strings.Join(values, ", ") + ")"
 }
 
 // usual are the defaults that an API server fills in, which tell nothing about an item.
@@ -97,7 +97,11 @@ func leaves(parent, name string, v any) (out []string) {
 			out = append(out, leaves(name, lowerFirst(field), v[field])...)
 		}
 	default:
-		if value := name + suffix(v); !slices.Contains(usual, value) {
+		value := name
+		if shown(v) != "" {
+			value += " " + shown(v)
+		}
+		if !slices.Contains(usual, value) {
 			out = append(out, strings.TrimPrefix(parent+"."+value, "."))
 		}
 	}

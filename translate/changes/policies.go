@@ -50,32 +50,39 @@ func label(a record.Attached) string {
 }
 
 // policyCause returns the policies that came, went or changed between two versions of a record.
-func policyCause(before, after []record.Attached) (out []string) {
+func policyCause(before, after []record.Attached) (out []Difference) {
+	add := func(a record.Attached, text string) {
+		d := Difference{Text: label(a) + ": " + text}
+		if record.HasTargets(a.Policy.Kind) {
+			d.Type = OfPolicy
+		}
+		out = append(out, d)
+	}
 	find := func(in []record.Attached, a record.Attached) int {
 		return slices.IndexFunc(in, func(b record.Attached) bool { return label(a) == label(b) })
 	}
 	for _, b := range after {
 		at := find(before, b)
 		if at < 0 {
-			out = append(out, label(b)+": now applies")
+			add(b, "now applies")
 			continue
 		}
 		a := before[at]
 		edits := differences("", settingsTree(a), settingsTree(b))
 		switch {
 		case a.Policy != b.Policy && (record.HasTargets(b.Policy.Kind) || len(edits) == 0):
-			out = append(out, label(b)+": changed")
+			add(b, "changed")
 		case len(edits) > 0: // a RouteFilter has no entry of its own, and neither has the ConfigMap of a policy
 			for _, edit := range edits {
-				out = append(out, label(b)+": "+edit)
+				add(b, edit.String())
 			}
 		case a.Guard != nil && b.Guard != nil && a.Guard.Digest != b.Guard.Digest, configs(a) != configs(b):
-			out = append(out, label(b)+": an object that it refers to changed")
+			add(b, "an object that it refers to changed")
 		}
 	}
 	for _, a := range before {
 		if find(after, a) < 0 {
-			out = append(out, label(a)+": no longer applies")
+			add(a, "no longer applies")
 		}
 	}
 	return out

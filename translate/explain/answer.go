@@ -27,6 +27,8 @@ type Answer struct {
 	Listener string         // "" = unknown, or the listeners of the port share one filter chain
 	Hostname string         // the most specific one that matches
 	Route    string         // Kind namespace/name, rule N, match N; "" = no route is involved
+	Object   record.Object  // the kind, the namespace and the name in Route
+	Rule     int            // the rule in Route, 0 for a connection
 	Taken    *routev3.Route // what Route was compiled to; nil for a connection
 	Others   []string
 	Outcomes []Outcome
@@ -95,14 +97,21 @@ var conditions = map[Requirement]string{
 	ProxyProtocol:     "the connection begins with a PROXY header",
 	ClientCertificate: "the client has a trusted certificate",
 	Authorization:     "external authorization allows it",
-	AllowedAddress:    "the client's address is allowed (--from sets it)",
+	AllowedAddress:    "the client's address is allowed",
 	Credentials:       "the client has valid credentials",
 	Claims:            "its token has the required claims",
 	WithinLimits:      "no rate limit is reached",
 }
 
+const fromHint = " (--from sets it)"
+
 // String describes the outcomes in words.
-func (a Answer) String() string {
+func (a Answer) String() string { return a.describe(fromHint) }
+
+// WithoutHints is like String, but does not mention the flags of `fleetgate explain`.
+func (a Answer) WithoutHints() string { return a.describe("") }
+
+func (a Answer) describe(addressHint string) string {
 	var parts []string
 	for _, o := range a.Outcomes {
 		if len(a.Outcomes) == 1 {
@@ -112,15 +121,19 @@ func (a Answer) String() string {
 		}
 	}
 	if len(a.Requires) > 0 {
-		parts = append(parts, onlyIf(a.Requires))
+		parts = append(parts, onlyIf(a.Requires, addressHint))
 	}
 	return strings.Join(parts, "; ")
 }
 
-func onlyIf(requires []Requirement) string {
+func onlyIf(requires []Requirement, addressHint string) string {
 	var provided []string
 	for _, r := range requires {
-		provided = append(provided, conditions[r])
+		text := conditions[r]
+		if r == AllowedAddress {
+			text += addressHint
+		}
+		provided = append(provided, text)
 	}
 	return "only if " + strings.Join(provided, ", and ")
 }

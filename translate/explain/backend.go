@@ -100,7 +100,7 @@ func (t *trace) stream(cluster string) {
 		t.refuse("no route matches")
 		return
 	}
-	t.answer.Route = routeName(key)
+	t.answer.Route, t.answer.Object = routeName(key), routeObject(key)
 	t.noteVersion(key)
 	own := t.rulePolicies(key, 0)
 	t.show(own)

@@ -22,6 +22,10 @@ type Policy struct {
 	ReplacedBy string `json:"replacedBy,omitempty"`
 	// Global means that it is a policy for all clusters, whose object is in the home cluster.
 	Global bool `json:"global,omitempty"`
+	// Owner has the kind, the namespace and the name in Target.
+	Owner record.Object `json:"owner,omitzero"`
+
+	section string // the listener, rule or port in Target
 }
 
 // Setting is a field of a policy.
@@ -42,7 +46,8 @@ var sections = map[string]string{"Gateway": "listener", "ListenerSet": "listener
 // policyOf describes a policy of an object.
 func policyOf(a assemble.Applied) Policy {
 	out := Policy{Kind: a.Policy.Kind, Namespace: a.Policy.Namespace, Name: a.Policy.Name,
-		Target: objectName(a.Owner.Kind, a.Owner.Namespace, a.Owner.Name)}
+		Target: objectName(a.Owner.Kind, a.Owner.Namespace, a.Owner.Name), section: a.Section,
+		Owner: record.Object{Kind: a.Owner.Kind, Namespace: a.Owner.Namespace, Name: a.Owner.Name}}
 	if section, ok := sections[a.Owner.Kind]; a.Section != "" && ok {
 		out.Target += ", " + section + " " + a.Section
 	} else if a.Section != "" {
@@ -171,16 +176,13 @@ func (t *trace) showBackend(k record.Key) {
 	}
 }
 
-func ofBackend(p Policy) bool {
-	return strings.HasPrefix(p.Target, "Service ") || strings.HasPrefix(p.Target, "XBackend ")
-}
+func ofBackend(p Policy) bool { return p.Owner.Kind == "Service" || p.Owner.Kind == "XBackend" }
 
 // complete adds the settings for backends to a policy of the route that is shown already.
 func (t *trace) complete(p Policy, rule string) {
 	for i := range t.answer.Policies {
 		shown := &t.answer.Policies[i]
-		target, section, _ := strings.Cut(shown.Target, ", rule ")
-		if shown.String() != p.String() || section != rule || !strings.Contains(target, "Route ") {
+		if shown.String() != p.String() || shown.section != rule || !strings.HasSuffix(shown.Owner.Kind, "Route") {
 			continue
 		}
 		p.Settings = slices.DeleteFunc(p.Settings, func(s Setting) bool { return shown.has(s.Field) })

@@ -24,6 +24,6 @@ func (t *trace) try(a assemble.Applied, q Request) {
 	if refusal := enforced.pass([]assemble.Applied{a}, q); refusal != "" {
 		t.note(name + " only reports, and would refuse the request: " + refusal)
 	} else if requires := enforced.answer.Requires; len(requires) > 0 {
-		t.note(name + " only reports, and would admit the request " + onlyIf(requires))
+		t.note(name + " only reports, and would admit the request " + onlyIf(requires, fromHint))
 	}
 }

@@ -50,6 +50,11 @@ func (o origin) String() string {
 
 func routeName(k record.Key) string { return strings.Replace(k.Name, "/", " "+k.Namespace+"/", 1) }
 
+func routeObject(k record.Key) record.Object {
+	kind, name, _ := strings.Cut(k.Name, "/")
+	return record.Object{Kind: kind, Namespace: k.Namespace, Name: name}
+}
+
 // choose is like Select, but tries only the virtual hosts that cover the host.
 func (t *trace) choose(config *routev3.RouteConfiguration, q Request) Selection {
 	hosts := covering(t, config, config.VirtualHosts, (*routev3.VirtualHost).GetDomains, q.Host)
@@ -99,6 +104,7 @@ func (t *trace) list(r *routev3.Route) {
 	case !ok || name == t.answer.Route || slices.Contains(t.answer.Others, name):
 	case t.answer.Route == "":
 		t.answer.Route, t.answer.Taken = name, r
+		t.answer.Object, t.answer.Rule = routeObject(o.key), o.rule
 		t.noteVersion(o.key)
 	default:
 		t.answer.Others = append(t.answer.Others, name)

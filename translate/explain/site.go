@@ -26,8 +26,9 @@ type Site struct {
 
 // Match is an Envoy route that was compiled from a match of a route.
 type Match struct {
-	Name  string // as in Answer.Route
-	Route *routev3.Route
+	Name   string // as in Answer.Route
+	Route  *routev3.Route
+	Object record.Object // as in Answer.Object
 }
 
 // Backends returns those that the match forwards to, without their endpoints.
@@ -142,7 +143,7 @@ func (t *trace) matchesOf(v *routev3.VirtualHost) (out []Match) {
 	for _, r := range routes {
 		if o, ok := t.originOf(r); ok && !seen[r.Name] {
 			seen[r.Name] = true
-			out = append(out, Match{o.String(), r})
+			out = append(out, Match{o.String(), r, routeObject(o.key)})
 		}
 	}
 	return out

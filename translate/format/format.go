@@ -132,6 +132,8 @@ const (
 	ReportedHeaders = 10
 	// Watermarks lets a write say what it was compiled from, so that the next owner of its shard need not list.
 	Watermarks = 10
+	// Causes lets a problem name its code, its cause and its field, and a rollback its terms.
+	Causes = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

@@ -14,7 +14,7 @@ const ConditionSettingsLimited = "fleetgate.io/SettingsLimited"
 // TrafficPolicy that asks for that. It is a notice, and is present only while it is True.
 const ConditionUnverifiedTLS = "fleetgate.io/UnverifiedTLS"
 
-// Limited returns what ConditionSettingsLimited says about a rule. The message begins with the field that is limited.
+// Limited returns what ConditionSettingsLimited says about a rule.
 func Limited(rule int, message string) Problem {
 	return Problem{Condition: ConditionSettingsLimited, Reason: "IncompatibleSettings", Message: message, Rule: rule}
 }
@@ -26,6 +26,8 @@ func WithoutNotices(all []Problem) []Problem {
 
 // NotForImport returns the notice for a setting that a ServiceImport does not take: see Key.Takes.
 func NotForImport(rule int, field string, policy Object) Problem {
-	return Limited(rule, field+" of TrafficPolicy "+policy.Name+" has no effect on a ServiceImport: "+
+	p := Limited(rule, field+" of TrafficPolicy "+policy.Name+" has no effect on a ServiceImport: "+
 		"name a Service in backendRefs, or let the policy target only Services")
+	p.Field, p.Cause = field, policy.AsCause()
+	return p
 }

@@ -87,12 +87,17 @@ type Object struct {
 // Version identifies a version of the object's spec.
 func (o Object) Version() string { return fmt.Sprintf("%s/%d", o.UID, o.Generation) }
 
-// Problem is a user's mistake. Only translate/assemble/status.go turns problems into conditions.
+// Problem is a user's mistake. Only translate/assemble/status.go turns problems into conditions. Its message
+// is for people: programs read its other fields.
 type Problem struct {
 	Condition string `json:"condition"` // Accepted, ResolvedRefs, ...: the condition that becomes False
 	Reason    string `json:"reason"`    // CamelCase, from the Gateway API types where one exists
 	Message   string `json:"message"`   // ends with what to do
 	Rule      int    `json:"rule"`      // index of the rule, -1 if the problem concerns the whole object
+
+	Code  string `json:"code,omitempty" level:"10"`  // one of the codes in cause.go, "" = the reason says enough
+	Cause Cause  `json:"cause,omitzero" level:"10"`  // zero = no other object is known to cause the problem
+	Field string `json:"field,omitempty" level:"10"` // the setting that is invalid or has no effect, "" = unknown
 }
 
 // Class is a GatewayClass.

@@ -17,9 +17,10 @@ func (v *inventory) advice() []member.Problem {
 	var problems []member.Problem
 	for key := range v.advised {
 		e := v.desired[key]
-		if field, message := v.advise(e.Object); message != "" {
-			problems = append(problems, member.Problem{File: v.holder[key].path, Document: e.Document, Line: e.Line,
-				Object: key.String(), Field: field, Message: message})
+		if p := v.advise(e.Object); p.Reason != "" {
+			p.File, p.Document, p.Line = v.holder[key].path, e.Document, e.Line
+			p.Object, p.Subject = key.String(), key
+			problems = append(problems, p)
 		}
 	}
 	return problems
@@ -31,18 +32,17 @@ func needsAdvice(o member.Object) bool {
 	case *gatewayv1.Gateway, *gatewayv1.GatewayClass:
 		return true
 	}
-	_, message := adviseWeights(o)
-	return message != ""
+	return adviseWeights(o).Reason != ""
 }
 
-func (v *inventory) advise(o member.Object) (field, message string) {
+func (v *inventory) advise(o member.Object) member.Problem {
 	if g, ok := o.(*gatewayv1.Gateway); ok {
 		return v.adviseClass(string(g.Spec.GatewayClassName))
 	}
 	return adviseWeights(o)
 }
 
-func adviseWeights(o member.Object) (field, message string) {
+func adviseWeights(o member.Object) member.Problem {
 	switch o := o.(type) {
 	case *gatewayv1.HTTPRoute:
 		for i, rule := range o.Spec.Rules {
@@ -57,12 +57,12 @@ func adviseWeights(o member.Object) (field, message string) {
 			}
 		}
 	}
-	return "", ""
+	return member.Problem{}
 }
 
-func (v *inventory) adviseClass(name string) (field, message string) {
+func (v *inventory) adviseClass(name string) member.Problem {
 	if _, there := v.desired[member.Ref{Kind: "GatewayClass", Name: name}]; there {
-		return "", ""
+		return member.Problem{}
 	}
 	var classes []string
 	for key := range v.advised {
@@ -75,8 +75,8 @@ func (v *inventory) adviseClass(name string) (field, message string) {
 		slices.Sort(classes)
 		remedy = "Create it, or name one that exists: " + strings.Join(classes, ", ")
 	}
-	return "spec.gatewayClassName", fmt.Sprintf("GatewayClass %q does not exist, so no controller serves this Gateway. %s",
-		name, remedy)
+	return member.Problem{Field: "spec.gatewayClassName", Reason: "ClassNotFound", Class: name,
+		Message: fmt.Sprintf("GatewayClass %q does not exist, so no controller serves this Gateway. %s", name, remedy)}
 }
 
 // weightless reports whether there are backends and all their weights are 0. A missing weight means 1.
@@ -89,7 +89,7 @@ func weightless(backends int, weight func(int) *int32) bool {
 	return backends > 0
 }
 
-func weightAdvice(rule int) (field, message string) {
-	return fmt.Sprintf("spec.rules[%d].backendRefs", rule), "all weights are 0, so this rule answers 500. " +
-		"Set one of them above 0, or remove the rule"
+func weightAdvice(rule int) member.Problem {
+	return member.Problem{Field: fmt.Sprintf("spec.rules[%d].backendRefs", rule), Reason: "NoBackend",
+		Message: "all weights are 0, so this rule answers 500. Set one of them above 0, or remove the rule"}
 }

@@ -78,7 +78,7 @@ func (s *Source) disagrees(served map[*kind]string) bool {
 func (s *Source) fails(what string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.problems[what] != ""
+	return s.problems[what] != failure{}
 }
 
 func (s *Source) rediscover() {

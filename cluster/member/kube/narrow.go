@@ -21,7 +21,7 @@ func (s *Source) SetScope(to scope.Scope) {
 	s.scope.Store(&to)
 	clear(s.ownStatuses)
 	// The places of the former scope may never be read again. Problems that remain are noted anew.
-	maps.DeleteFunc(s.problems, func(what, _ string) bool { return what != noteCluster && what != noteDiscovery })
+	maps.DeleteFunc(s.problems, func(what string, _ failure) bool { return what != noteCluster && what != noteDiscovery })
 }
 
 // dropUnscoped deletes the objects that an earlier Run has delivered from namespaces that are no longer read.

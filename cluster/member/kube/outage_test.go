@@ -13,7 +13,7 @@ import (
 )
 
 func TestAnOutageIsOneProblem(t *testing.T) {
-	s := &Source{log: slog.New(slog.DiscardHandler), problems: map[string]string{}}
+	s := &Source{log: slog.New(slog.DiscardHandler), problems: map[string]failure{}}
 	s.note("Gateways", io.EOF)
 	s.note("Services", context.DeadlineExceeded)
 	s.note("Secrets", kubeclient.ErrFull)

@@ -12,7 +12,7 @@ import (
 
 // TestProblemsOfAFormerScopeEnd: no later request would end a problem of a place that is no longer read.
 func TestProblemsOfAFormerScopeEnd(t *testing.T) {
-	s := &Source{log: slog.New(slog.DiscardHandler), problems: map[string]string{}}
+	s := &Source{log: slog.New(slog.DiscardHandler), problems: map[string]failure{}}
 	s.note("HTTPRoute in web", errors.New("forbidden"))
 	s.note(noteCluster, errors.New("another cluster"))
 	s.SetScope(scope.Scope{})

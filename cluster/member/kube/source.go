@@ -59,7 +59,7 @@ type Source struct {
 	synced   bool
 	requests
 	expected    map[*kind]map[key]bool   // see Expect; removed by the first list of their kind
-	problems    map[string]string        // what failed -> explanation
+	problems    map[string]failure       // what failed -> explanation
 	ownStatuses map[member.Ref]ownStatus // not written, because the cluster is read-only
 	unreadable  map[member.Ref]string    // why objects have stand-ins; only the loop writes it
 	relistings  []*relisting             // calls of Relist that may still wait
@@ -124,7 +124,7 @@ func (s *Source) Forget() {
 	}
 	s.unknown, s.answered, s.postponed, s.accessLost = map[*kind]bool{}, map[member.Ref]bool{}, nil, false
 	s.versions, s.missing, s.hidden, s.synced = map[*kind]string{}, map[*kind]bool{}, map[string]bool{}, false
-	s.expected, s.problems, s.marks = nil, map[string]string{}, nil
+	s.expected, s.problems, s.marks = nil, map[string]failure{}, nil
 	s.ownStatuses, s.unreadable = map[member.Ref]ownStatus{}, map[member.Ref]string{}
 }
 
@@ -145,19 +145,18 @@ func (s *Source) Problems() []member.Problem {
 // notedProblems returns the operations that fail. An API server that accepts no connection is one problem, and the
 // first. The caller holds mu.
 func (s *Source) notedProblems() []member.Problem {
-	subjects := map[string][]string{}
-	for what, message := range s.problems {
-		subjects[message] = append(subjects[message], what)
-	}
 	var out []member.Problem
 	for _, whole := range []string{noteCluster, noteDiscovery, noteWatches} {
-		// Without a connection, all other requests fail too, each in its own words.
-		if message := s.problems[whole]; strings.Contains(message, "dial tcp") {
-			maps.DeleteFunc(subjects, func(other string, _ []string) bool {
-				return isUnreachable(other) || strings.HasPrefix(other, errLagging.Error())
-			})
-			out = append(out, member.Problem{File: "cluster " + s.name, Object: whole, Message: message})
+		if f := s.problems[whole]; f.undialed {
+			out = append(out, member.Problem{File: "cluster " + s.name, Object: whole, Message: f.message})
 			break
+		}
+	}
+	subjects := map[string][]string{}
+	for what, f := range s.problems {
+		// Without a connection, all other requests fail too, each in its own words.
+		if out == nil || !f.ofConnection {
+			subjects[f.message] = append(subjects[f.message], what)
 		}
 	}
 	for _, message := range slices.Sorted(maps.Keys(subjects)) {
@@ -167,17 +166,30 @@ func (s *Source) notedProblems() []member.Problem {
 	return out
 }
 
-// reachedFromHere ends the description of each failure whose cause may be that the API server cannot be reached.
-const reachedFromHere = "can be reached from here"
+// failure is why an operation fails. The zero value means that it works.
+type failure struct {
+	message      string // ends with the remedy
+	ofConnection bool   // the cause may be that the API server cannot be reached
+	undialed     bool   // the API server accepts no connection
+}
 
-func isUnreachable(problem string) bool { return strings.HasSuffix(problem, reachedFromHere) }
+// failedToDial reports whether an error is that of the dialer. It reads the text of package net, because client-go
+// does not wrap all errors.
+func failedToDial(err error) bool { return strings.Contains(err.Error(), "dial tcp") }
+
+// cacheInitializes reports whether an API server refuses a request until its watch cache is filled. Only its text tells
+// that from other answers with the status 429.
+func cacheInitializes(err error) bool {
+	return apierrors.IsTooManyRequests(err) && strings.Contains(err.Error(), "initializing")
+}
 
 // Connected implements member.Prover. It reports whether the API server answers, belongs to the known cluster, and
 // keeps its watches current.
 func (s *Source) Connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.problems[noteCluster] == "" && s.problems[noteDiscovery] == "" && s.problems[noteWatches] == ""
+	var none failure
+	return s.problems[noteCluster] == none && s.problems[noteDiscovery] == none && s.problems[noteWatches] == none
 }
 
 // kindProblems returns the kinds that the cluster does not serve although it should. The caller holds mu.
@@ -229,24 +241,24 @@ func (s *Source) note(what string, err error) {
 			level = slog.LevelError // an operator has to correct it
 		}
 		s.log.Log(context.Background(), level, "cannot read the member cluster; its last known objects are kept",
-			"what", what, "problem", problem)
+			"what", what, "problem", problem.message)
 	}
 }
 
-// explain returns a description of a failure that ends with the remedy.
-func explain(err error) string {
+// explain returns the failure that an error stands for.
+func explain(err error) failure {
 	if at := (*url.Error)(nil); errors.As(err, &at) {
 		err = at.Err // without the URL, so that requests that fail alike are one problem
 	}
-	remedy := "Check that its API server is running, and " + reachedFromHere
+	remedy, ofConnection := "", false
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return "the API server does not answer in time. The last known objects are kept. Check whether it is " +
-			"overloaded, and whether it " + reachedFromHere
+		return failure{ofConnection: true, message: "the API server does not answer in time. The last known objects " +
+			"are kept. Check whether it is overloaded, and whether it can be reached from here"}
 	case errors.Is(err, kubeclient.ErrSilent):
 		remedy = "Check whether a proxy or load balancer in front of its API server buffers streamed responses"
 	case errors.Is(err, errLagging):
-		remedy = "Check the way from this replica to the API server, and from that to its etcd"
+		remedy, ofConnection = "Check the way from this replica to the API server, and from that to its etcd", true
 	case errors.Is(err, kubeclient.ErrUnusable):
 		remedy = "A correction takes effect without a restart"
 	case errors.Is(err, kubeclient.ErrFull):
@@ -258,10 +270,13 @@ func explain(err error) string {
 		remedy = "Give this cluster's kubeconfig a valid token or certificate"
 	case apierrors.IsNotFound(err):
 		remedy = "Install the CRD again"
-	case apierrors.IsTooManyRequests(err) && strings.Contains(err.Error(), "initializing"):
+	case cacheInitializes(err):
 		remedy = "That is usual for a moment after a CRD or an API server has started"
 	case apierrors.IsTooManyRequests(err):
 		remedy = "Apply deploy/flowschema.yaml, or give the API server more capacity"
+	default:
+		remedy, ofConnection = "Check that its API server is running, and can be reached from here", true
 	}
-	return fmt.Sprintf("%v. The last known objects are kept. %s", kubeclient.SanitizeError(err), remedy)
+	return failure{ofConnection: ofConnection, undialed: failedToDial(err),
+		message: fmt.Sprintf("%v. The last known objects are kept. %s", kubeclient.SanitizeError(err), remedy)}
 }

@@ -152,8 +152,8 @@ func (p *parser) parseNode(root *yaml.Node, list typeMeta) {
 	items := lookup(root, "items")
 	switch second := secondKind(root); {
 	case second != nil:
-		p.refuse(nil, root, fault{second.Line, "kind",
-			`the document has two kinds. Put a line "---" between its objects`})
+		p.refuse(nil, root, fault{line: second.Line, field: "kind",
+			message: `the document has two kinds. Put a line "---" between its objects`})
 	case t.apiVersion == "" || t.kind == "":
 		p.refuseStray(root, t)
 	case t.isList() && items != nil:

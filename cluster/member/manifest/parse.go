@@ -236,8 +236,8 @@ func (o Options) takeMetadata(k *Kind, root *yaml.Node, object map[string]any) (
 	delete(object, "status")
 	raw, ok := object["metadata"].(map[string]any)
 	if !ok {
-		return nil, []fault{{lineOf(root, "metadata"), "metadata",
-			"the field is required and must be of type object. Add it, with a name"}}
+		return nil, []fault{{line: lineOf(root, "metadata"), field: "metadata",
+			message: "the field is required and must be of type object. Add it, with a name"}}
 	}
 	for _, owned := range serverOwned {
 		delete(raw, owned)
@@ -248,8 +248,8 @@ func (o Options) takeMetadata(k *Kind, root *yaml.Node, object map[string]any) (
 		}
 	}
 	if text(raw["name"]) == "" {
-		return nil, []fault{{lineOf(root, "metadata.name"), "metadata.name",
-			"the field is required (generateName is not supported here). Add it"}}
+		return nil, []fault{{line: lineOf(root, "metadata.name"), field: "metadata.name",
+			message: "the field is required (generateName is not supported here). Add it"}}
 	}
 	if raw["namespace"] = o.namespaceOf(text(raw["namespace"])); !k.Namespaced {
 		delete(raw, "namespace") // as kubectl does
@@ -312,10 +312,10 @@ func decode(root *yaml.Node, path string, fields map[string]any, into any) []fau
 	}
 	if wrong, ok := errors.AsType[*event.FieldError](err); ok {
 		path = joinPath(path, wrong.Field)
-		return []fault{{lineOf(root, path), path, "the value is not " + wrong.Want + ". Correct it"}}
+		return []fault{{line: lineOf(root, path), field: path, message: "the value is not " + wrong.Want + ". Correct it"}}
 	}
 	if err != nil {
-		return []fault{{root.Line, path, err.Error() + ". Correct the value"}}
+		return []fault{{line: root.Line, field: path, message: err.Error() + ". Correct the value"}}
 	}
 	return nil
 }

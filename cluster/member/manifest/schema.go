@@ -134,7 +134,7 @@ func (s *schema) apply(ctx context.Context, object map[string]any, root *yaml.No
 // namingFields adds the fields of an object to each remedy that asks for one.
 func (s *schema) namingFields(faults []fault) []fault {
 	for i, f := range faults {
-		if known := s.fieldsBeside(f.field + ".*"); len(known) > 0 && strings.HasSuffix(f.message, writeType+"object") {
+		if known := s.fieldsBeside(f.field + ".*"); len(known) > 0 && f.wantsObject {
 			faults[i].message += "; its fields are: " + strings.Join(slices.Sorted(slices.Values(known)), ", ")
 		}
 	}
@@ -192,7 +192,12 @@ func faultsOf(errs field.ErrorList, root *yaml.Node) []fault {
 		if path == "<nil>" {
 			path = ""
 		}
-		f := fault{lineOf(root, path), path, wording(e)}
+		f := fault{line: lineOf(root, path), field: path, message: wording(e), value: quoted(e.BadValue)}
+		if e.Type == field.ErrorTypeDuplicate {
+			f.value = fmt.Sprint(e.BadValue)
+		}
+		want, _ := mismatchedTypes(e)
+		f.wantsObject = want == "object"
 		if key := f.field + "\x00" + f.message; !seen[key] {
 			seen[key] = true
 			faults = append(faults, f)
@@ -206,6 +211,14 @@ var (
 	inBody    = regexp.MustCompile(`^\S+ in body `)
 )
 
+// mismatchedTypes returns the types in an error about a wrong type, or "". Kubernetes has them only in its text.
+func mismatchedTypes(e *field.Error) (want, got string) {
+	if m := wrongType.FindStringSubmatch(e.Detail); m != nil && e.Type == field.ErrorTypeTypeInvalid {
+		return m[1], m[2]
+	}
+	return "", ""
+}
+
 // wording describes an error and ends with its remedy. It prints only scalar values, since objects and lists do not
 // help.
 func wording(e *field.Error) string {
@@ -217,8 +230,8 @@ func wording(e *field.Error) string {
 		}
 		return sentence(detail) + " Add the field"
 	case field.ErrorTypeTypeInvalid:
-		if m := wrongType.FindStringSubmatch(e.Detail); m != nil {
-			return typeMismatch(m[1], m[2])
+		if want, got := mismatchedTypes(e); want != "" {
+			return typeMismatch(want, got)
 		}
 		return "wrong type: " + sentence(detail) + " Correct the value"
 	case field.ErrorTypeNotSupported:
@@ -242,11 +255,9 @@ func wording(e *field.Error) string {
 	return sentence(detail) + " Correct it"
 }
 
-const writeType = "Write a value of type "
-
 // typeMismatch describes a wrong type. Most often YAML parsed an unquoted string as another type: 80, true, yes, on.
 func typeMismatch(want, got string) string {
-	remedy := writeType + want
+	remedy := "Write a value of type " + want
 	if want == "string" && got != "object" && got != "array" && got != "null" {
 		remedy = "Put it in quotes"
 	}

@@ -53,7 +53,8 @@ func (s *shape) check(path string, value any, as reflect.Type) {
 }
 
 func (s *shape) wrong(path string, value any, want string) {
-	s.faults = append(s.faults, fault{lineOf(s.root, path), path, typeMismatch(want, typeName(value))})
+	s.faults = append(s.faults, fault{line: lineOf(s.root, path), field: path,
+		message: typeMismatch(want, typeName(value))})
 }
 
 func (s *shape) checkUnmarshal(path string, value any, as reflect.Type) {
@@ -62,8 +63,8 @@ func (s *shape) checkUnmarshal(path string, value any, as reflect.Type) {
 		err = event.Decode(raw, reflect.New(as).Interface())
 	}
 	if err != nil {
-		s.faults = append(s.faults, fault{lineOf(s.root, path), path,
-			fmt.Sprintf("%s is not a valid %s. Correct the value", raw, as.Name())})
+		s.faults = append(s.faults, fault{line: lineOf(s.root, path), field: path,
+			message: fmt.Sprintf("%s is not a valid %s. Correct the value", raw, as.Name())})
 	}
 }
 
@@ -121,8 +122,8 @@ func (s *shape) checkSlice(path string, value any, as reflect.Type) {
 		if !ok {
 			s.wrong(path, value, "string")
 		} else if _, err := base64.StdEncoding.DecodeString(text); err != nil {
-			s.faults = append(s.faults, fault{lineOf(s.root, path), path,
-				"the value is not valid base64. Encode it, or use stringData if the kind has that field"})
+			s.faults = append(s.faults, fault{line: lineOf(s.root, path), field: path,
+				message: "the value is not valid base64. Encode it, or use stringData if the kind has that field"})
 		}
 		return
 	}

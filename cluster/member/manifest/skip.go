@@ -93,8 +93,8 @@ var variable = regexp.MustCompile(`\$\{[A-Za-z_][^}]*\}`)
 func (p *parser) refuseInvalid(k *Kind, key *member.Ref, root *yaml.Node, faults []fault) {
 	s := Skipped{Why: Variables, Group: k.group, Document: p.document, Line: root.Line}
 	for _, f := range faults {
-		name := variable.FindString(f.message)
-		if node, _ := nodeAt(root, f.field); name == "" && !strings.HasPrefix(f.message, "unknown field") {
+		name := variable.FindString(f.value)
+		if node, _ := nodeAt(root, f.field); name == "" && !f.unknown {
 			name = variable.FindString(node.Value)
 		}
 		if name == "" {
@@ -112,13 +112,13 @@ func (p *parser) refuseInvalid(k *Kind, key *member.Ref, root *yaml.Node, faults
 
 // refuseStray records a document that is no Kubernetes object.
 func (p *parser) refuseStray(root *yaml.Node, t typeMeta) {
-	f := fault{root.Line, "apiVersion", "the field is required and must be of type string. Add it"}
+	f := fault{line: root.Line, field: "apiVersion", message: "the field is required and must be of type string. Add it"}
 	if t.apiVersion != "" {
 		f.field = "kind"
 	}
 	if root.Kind != yaml.MappingNode {
 		value, _ := converter{lenient: true}.convert(root, "", 0)
-		f = fault{root.Line, "", fmt.Sprintf(
+		f = fault{line: root.Line, message: fmt.Sprintf(
 			"the document is of type %s, not an object. Write a map with apiVersion, kind and metadata",
 			typeName(value))}
 	}

@@ -21,6 +21,10 @@ type fault struct {
 	line    int
 	field   string
 	message string
+
+	value       string // the value that the message quotes, "" = none
+	unknown     bool   // the field is unknown, so its value does not matter
+	wantsObject bool   // the value must be an object, and is not
 }
 
 func (f *fault) Error() string { return f.message }
@@ -36,8 +40,8 @@ type converter struct {
 
 func (c converter) convert(n *yaml.Node, path string, depth int) (any, *fault) {
 	if depth > maxDepth {
-		return nil, &fault{n.Line, "", fmt.Sprintf("the document is nested more than %d levels deep. Flatten it",
-			maxDepth)}
+		return nil, &fault{line: n.Line, message: fmt.Sprintf(
+			"the document is nested more than %d levels deep. Flatten it", maxDepth)}
 	}
 	switch n = resolveAlias(n); n.Kind {
 	case yaml.MappingNode:
@@ -70,12 +74,13 @@ func (c converter) convertMap(n *yaml.Node, path string, depth int) (any, *fault
 		switch {
 		case f != nil:
 		case key.Kind != yaml.ScalarNode:
-			f = &fault{key.Line, path,
-				"a key is not a string. Write the key as a plain string; if the file is a template, render it first"}
+			f = &fault{line: key.Line, field: path,
+				message: "a key is not a string. Write the key as a plain string; if the file is a template, render it first"}
 		case isMerge(key):
 			f = c.merge(out, v, val.Line, path)
 		case twice && !c.lenient && !reflect.DeepEqual(out[key.Value], v):
-			f = &fault{key.Line, child, fmt.Sprintf("the field is already set in line %d. Remove one of the two", first)}
+			f = &fault{line: key.Line, field: child,
+				message: fmt.Sprintf("the field is already set in line %d. Remove one of the two", first)}
 		default:
 			out[key.Value], lines[key.Value] = v, key.Line
 		}
@@ -101,8 +106,8 @@ func (c converter) merge(out map[string]any, value any, line int, path string) *
 	for _, source := range slices.Backward(sources) {
 		m, ok := source.(map[string]any)
 		if !ok {
-			return &fault{line, path,
-				"a merge key (<<) refers to a value that is not a map. Refer to an anchor of a map"}
+			return &fault{line: line, field: path,
+				message: "a merge key (<<) refers to a value that is not a map. Refer to an anchor of a map"}
 		}
 		maps.Copy(out, m)
 	}
@@ -174,8 +179,8 @@ func (c converter) scalar(n *yaml.Node, path string) (any, *fault) {
 		var f float64
 		v, wrong := decodeScalar(n, path, &f, func() any { return f })
 		if wrong == nil && (math.IsNaN(f) || math.IsInf(f, 0)) {
-			return nil, &fault{n.Line, path,
-				"the value is not a finite number. Write a number, or quote it if it is a string"}
+			return nil, &fault{line: n.Line, field: path,
+				message: "the value is not a finite number. Write a number, or quote it if it is a string"}
 		}
 		if wrong == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 { // kubectl sends 80.0 as 80
 			return int64(f), nil
@@ -184,8 +189,8 @@ func (c converter) scalar(n *yaml.Node, path string) (any, *fault) {
 	case "!!binary":
 		raw, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(n.Value), ""))
 		if err != nil {
-			return nil, &fault{n.Line, path,
-				"the value is tagged !!binary, but is not valid base64. Correct it, or remove the tag"}
+			return nil, &fault{line: n.Line, field: path,
+				message: "the value is tagged !!binary, but is not valid base64. Correct it, or remove the tag"}
 		}
 		return string(raw), nil
 	default:
@@ -200,7 +205,7 @@ var oldBooleans = map[string]bool{
 
 func decodeScalar(n *yaml.Node, path string, into any, get func() any) (any, *fault) {
 	if err := n.Decode(into); err != nil {
-		return nil, &fault{n.Line, path, fmt.Sprintf(
+		return nil, &fault{line: n.Line, field: path, message: fmt.Sprintf(
 			"the number %q is out of range. Write a smaller number, or quote it if it is a string", n.Value)}
 	}
 	return get(), nil
@@ -268,5 +273,5 @@ func unknownField(root *yaml.Node, path string, known []string) fault {
 	} else if len(known) > 0 {
 		remedy = "Remove it; known here: " + strings.Join(slices.Sorted(slices.Values(known)), ", ")
 	}
-	return fault{lineOf(root, path), path, "unknown field. " + remedy}
+	return fault{line: lineOf(root, path), field: path, message: "unknown field. " + remedy, unknown: true}
 }

@@ -79,7 +79,7 @@ func (b *Bundle) addGroup(ctx context.Context, c *client.Client, gateways int) {
 	var changes []api.Change
 	err = c.Read(ctx, "/v1/history?"+api.HistoryQuery{Limit: 500}.Encode(), &changes)
 	for i := range changes {
-		changes[i].Differences = nil // they quote the values of headers
+		changes[i].Differences, changes[i].Details = nil, nil // they quote the values of headers
 	}
 	b.AddJSON("history.json", changes, err)
 

@@ -1,6 +1,7 @@
 package convert
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
 	"github.com/fleetgate/fleetgate/cmd/translation"
+	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // ControllerName is that of the GatewayClasses in the output.
@@ -40,10 +43,11 @@ func (r *Result) check(in *Input, o Options, stream []byte, sources map[string]*
 	if err != nil {
 		return fmt.Errorf("checking the output: %w", err)
 	}
+	around := surroundingNames(in)
 	for _, p := range t.Problems {
 		if from := sources[p.Object]; from != nil {
 			from.NotConverted("", fmt.Sprintf("an API server will refuse %s: %s: %s", p.Object, p.Field, p.Message))
-		} else if !isSurrounding(p.Object) {
+		} else if !around[p.Object] {
 			r.AboutText("the output").NotConverted("", "it cannot be checked: "+p.Message)
 		}
 	}
@@ -52,23 +56,23 @@ func (r *Result) check(in *Input, o Options, stream []byte, sources map[string]*
 			from.Different("", object+" needs the CRDs of the Gateway API's experimental channel")
 		}
 	}
-	t.Each(func(object, part string, conditions []api.Condition) {
+	t.EachRef(func(ref api.Ref, part string, conditions []api.Condition) {
+		object := event.Ref{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}.String()
 		if bad, from := api.Cause(conditions), sources[object]; bad != nil && from != nil {
-			from.refused(strings.TrimSuffix(object+", "+part, ", "), bad)
+			from.refused(ref.Kind, strings.TrimSuffix(object+", "+part, ", "), bad)
 		}
 	})
 	return nil
 }
 
-func (n *Notes) refused(what string, bad *api.Condition) {
+func (n *Notes) refused(kind, what string, bad *api.Condition) {
 	text := fmt.Sprintf("%s will get %s: %s (%s): %s", what, bad.Type, bad.Status, bad.Reason, bad.Message)
 	switch {
 	case slices.Contains(ofSurroundings, bad.Reason):
 		n.Different("", "unless the cluster has a ReferenceGrant or a label that the input lacks, "+text)
-	case slices.Contains(ofParents, bad.Reason) && strings.Fields(n.object)[0] == strings.Fields(what)[0],
-		strings.Contains(bad.Message, "a parent does not accept it"):
+	case slices.Contains(ofParents, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted:
 		n.Different("", "as for the original, "+text)
-	case strings.Contains(bad.Message, "ClusterTrustBundle"):
+	case bad.Cause.Kind == "ClusterTrustBundle":
 		n.Different("", "unless the cluster has that bundle, "+text)
 	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isLoss): // a lost backend is reported
 		n.NotConverted("", text)
@@ -92,7 +96,14 @@ func appendSurroundings(stream []byte, in *Input, sources map[string]*Notes) ([]
 	return stream, nil
 }
 
-// isSurrounding reports whether a name is that of one of the surroundings. Their mistakes are not the conversion's.
-func isSurrounding(object string) bool {
-	return slices.ContainsFunc(surroundings, func(k Kind) bool { return strings.HasPrefix(object, k.Name+" ") })
+// surroundingNames returns the names that problems have for the surroundings. Their mistakes are not the conversion's.
+func surroundingNames(in *Input) map[string]bool {
+	out := map[string]bool{}
+	for _, k := range surroundings {
+		for _, o := range in.All(k.Group, k.Name) {
+			inDefault := event.Ref{Kind: k.Name, Namespace: cmp.Or(o.GetNamespace(), "default"), Name: o.GetName()}
+			out[o.String()], out[inDefault.String()] = true, true
+		}
+	}
+	return out
 }

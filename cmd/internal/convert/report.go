@@ -68,13 +68,14 @@ type output struct {
 type Notes struct {
 	result         *Result
 	object, source string
+	kind           string // of the object, "" = it is no object
 	findings       []Finding
 }
 
 // About returns the notes about an object.
 func (r *Result) About(o Object) *Notes {
 	n := r.AboutText(o.String())
-	n.source = o.Source
+	n.source, n.kind = o.Source, o.GetKind()
 	return n
 }
 

@@ -104,6 +104,7 @@ type Refusal struct {
 	Place   string `json:"place,omitempty"` // "" = it is not in the manifests
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
+	Code    string `json:"code,omitempty"` // as in api.Finding
 }
 
 // Request is a request or a connection. The query of one from a log is left out, since it may hold credentials.

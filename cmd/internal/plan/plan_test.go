@@ -20,7 +20,7 @@ func reportWith(text string) *Report {
 	request, answer := Request{text, text, text, []string{text}, 1}, Answer{Route: text, Text: text}
 	c := Result{Cluster: text, Notes: []string{text}}
 	c.Changes.Add(Change{"create", text})
-	c.Refused.Add(Refusal{text, text, text, text, text})
+	c.Refused.Add(Refusal{text, text, text, text, text, text})
 	c.Protection.Add(Loss{text, text, request})
 	c.Routes.Add(Contest{text, Wins, text, request})
 	c.Requests.Add(Difference{request, 1, answer, answer, []string{text}})

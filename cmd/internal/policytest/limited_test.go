@@ -16,12 +16,12 @@ func TestRoutesSayWhichSettingsAreLimited(t *testing.T) {
 		t.Skip("needs Envoy: run without -short")
 	}
 	t.Parallel()
-	wants := map[string]string{
-		"ServiceImport + healthCheck by TCP":              "has no effect on a ServiceImport",
-		"h2c + upgrades":                                  "means HTTP/2",
-		"XBackend of a hostname + upgrades":               "if its server chooses HTTP/2",
-		"upgrades + ExternalAuth with forwardBody":        "behind ExternalAuth with forwardBody",
-		"ServiceImport + proxyProtocol V2 of the Gateway": "proxyProtocol of TrafficPolicy gateway",
+	wants := map[string]string{ // the field that is limited
+		"ServiceImport + healthCheck by TCP":              "healthCheck",
+		"h2c + upgrades":                                  "upgrades",
+		"XBackend of a hostname + upgrades":               "upgrades",
+		"upgrades + ExternalAuth with forwardBody":        "upgrades",
+		"ServiceImport + proxyProtocol V2 of the Gateway": "proxyProtocol",
 
 		"RequestRedirect + CORS":                          "",
 		"directResponse + cors of a RouteFilter":          "",
@@ -59,8 +59,8 @@ func TestRoutesSayWhichSettingsAreLimited(t *testing.T) {
 		}
 		for _, r := range results {
 			want := wants[namesOf(r.pairCase)]
-			if r.failure != "" || !strings.Contains(r.limited, want) || want == "" && r.limited != "" {
-				t.Errorf("%v: want %q, got %q %s", r.pairCase, want, r.limited, r.failure)
+			if r.failure != "" || want != "" && !hasField(r.limited, want) || want == "" && len(r.limited) > 0 {
+				t.Errorf("%v: want %q, got %+v %s", r.pairCase, want, r.limited, r.failure)
 			}
 		}
 	}

@@ -185,7 +185,8 @@ func (tr *trial) logIn() {
 
 // limitBy returns a rate limit. client makes a probe that of one of two clients, nil = all count together.
 func limitBy(name, takes, fields string, client func(tr *trial, number int) probe) *pairFeature {
-	return &pairFeature{name: "rateLimits " + name, takes: "limit " + takes, add: func(tr *trial, d dice) func() {
+	return &pairFeature{name: "rateLimits " + name, field: "rateLimits", takes: "limit " + takes, add: func(tr *trial,
+		d dice) func() {
 		limit := valueAt(tr.access(d, fmt.Sprintf(fields, pairLimit)), "rateLimits.scope")
 		if takes != "" {
 			tr.base = client(tr, 0)

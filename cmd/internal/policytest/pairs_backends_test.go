@@ -36,8 +36,10 @@ var kindsOfBackends = []*pairFeature{
 	declaredAs("BackendTLSPolicy", "Service", func(tr *trial) func(name, role string) tree {
 		return tr.service("", true)
 	}, overTLS),
-	{name: "unverifiedTLS", class: backendKind, takes: "kind", shared: true, add: unverifiedPeers},
-	{name: "sendTo", class: backendKind, takes: "kind", add: peersSentTo},
+	{name: "unverifiedTLS", field: "unverifiedTLS",
+		class: backendKind, takes: "kind", shared: true, add: unverifiedPeers},
+	{name: "sendTo", field: "sendTo",
+		class: backendKind, takes: "kind", add: peersSentTo},
 	declaredAs("XBackend of pods", "XBackend", func(tr *trial) func(name, role string) tree {
 		return func(name, role string) tree {
 			tr.addFor(role, endpointsAt(name, "fleetgate.io/xbackend", tr.ports[role][0]), objectOfKind("XBackend",
@@ -143,9 +145,9 @@ const (
 func settingFeatures() (out []*pairFeature) {
 	add := func(name, fields string, job func(*trial, tree) func()) {
 		field, _, _ := strings.Cut(name, " ")
-		out = append(out, &pairFeature{name: name, takes: field, class: backendSetting,
+		out = append(out, &pairFeature{name: name, field: field, takes: field, class: backendSetting,
 			add: func(tr *trial, d dice) func() { return job(tr, tr.setting(d, fields)) }},
-			&pairFeature{name: name + " of the Gateway", takes: field, shared: true, add: func(tr *trial,
+			&pairFeature{name: name + " of the Gateway", field: field, takes: field, shared: true, add: func(tr *trial,
 				d dice) func() {
 				return job(tr, tr.policy(d, record.TrafficPolicy, strings.Replace(fields, "HOST", "edge", 1),
 					"gateway"))
@@ -237,7 +239,7 @@ func (tr *trial) withOtherKey(i int) probe {
 func namesClient(tr *trial, spec tree) func() {
 	return func() {
 		for _, s := range tr.seen(tr.passes(tr.base).id) {
-			excused := s.role == "forward" && strings.Contains(tr.withheld, "proxyProtocol")
+			excused := s.role == "forward" && hasField(tr.withheld, "proxyProtocol")
 			expect(excused || s.proxied == spec["proxyProtocol"], fmt.Sprint(spec["proxyProtocol"], " at ", s.role),
 				s.proxied)
 		}

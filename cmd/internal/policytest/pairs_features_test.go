@@ -235,25 +235,27 @@ var ruleFeatures = []*pairFeature{
 			expect(len(x.reached) == 2 && x.reached[1].body == "again", "a second attempt", x)
 		})
 	}},
-	{name: "sessionPersistence by cookie", takes: "session", add: func(tr *trial, d dice) func() {
-		tr.setRule(d, "sessionPersistence: {type: Cookie, cookie: {name: session, path: /, lifetimeType: "+
-			oneOf(d, "Session}}", "Permanent}, absoluteTimeout: 1h}"))
-		return tr.ifForwarded(func() {
-			endpoints, backends := tr.endpointsOf(tr.base, probe.withCookiesOf)
-			expect(len(endpoints) == len(backends), "one endpoint of each backend", endpoints)
-		})
-	}},
-	{name: "sessionPersistence by header", takes: "session", add: func(tr *trial, d dice) func() {
-		tr.setRule(d, "sessionPersistence: {type: Header, header: {name: x-session}}")
-		return tr.ifForwarded(func() {
-			first := tr.passes(tr.base)
-			for range 8 {
-				s := tr.passes(tr.base.with("x-session: " + first.Header.Get("x-session"))).reached[0]
-				expect(s.role != first.reached[0].role || s.endpoint == first.reached[0].endpoint, "one endpoint",
-					first)
-			}
-		})
-	}},
+	{name: "sessionPersistence by cookie", field: "sessionPersistence",
+		takes: "session", add: func(tr *trial, d dice) func() {
+			tr.setRule(d, "sessionPersistence: {type: Cookie, cookie: {name: session, path: /, lifetimeType: "+
+				oneOf(d, "Session}}", "Permanent}, absoluteTimeout: 1h}"))
+			return tr.ifForwarded(func() {
+				endpoints, backends := tr.endpointsOf(tr.base, probe.withCookiesOf)
+				expect(len(endpoints) == len(backends), "one endpoint of each backend", endpoints)
+			})
+		}},
+	{name: "sessionPersistence by header", field: "sessionPersistence",
+		takes: "session", add: func(tr *trial, d dice) func() {
+			tr.setRule(d, "sessionPersistence: {type: Header, header: {name: x-session}}")
+			return tr.ifForwarded(func() {
+				first := tr.passes(tr.base)
+				for range 8 {
+					s := tr.passes(tr.base.with("x-session: " + first.Header.Get("x-session"))).reached[0]
+					expect(s.role != first.reached[0].role || s.endpoint == first.reached[0].endpoint, "one endpoint",
+						first)
+				}
+			})
+		}},
 }
 
 var trafficFeatures = []*pairFeature{
@@ -291,9 +293,10 @@ var trafficFeatures = []*pairFeature{
 		tr.traffic(d, "streamIdleTimeout: "+oneOf(d, "1h", "0s"))
 		return noJob
 	}},
-	{name: "upgrades", only: onlyHTTP, takes: "handshake", add: func(tr *trial, d dice) func() {
-		return tr.switches(valueAt(tr.traffic(d, "upgrades: [$]"), "upgrades"))
-	}},
+	{name: "upgrades", field: "upgrades",
+		only: onlyHTTP, takes: "handshake", add: func(tr *trial, d dice) func() {
+			return tr.switches(valueAt(tr.traffic(d, "upgrades: [$]"), "upgrades"))
+		}},
 	{name: "WebSocket", only: onlyHTTP, takes: "handshake", add: func(tr *trial, _ dice) func() {
 		return tr.switches("websocket")
 	}},

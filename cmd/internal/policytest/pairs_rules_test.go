@@ -29,17 +29,18 @@ var selectiveFeatures = []*pairFeature{
 		}
 	}},
 	// The logins and servers of other features send a forged identity, and expect to pass. This policy is the oldest.
-	{name: "rules on the headers of others", class: headerReader, add: func(tr *trial, d dice) func() {
-		var rules []string
-		for _, name := range []string{"x-nobodys", "x-user", "x-client", "x-subject", "x-email", "x-by-forward",
-			"x-by-http", "x-by-body", "x-by-listener-http"} {
-			rules = append(rules, "{action: Deny, match: {headers: [{name: "+name+", anyOf: [forged, client]}]}}")
-		}
-		spec := d.fields("AccessPolicy", "rules: ["+strings.Join(rules, ", ")+", {action: Allow}]")
-		spec["targetRefs"] = tr.targetsOf([]string{"route", "rule"}[tr.seed%2])
-		tr.others = append(tr.others, objectOfKind("AccessPolicy", "a-"+tr.name, spec))
-		return func() { tr.refuses(http.StatusForbidden, tr.base.with("x-nobodys: forged")) }
-	}},
+	{name: "rules on the headers of others", field: "rules",
+		class: headerReader, add: func(tr *trial, d dice) func() {
+			var rules []string
+			for _, name := range []string{"x-nobodys", "x-user", "x-client", "x-subject", "x-email", "x-by-forward",
+				"x-by-http", "x-by-body", "x-by-listener-http"} {
+				rules = append(rules, "{action: Deny, match: {headers: [{name: "+name+", anyOf: [forged, client]}]}}")
+			}
+			spec := d.fields("AccessPolicy", "rules: ["+strings.Join(rules, ", ")+", {action: Allow}]")
+			spec["targetRefs"] = tr.targetsOf([]string{"route", "rule"}[tr.seed%2])
+			tr.others = append(tr.others, objectOfKind("AccessPolicy", "a-"+tr.name, spec))
+			return func() { tr.refuses(http.StatusForbidden, tr.base.with("x-nobodys: forged")) }
+		}},
 	{name: "absent claims", takes: "authorization subject", add: func(tr *trial, d dice) func() {
 		tr.access(d, pairJWT+onlyAnn+", absentClaims: Match, rules: [{action: Deny, match: {"+
 			"headers: [{name: x-strict}], claims: [{name: roles, anyOf: [banned]}]}}, {action: Allow}]")

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/member/manifest"
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -117,9 +118,9 @@ func allPairs(random *rand.Rand) (out []pairCase) {
 // pairResult is the outcome of a trial.
 type pairResult struct {
 	pairCase
-	job, failure string // "" = none has failed
-	outcome      string // without a failure
-	limited      string // see trial.limited
+	job, failure string           // "" = none has failed
+	outcome      string           // without a failure
+	limited      []record.Problem // see complaints.limited
 }
 
 // runPairs runs cases, reports their failures, and logs how often each outcome occurred.
@@ -286,23 +287,23 @@ func (tr *trial) run() (r pairResult) {
 			c.CloseIdleConnections()
 		}
 	}()
-	complaints := tr.complaints()
+	tr.complaints = tr.readComplaints()
 	r.limited = tr.limited
 	r.failure = failureOf(func() {
-		said := tr.invalid + complaints + tr.limited
-		expect(len(tr.features) != 1 || said == "", "a valid feature", said)
+		valid := tr.invalid == "" && len(tr.lines)+len(tr.limited) == 0
+		expect(len(tr.features) != 1 || valid, "a valid feature", fmt.Sprint(tr.invalid, tr.lines, tr.limited))
 		if tr.invalid != "" {
 			r.outcome = "refused by a schema: " + tr.invalid
-		} else if strings.Contains(complaints, "Route: ") && tr.closed() {
-			r.outcome = fmt.Sprintf("closed, with a condition: %.120s", strings.Split(complaints, "\n")[0])
+		} else if tr.ofRoute && tr.closed() {
+			r.outcome = fmt.Sprintf("closed, with a condition: %.120s", tr.lines[0])
 		} else {
-			tr.runJobs(&r, complaints)
+			tr.runJobs(&r)
 		}
 	})
 	if r.failure == "" {
 		r.job = ""
 	} else {
-		r.outcome, r.failure = "failed", r.failure+"\n"+complaints
+		r.outcome, r.failure = "failed", r.failure+"\n"+strings.Join(tr.lines, "\n")
 	}
 	return r
 }
@@ -313,21 +314,20 @@ func (tr *trial) closed() bool {
 	return len(x.reached) == 0 && !tr.admitted(x) && (x.is(http.StatusInternalServerError) || x.is(http.StatusNotFound))
 }
 
-func (tr *trial) runJobs(r *pairResult, complaints string) {
+func (tr *trial) runJobs(r *pairResult) {
 	tr.prepare()
 	tr.passes(tr.base)
 	for i, f := range tr.features {
 		r.job = f.name
-		word, _, _ := strings.Cut(f.name, " ")
 		switch {
-		case strings.Contains(complaints, word):
+		case hasField(tr.faults, f.field):
 			if failureOf(tr.jobs[i]) != "" {
-				r.outcome = "one is excused by a condition"
+				r.outcome = "excused by a condition: " + f.field
 			}
-		case !strings.Contains(strings.ToLower(tr.limited), ": "+strings.ToLower(word)+" "):
+		case !hasField(tr.limited, f.field):
 			tr.jobs[i]()
 		case !measuring() || failureOf(tr.jobs[i]) != "": // such a job may fail only when its patience ends
-			r.outcome = "one is limited, as the route says"
+			r.outcome = "limited, as a notice says: " + f.field
 		}
 	}
 	r.job = "all"
@@ -357,36 +357,63 @@ func failureOf(job func()) (failure string) {
 	return ""
 }
 
-// complaints returns the conditions of a trial's objects that report a problem, one a line.
-func (tr *trial) complaints() (out string) {
+// complaints are what the statuses of a trial's objects report.
+type complaints struct {
+	lines    []string         // the bad conditions, for people
+	ofRoute  bool             // a route has a bad condition
+	faults   []record.Problem // behind the bad conditions
+	limited  []record.Problem // the notices about settings that others limit
+	withheld []record.Problem // the settings that servers do not get, which excuse nothing for backends
+}
+
+// hasField reports whether one of the problems is about a field. No problem is about the field "".
+func hasField(problems []record.Problem, field string) bool {
+	return field != "" && slices.ContainsFunc(problems, func(p record.Problem) bool { return p.Field == field })
+}
+
+func (tr *trial) readComplaints() (out complaints) {
 	state := tr.rig.state
 	for _, o := range append(tr.objects(), tr.sharedObjects()...) {
 		kind, name := o["kind"].(string), valueAt(o, "metadata.name")
 		k := record.Key{Cluster: tr.rig.cluster, Namespace: "shop", Kind: record.KindPolicy, Name: record.Join(kind,
 			name)}
 		policy, _ := state.PolicyStatus(k)
-		all := policy.Conditions
+		out.add(kind, policy.Conditions, policy.Problems)
 		for _, a := range policy.Ancestors {
-			all = slices.Concat(all, a.Conditions)
+			out.add(kind, a.Conditions, a.Problems)
 		}
 		if kind == "EnvoyFleet" {
 			class, _ := state.ClassStatus(record.Key{Cluster: k.Cluster, Kind: record.KindClass, Name: "envoy"})
-			all = class.Conditions
+			out.add(kind, class.Conditions, nil)
 		}
 		k.Kind = record.KindRoute
 		route, _ := state.RouteStatus(k)
 		for _, p := range route.Parents {
-			all = slices.Concat(all, p.Conditions)
-		}
-		for _, c := range all {
-			if strings.Contains(c.Message, "the proxies' own requests") { // it excuses nothing for backends
-				tr.withheld += c.Message
-			} else if c.Type == record.ConditionSettingsLimited && c.Status == metav1.ConditionTrue {
-				tr.limited += c.Message
-			} else if (c.Status == metav1.ConditionTrue) == (c.Type == "PartiallyInvalid") {
-				out += fmt.Sprintf("%s: %s %s: %s\n", kind, c.Type, c.Reason, c.Message)
-			}
+			out.add(kind, p.Conditions, p.Problems)
 		}
 	}
 	return out
 }
+
+// add adds the conditions of an object of a kind, and the problems behind them.
+func (c *complaints) add(kind string, conditions []metav1.Condition, problems []record.Problem) {
+	for _, condition := range api.Conditions(conditions) {
+		own := slices.DeleteFunc(slices.Clone(problems), func(p record.Problem) bool { return p.Condition != condition.Type })
+		faults := slices.DeleteFunc(slices.Clone(own), isWithheld)
+		if len(faults) < len(own) {
+			c.withheld = append(c.withheld, slices.DeleteFunc(own, func(p record.Problem) bool { return !isWithheld(p) })...)
+			if len(faults) == 0 {
+				continue
+			}
+		}
+		switch {
+		case condition.Type == record.ConditionSettingsLimited:
+			c.limited = append(c.limited, faults...)
+		case condition.Bad():
+			c.lines = append(c.lines, fmt.Sprintf("%s: %s %s: %s", kind, condition.Type, condition.Reason, condition.Message))
+			c.faults, c.ofRoute = append(c.faults, faults...), c.ofRoute || slices.Contains(api.RouteKinds, kind)
+		}
+	}
+}
+
+func isWithheld(p record.Problem) bool { return p.Code == record.CodeSettingWithheld }

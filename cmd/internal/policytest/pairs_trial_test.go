@@ -18,8 +18,10 @@ import (
 
 // pairFeature is something that acts on requests.
 type pairFeature struct {
-	name string // a condition that has its first word excuses the feature from its job
-	only string // the kind of route that can have it, "" = both
+	name string
+	// field is its record.Problem.Field. Only a problem or a notice about that field excuses it from its job.
+	field string
+	only  string // the kind of route that can have it, "" = both
 	// takes lists what it has to itself, such as a field of a policy. Two features that take the same cannot meet.
 	takes string
 	class featureClass
@@ -88,8 +90,7 @@ type trial struct {
 	sent     []probe
 	refused  []probe
 	refusals []string // the IDs of probes that must reach no mirror
-	withheld string   // what conditions say about the settings of servers
-	limited  string   // what the route says about limited settings; it excuses only the field that begins a message
+	complaints
 }
 
 // policyPlace is a policy of a trial: its kind, and what it applies to.

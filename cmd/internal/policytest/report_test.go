@@ -11,6 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/agent"
+	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -129,10 +130,10 @@ func TestReportSaysWhyItIsIdle(t *testing.T) {
 	r := start(t, manifests)
 	r.answers("200", "GET broken.example/")
 	r.answers("200", "GET full.example/")
-	for name, want := range map[string]string{"broken": "so it reports nothing", "full": "too few steps",
-		"edge": "too few steps"} {
+	for name, want := range map[string]string{"broken": "Programmed=False Invalid:", "full": "Programmed=False NotServed:",
+		"edge": "Programmed=False NotServed:"} {
 		got := r.conditions("AccessPolicy", name) + r.ancestorConditions("AccessPolicy", name)
-		if !strings.Contains(got, want) || strings.Contains(got, "nobody may enter") {
+		if !strings.Contains(got, want) || strings.Contains(got, record.ReasonNotEnforced) {
 			t.Errorf("the policy %s says\n%s", name, got)
 		}
 	}

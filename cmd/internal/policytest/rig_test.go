@@ -341,6 +341,13 @@ func (r *rig) ancestorConditions(kind, name string) (out string) {
 	return out
 }
 
+// problems returns the problems behind the conditions of a policy.
+func (r *rig) problems(kind, name string) []record.Problem {
+	status, _ := r.state.PolicyStatus(record.Key{Cluster: r.cluster, Namespace: "shop", Kind: record.KindPolicy,
+		Name: record.Join(kind, name)})
+	return status.Problems
+}
+
 // request returns a request for "METHOD HOST/PATH" with headers, each as "NAME: VALUE".
 func (r *rig) request(line, body string, headers ...string) *http.Request {
 	method, target, _ := strings.Cut(line, " ")

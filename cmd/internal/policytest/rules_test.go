@@ -95,8 +95,11 @@ func TestRulesWithoutAllowGetANotice(t *testing.T) {
 	r := start(t, protected("none", deny+"]")+protected("rest", deny+", {action: Allow}]"))
 	r.answers("403", "GET none.example/")
 	for name, want := range map[string]bool{"none": true, "rest": false} {
-		if got := r.conditions("AccessPolicy", name); strings.Contains(got, "they admit nobody") != want {
-			t.Errorf("%s: want a notice = %t, got\n%s", name, want, got)
+		got := r.problems("AccessPolicy", name)
+		if slices.ContainsFunc(got, func(p record.Problem) bool {
+			return p.Condition == record.ConditionSettingsLimited && p.Field == "rules"
+		}) != want {
+			t.Errorf("%s: want a notice = %t, got %+v", name, want, got)
 		}
 	}
 }

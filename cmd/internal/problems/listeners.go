@@ -10,6 +10,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -44,7 +45,7 @@ func (l Listener) Admits(route api.Ref, hostnames []string) bool {
 // ListenersOf examines the listeners of a Gateway or a ListenerSet of Fleetgate. It returns those about which there may
 // be a finding, now or later.
 func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listener) {
-	kind, listeners, statuses := listenersOf(state, k)
+	kind, listeners, statuses, problems := listenersOf(state, k)
 	for _, l := range listeners {
 		i := slices.IndexFunc(statuses, func(s gatewayv1.ListenerStatus) bool { return string(s.Name) == l.Name })
 		if i < 0 {
@@ -52,9 +53,9 @@ func ListenersOf(state *assemble.State, k record.Key, read Reader) (out []Listen
 		}
 		next := Listener{Owner: refOf(k, kind), Name: l.Name, Hostname: l.Hostname, Port: l.Port, kinds: l.Kinds,
 			from: l.Allowed.From}
-		if all := api.Conditions(statuses[i].Conditions); api.FindCondition(all, "Programmed").Status == "False" {
-			bad := api.FirstBad(all)
-			next.Invalid = failure(next.Owner, bad.Reason, "listener "+l.Name+": "+bad.Message)
+		all := statusview.Conditions(statuses[i].Conditions, problems[l.Name])
+		if api.FindCondition(all, "Programmed").Status == "False" {
+			next.Invalid = ofCondition(next.Owner, *api.FirstBad(all), "listener "+l.Name+": ")
 		} else {
 			next.Certificates = readAll(l.SecretKeys, read)
 		}
@@ -86,17 +87,18 @@ func OfCertificates(state *assemble.State, owners []record.Key, hosts []Host, re
 	return distinct(out)
 }
 
-func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener, _ []gatewayv1.ListenerStatus) {
+func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener, _ []gatewayv1.ListenerStatus,
+	_ assemble.OwnerProblems) {
 	served, _ := state.InEffect("", k)
 	switch owner := served.Value.(type) {
 	case *record.Gateway:
 		s, _ := state.GatewayStatus(k)
-		return "Gateway", owner.Listeners, s.Listeners
+		return "Gateway", owner.Listeners, s.Listeners, s.Problems
 	case *record.ListenerSet:
 		s, _ := state.ListenerSetStatus(k)
-		return "ListenerSet", owner.Listeners, api.ListenersOfEntries(s.Listeners)
+		return "ListenerSet", owner.Listeners, api.ListenersOfEntries(s.Listeners), s.Problems
 	}
-	return "", nil, nil
+	return "", nil, nil, nil
 }
 
 func readAll(secrets []record.Key, read Reader) (out []Certificate) {
@@ -166,9 +168,9 @@ func (l Listener) Describe(now time.Time) (out []api.Certificate) {
 		next := api.Certificate{Secret: c.Secret.Namespace + "/" + c.Secret.Name, Issuer: c.Issuer,
 			Names: append([]string{}, c.Names[:min(len(c.Names), maxNames)]...), NotAfter: c.Until.UTC()}
 		if failure != nil && failure.Subject == l.Owner {
-			next.Problem = failure.Reason
+			next.Problem, next.Severity = failure.Reason, failure.Severity
 		} else if f := c.At(now); f != nil {
-			next.Problem = f.Reason
+			next.Problem, next.Severity = f.Reason, f.Severity
 		}
 		out = append(out, next)
 	}

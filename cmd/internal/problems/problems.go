@@ -6,9 +6,9 @@ package problems
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -23,8 +23,10 @@ func OfClass(state *assemble.State, k record.Key) *api.Finding {
 		return nil
 	}
 	for _, p := range g.Problems {
-		if p.Reason == "Pending" && strings.HasPrefix(p.Message, fmt.Sprintf("GatewayClass %q ", g.Class)) {
-			return failure(refOf(k, "Gateway"), "ClassNotFound", p.Message)
+		if p.Condition == "Accepted" && p.Reason == "Pending" { // Below format.Causes, the problem has no code.
+			f := failure(refOf(k, "Gateway"), "ClassNotFound", p.Message)
+			f.Code, f.Cause = record.CodeClassNotFound, record.Cause{Kind: "GatewayClass", Name: g.Class}
+			return f
 		}
 	}
 	return nil
@@ -40,8 +42,10 @@ func OfOrphan(state *assemble.State, k record.Key) *api.Finding {
 	case exists:
 		return nil
 	}
-	return failure(refOf(k, "ListenerSet"), "GatewayNotFound", fmt.Sprintf(
+	f := failure(refOf(k, "ListenerSet"), "GatewayNotFound", fmt.Sprintf(
 		"Gateway %s/%s does not exist: create it, or correct parentRef", gateway.Namespace, gateway.Name))
+	f.Code, f.Cause = record.CodeParentNotFound, record.Cause{Namespace: gateway.Namespace, Name: gateway.Name}
+	return f
 }
 
 // OfRefusedGateway returns the finding about a Gateway that is not accepted for a reason of its own, and not for one of
@@ -51,11 +55,11 @@ func OfRefusedGateway(state *assemble.State, k record.Key) *api.Finding {
 		return nil
 	}
 	s, _ := state.GatewayStatus(k)
-	c := api.FindCondition(api.Conditions(s.Conditions), "Accepted")
+	c := api.FindCondition(statusview.Conditions(s.Conditions, s.Problems[""]), "Accepted")
 	if c.Status != "False" || c.Reason == "ListenersNotValid" || c.Severity() != api.SeverityError {
 		return nil
 	}
-	return failure(refOf(k, "Gateway"), c.Reason, c.Message)
+	return ofCondition(refOf(k, "Gateway"), c, "")
 }
 
 // OfParent returns what OfOrphan finds for a parent of a route, or for the Gateway of that parent.
@@ -133,6 +137,13 @@ func distinct(all []api.Finding) []api.Finding {
 
 func failure(subject api.Ref, reason, message string) *api.Finding {
 	return &api.Finding{Severity: api.SeverityError, Subject: subject, Reason: reason, Message: message}
+}
+
+// ofCondition returns the error that a condition shows. prefix begins its message.
+func ofCondition(subject api.Ref, c api.Condition, prefix string) *api.Finding {
+	f := failure(subject, c.Reason, prefix+c.Message)
+	f.Code, f.Cause = c.Code, c.Cause
+	return f
 }
 
 func refOf(k record.Key, kind string) api.Ref {

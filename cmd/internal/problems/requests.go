@@ -3,10 +3,9 @@ package problems
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/internal/effects"
+	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 )
 
 // answeredWith500 lists the reasons for which the proxies answer the requests of an HTTPRoute with 500.
@@ -38,11 +37,11 @@ func Requests(kind string, conditions []api.Condition, listener, backend *api.Fi
 	case listener != nil:
 		return "Failed:" + listener.Reason
 	case bad >= 0 && (slices.Contains(answeredWith500, conditions[bad].Reason) ||
-		effects.IsClosed(conditions[bad].Reason)):
+		rootcause.IsClosed(conditions[bad].Reason)):
 		return answer("500", conditions[bad].Reason)
 	case bad >= 0:
 		return "Failed:" + conditions[bad].Reason
-	case backend != nil && strings.Contains(backend.Message, askedByFilter):
+	case backend != nil && backend.Code == codeFilterServerEmpty:
 		return answer("403", backend.Reason)
 	case backend != nil:
 		return answer(cmp.Or(statuses[backend.Reason], "500"), backend.Reason)

@@ -65,7 +65,7 @@ func serversOfListener(owner record.Object, l record.Listener) (out []Server) {
 
 // servedListeners returns the listeners of a Gateway or a ListenerSet that forward requests.
 func servedListeners(state *assemble.State, k record.Key) (owner record.Object, out []record.Listener) {
-	kind, listeners, statuses := listenersOf(state, k)
+	kind, listeners, statuses, _ := listenersOf(state, k)
 	for _, l := range listeners {
 		if slices.ContainsFunc(statuses, func(s gatewayv1.ListenerStatus) bool {
 			return string(s.Name) == l.Name && !meta.IsStatusConditionFalse(s.Conditions, "Programmed")
@@ -140,19 +140,22 @@ func EntrancesOf(state *assemble.State, k record.Key) (out []assemble.Binding) {
 	return out
 }
 
-// askedByFilter is part of the message about the server of a filter. Requests get 403 then, and not 503.
-const askedByFilter = "an ExternalAuth filter of "
+// codeFilterServerEmpty is the code of the finding about the server of a filter. Requests get 403 then, and not 503.
+const codeFilterServerEmpty = "FilterServerEmpty"
 
 // Empty returns the finding about a server that has no ready endpoint. others is the number of its other users.
 func (s Server) Empty(others int) *api.Finding {
 	asker := fmt.Sprintf("%s %s/%s", s.Asker.Kind, s.Asker.Namespace, s.Asker.Name)
+	code := ""
 	if s.Asker.Kind != "AccessPolicy" {
-		asker = askedByFilter + asker
+		asker, code = "an ExternalAuth filter of "+asker, codeFilterServerEmpty
 	}
 	if others > 0 {
 		asker += fmt.Sprintf(", and is needed by %d more", others)
 	}
-	return failure(BackendRef(s.Backend), "NoEndpoints", fmt.Sprintf(
+	f := failure(BackendRef(s.Backend), "NoEndpoints", fmt.Sprintf(
 		"%s has no ready endpoint; it is the authorization server of %s: %s", explain.BackendOf(s.Backend), asker,
 		checkPods))
+	f.Code = code
+	return f
 }

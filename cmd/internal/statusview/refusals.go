@@ -10,6 +10,8 @@ import (
 type Refusal struct {
 	Part            string // such as "listener https", "" = the whole object
 	Reason, Message string
+	Code            string
+	Cause           record.Cause
 }
 
 // Refusals returns what is wrong with the object of a record, with one entry for each part. It returns false if the
@@ -17,7 +19,7 @@ type Refusal struct {
 func Refusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
 	add := func(part string, conditions []api.Condition) {
 		if c := api.Cause(conditions); c != nil {
-			out = append(out, Refusal{part, c.Reason, c.Message})
+			out = append(out, Refusal{part, c.Reason, c.Message, c.Code, c.Cause})
 		}
 	}
 	switch k.Kind {
@@ -28,16 +30,16 @@ func Refusals(state *assemble.State, k record.Key) (out []Refusal, known bool) {
 	case record.KindGateway:
 		s, ok := state.GatewayStatus(k)
 		known = ok
-		add("", api.Conditions(s.Conditions))
+		add("", Conditions(s.Conditions, s.Problems[""]))
 		for _, l := range s.Listeners {
-			add("listener "+string(l.Name), api.Conditions(l.Conditions))
+			add("listener "+string(l.Name), Conditions(l.Conditions, s.Problems[string(l.Name)]))
 		}
 	case record.KindListenerSet:
 		s, ok := state.ListenerSetStatus(k)
 		known = ok
-		add("", api.Conditions(s.Conditions))
+		add("", Conditions(s.Conditions, s.Problems[""]))
 		for _, l := range s.Listeners {
-			add("listener "+string(l.Name), api.Conditions(l.Conditions))
+			add("listener "+string(l.Name), Conditions(l.Conditions, s.Problems[string(l.Name)]))
 		}
 	case record.KindRoute:
 		return routeRefusals(state, k)
@@ -64,7 +66,7 @@ func routeRefusals(state *assemble.State, k record.Key) (out []Refusal, known bo
 	}
 	for _, p := range parents {
 		if c := api.FirstBad(p.Conditions); c != nil {
-			out = append(out, Refusal{"parent " + p.Name(), c.Reason, c.Message})
+			out = append(out, Refusal{"parent " + p.Name(), c.Reason, c.Message, c.Code, c.Cause})
 		}
 	}
 	if s.Pending != "" && len(s.Parents) > 0 {

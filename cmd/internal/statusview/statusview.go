@@ -4,6 +4,7 @@ package statusview
 
 import (
 	"cmp"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -34,11 +35,13 @@ func Parent(ref gatewayv1.ParentReference, namespace string, conditions []metav1
 }
 
 // MissingParent returns the entry for a parent that does not exist, which no controller can report in a status.
+// name has the form namespace/name.
 func MissingParent(name string, generation int64) api.Parent {
-	return api.Parent{Parent: name, Conditions: []api.Condition{{Type: "Accepted", Status: "False",
-		Reason: "NoMatchingParent", ObservedGeneration: generation, Message: "Gateway or ListenerSet " + name +
-			" does not exist, or Fleetgate does not manage its class; create it or correct parentRefs, " +
-			"where a ListenerSet needs its kind"}}}
+	c := api.Condition{Type: "Accepted", Status: "False", Reason: "NoMatchingParent", ObservedGeneration: generation,
+		Code: record.CodeParentNotFound, Message: "Gateway or ListenerSet " + name + " does not exist, or Fleetgate " +
+			"does not manage its class; create it or correct parentRefs, where a ListenerSet needs its kind"}
+	c.Cause.Namespace, c.Cause.Name, _ = strings.Cut(name, "/")
+	return api.Parent{Parent: name, Conditions: []api.Condition{c.Graded()}}
 }
 
 // Parents returns the entries of a route's status, followed by those of its missing parents. ours reports whether a
@@ -50,6 +53,12 @@ func Parents(s assemble.RouteStatus, written gatewayv1.RouteStatus,
 		parent := Parent(p.ParentRef, s.Object.Namespace, p.Conditions)
 		if !ours(p.ControllerName) {
 			parent.Controller = string(p.ControllerName)
+		}
+		for _, own := range s.Parents {
+			if len(own.Problems) > 0 && parent.Controller == "" &&
+				Parent(own.Ref, s.Object.Namespace, nil).Name() == parent.Name() {
+				withCauses(parent.Conditions, own.Problems)
+			}
 		}
 		out = append(out, parent)
 	}
@@ -71,42 +80,59 @@ func ParentWithoutProxies(p assemble.ParentStatus, route record.Object) api.Pare
 	out := Parent(p.Ref, route.Namespace, p.Conditions)
 	never := func(reason, message string) {
 		out.Conditions = append(out.Conditions, api.Condition{Type: api.ConditionProgrammed, Status: "False",
-			Reason: reason, Message: message, ObservedGeneration: route.Generation})
+			Reason: reason, Message: message, ObservedGeneration: route.Generation}.Graded())
 	}
 	if p.Overruled != "" && !p.Attached {
 		never("Overruled", p.Overruled)
 	} else if p.Closed != "" {
 		never(cmp.Or(p.ClosedReason, record.ReasonNotEnforced), p.Closed)
 	}
+	withCauses(out.Conditions, p.Problems)
 	return out
 }
 
 // Ancestors returns the entries of a policy's status. The name of an ancestor that is no Gateway begins with its kind.
-func Ancestors(written gatewayv1.PolicyStatus, namespace string,
+func Ancestors(s assemble.PolicyStatus, written gatewayv1.PolicyStatus,
 	ours func(gatewayv1.GatewayController) bool) []api.Parent {
 	out := []api.Parent{}
 	for _, a := range written.Ancestors {
-		ancestor := Parent(a.AncestorRef, namespace, a.Conditions)
+		ancestor := Parent(a.AncestorRef, s.Object.Namespace, a.Conditions)
+		problems := problemsAt(s, ancestor.Parent)
 		if kind := a.AncestorRef.Kind; kind != nil && *kind != "Gateway" {
 			ancestor.Parent = string(*kind) + " " + ancestor.Parent
 		}
 		if !ours(a.ControllerName) {
 			ancestor.Controller = string(a.ControllerName)
+		} else {
+			withCauses(ancestor.Conditions, problems)
 		}
 		out = append(out, ancestor)
 	}
 	return out
 }
 
+// problemsAt returns the problems of a policy at an ancestor, which is named as in api.Parent.
+func problemsAt(s assemble.PolicyStatus, ancestor string) []record.Problem {
+	if s.Unserved != nil {
+		return s.Unserved.Problems
+	}
+	for _, a := range s.Ancestors {
+		if a.Gateway.Namespace+"/"+a.Gateway.Name == ancestor {
+			return a.Problems
+		}
+	}
+	return nil
+}
+
 // PolicyConditions returns the conditions of a policy at its first ancestor with a problem, or else its own.
 func PolicyConditions(s assemble.PolicyStatus) []api.Condition {
 	if s.Unserved != nil {
-		return api.Conditions(s.Unserved.Conditions)
+		return Conditions(s.Unserved.Conditions, s.Unserved.Problems)
 	}
 	for _, a := range s.Ancestors {
-		if out := api.Conditions(a.Conditions); api.FirstBad(out) != nil {
+		if out := Conditions(a.Conditions, a.Problems); api.FirstBad(out) != nil {
 			return out
 		}
 	}
-	return api.Conditions(s.Conditions)
+	return Conditions(s.Conditions, s.Problems)
 }

@@ -22,7 +22,8 @@ func TestMeasureMistakesFindFaults(t *testing.T) {
 		{Name: "a fixed refusal does not match gRPC-Web", File: "translate/shape.go",
 			Right: "r.restricts() || ", Wrong: ""},
 		{Name: "invalid parameters become the defaults", File: "translate/infrastructure.go",
-			Right: "problems = append(problems, v.replaceInvalid(g, out)...)", Wrong: "out.Invalid = true"},
+			Right: "range v.replaceInvalid(g, out) {",
+			Wrong: "range func() []record.Problem { out.Invalid = true; return nil }() {"},
 		{Name: "an east-west listener counts as protected", File: "translate/assemble/ineffective.go",
 			Right: "l.Protocol == protocolEastWest && !isPublic(a):", Wrong: "false:"},
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/format"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // A rule that denies by a claim admits everybody if the provider never sends that claim. But providers also leave a
@@ -28,9 +27,9 @@ func checkAbsentClaims(g *Guard) error {
 		names := comparedClaims(&v1alpha1.AccessPolicySpec{Rules: denyingRules(g.Spec)})
 		names = slices.Compact(slices.Sorted(slices.Values(names)))
 		if len(names) > 0 {
-			g.Skipped = append(g.Skipped, record.Limited(-1, fmt.Sprintf("rules: a token or session without the claim "+
+			g.notice("rules", fmt.Sprintf("a token or session without the claim "+
 				"%.200s is not denied, so nobody is if the provider does not send it: set absentClaims to Match to "+
-				"deny them, or to Ignore", strings.Join(names, " or "))))
+				"deny them, or to Ignore", strings.Join(names, " or ")))
 		}
 	}
 	return nil

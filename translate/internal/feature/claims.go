@@ -11,7 +11,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/login"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 const payloadNamespace = login.PayloadNamespace
@@ -29,8 +28,8 @@ func addClaims(g *Guard) error {
 		g.describe("claims."+c.Name, strings.Join(c.AnyOf, ", "))
 	}
 	if valueOf(g.Spec.Authentication.JWT).Optional {
-		g.Skipped = append(g.Skipped, record.Limited(-1, "claims: with jwt.optional, a client passes them by sending "+
-			"no token: remove optional, or ask for the claims in a rule that allows"))
+		g.notice("claims", "with jwt.optional, a client passes them by sending "+
+			"no token: remove optional, or ask for the claims in a rule that allows")
 	}
 	if g.ways.choices != nil {
 		all = []condition{g.ways.only(allOf(all...), byJWT, byOIDC)}

@@ -34,7 +34,11 @@ type Server struct {
 }
 
 // Unresolved is the error of a reference that leads to nothing usable. All other errors make a policy invalid.
-type Unresolved struct{ Reason, Message string }
+type Unresolved struct {
+	Reason, Message string
+	Code            string       // as in record.Problem
+	Cause           record.Cause // zero = other references to the same object may work
+}
 
 func (u *Unresolved) Error() string { return u.Message }
 
@@ -43,17 +47,24 @@ const ReasonInvalidData = "InvalidDataRef"
 
 // badData returns the error of a Secret or ConfigMap that cannot be used. It must not quote the data.
 func badData(format string, args ...any) error {
-	return &Unresolved{ReasonInvalidData, fmt.Sprintf(format, args...)}
+	return &Unresolved{Reason: ReasonInvalidData, Message: fmt.Sprintf(format, args...)}
 }
 
 // problemOf returns the problem that a status reports for the error of a field.
 func problemOf(field string, err error) record.Problem {
 	out := record.Problem{Condition: string(gatewayv1.PolicyConditionAccepted), Rule: -1,
-		Reason: string(gatewayv1.PolicyReasonInvalid), Message: field + ": " + err.Error()}
+		Reason: string(gatewayv1.PolicyReasonInvalid), Message: field + ": " + err.Error(), Field: field}
 	if u, ok := errors.AsType[*Unresolved](err); ok {
-		out.Condition, out.Reason = "ResolvedRefs", u.Reason
+		out.Condition, out.Reason, out.Code, out.Cause = "ResolvedRefs", u.Reason, u.Code, u.Cause
 	}
 	return out
+}
+
+// notice notes that a field of the policy is valid, but may not do what its author expects.
+func (g *Guard) notice(field, message string) {
+	p := record.Limited(-1, field+": "+message)
+	p.Field = field
+	g.Skipped = append(g.Skipped, p)
 }
 
 // Value returns the value that a reference names in a ConfigMap or a Secret. Without a key, that is the value of the

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // ruleFlag has the number of the first rule that matches a request, or noRule.
@@ -44,8 +43,8 @@ func addRules(g *Guard) error {
 		g.Rules = append(g.Rules, g.selector(allows, c, rule.Match, ""))
 	}
 	if len(allowing) == 0 {
-		g.Skipped = append(g.Skipped, record.Limited(-1, "rules: none allows, so they admit nobody: to admit the "+
-			"requests that no rule denies, end them with {action: Allow}"))
+		g.notice("rules", "none allows, so they admit nobody: to admit the "+
+			"requests that no rule denies, end them with {action: Allow}")
 	}
 	g.describe("rules", strings.Join(texts, "; "))
 	g.run(g.choose(ruleFlag, numbers))

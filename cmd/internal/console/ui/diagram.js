@@ -116,7 +116,7 @@ function ruleNode(graph, route, rule, index) {
   const shares = (rule.backends ?? []).map(({ backend, percent }) => {
     return `${p.percent(percent)} ${graph.backends.find((b) => b.id === backend)?.name}`;
   });
-  const own = (rule.effective?.[0]?.policies ?? []).filter((policy) => policy.target.startsWith(route.kind));
+  const own = (rule.effective?.[0]?.policies ?? []).filter((policy) => policy.owner?.kind === route.kind);
   return node(
     tone,
     { from: listenersOf(route), to: backendsOf(rule) },

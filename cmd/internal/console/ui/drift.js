@@ -44,10 +44,10 @@ function object(d) {
     });
     return p.clusterTags(tags);
   };
-  const others = d.others.map((g) => [
-    clusters(g.clusters, g.missing),
-    g.missing ? p.badge("warn", "missing") : (g.differences?.map(p.difference) ?? "in a detail that is not shown"),
-  ]);
+  const others = d.others.map((g) => {
+    const lines = g.differences ? p.differencesOf(g).map(p.difference) : "in a detail that is not shown";
+    return [clusters(g.clusters, g.missing), g.missing ? p.badge("warn", "missing") : lines];
+  });
   const rows = [[clusters(d.same), h("span.muted", "the most common version")], ...others];
   return p.panel(
     [h("span.kind", d.kind), " ", p.nameOf(d)],

@@ -108,7 +108,7 @@ function refusal({ failure }) {
 function answer(gateways) {
   const [e] = gateways;
   if (!e) return null;
-  const [, kind, namespace, name = "", rule] = /^(\w+) ([^/]+)\/([^,]+),? ?(.*)$/.exec(e.route) ?? [];
+  const { kind, namespace, name = "" } = e.routeRef ?? {};
   /** @type {(label: string, ...content: Child[]) => Child} */
   const step = (label, ...content) => h("div", h("h3", label), content);
   /** @type {(g: Explanation) => string} */
@@ -130,7 +130,7 @@ function answer(gateways) {
       "div.steps",
       step("Gateway", names.join(", "), h("div.muted", e.listener && `listener ${e.listener}`)),
       step("Hostname", h("code", e.hostname || "none matches")),
-      step("Route", kind ? [p.link(graph(e), `${kind} ${namespace}/${name}`), h("div.muted", rule)] : "none matches"),
+      step("Route", kind ? p.link(graph(e), e.route) : e.route || "none matches"),
       step(
         "Answer",
         refusal(e),

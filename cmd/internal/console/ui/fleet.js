@@ -120,8 +120,8 @@ function findings(o) {
  * Returns the address of the view that tells most about a finding.
  * @param {Finding} finding
  */
-function viewOf({ subject, reason, graph }) {
-  if (subject.kind === "Secret" && reason.startsWith("Certificate")) {
+function viewOf({ subject, graph }) {
+  if (subject.kind === "Secret") {
     return p.certificateHref(subject.cluster, p.nameOf(subject));
   }
   if (graph) return p.href("graph", p.refParameters(graph));
@@ -157,9 +157,9 @@ function gatewayHref(c, { namespace, name }) {
 }
 
 /** @param {ClusterSummary} c */
-function stateBadge({ state, drained }) {
+function stateBadge({ state, drained, severity }) {
   if (state === "Synced" && drained) return p.badge("warn", `Drained ${drained}%`);
-  return state !== "Synced" && p.badge(["Paused", "Unknown"].includes(state) ? "warn" : "bad", state);
+  return state !== "Synced" && p.badge(severity === "Error" ? "bad" : "warn", state);
 }
 
 /**

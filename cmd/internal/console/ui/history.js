@@ -95,7 +95,9 @@ function subject(c) {
  * @param {number} shown how many are not folded
  * @returns {Child}
  */
-function differences({ action, differences: lines = [] }, shown) {
+function differences(c, shown) {
+  const { action } = c;
+  const lines = p.differencesOf(c);
   if (action === "Created") return h("div.difference", h("ins", "created"));
   if (action === "Deleted") return h("div.difference", h("del", "deleted"));
   if (lines.length === 0) return h("div.muted", "nothing that concerns Envoy");
@@ -109,8 +111,8 @@ function differences({ action, differences: lines = [] }, shown) {
 /** @param {Change} c */
 function rollback(c) {
   if (!p.isRoute(c.kind) || c.action === "Created" || c.operation) return null;
-  const byOthers = /^(new problem|solved|AccessPolicy|TrafficPolicy)\b/; // a rollback serves the route with today's objects
-  if (c.differences?.every((line) => byOthers.test(line))) return null;
+  const byOthers = ["NewProblem", "SolvedProblem", "OfPolicy"]; // a rollback serves the route with today's objects
+  if (c.details?.every(({ type = "" }) => byOthers.includes(type))) return null;
   const words = ["rollback", ...named(c), "--to", String(c.index - 1)];
   return h("details", h("summary", "Take it back"), command(words, "Serve the version before this change"));
 }

@@ -109,8 +109,8 @@ async function update() {
     updated(summary, pause);
   } catch (err) {
     if (signal.aborted) return;
-    const why =
-      err instanceof TypeError ? `the server does not answer: ${err.message}` : String(err).replace("Error: ", "");
+    const message = err instanceof Error ? err.message : String(err);
+    const why = err instanceof TypeError ? `the server does not answer: ${message}` : message;
     if (shown !== location.hash) show(errorPage("No data", why));
     failed(why);
   }

@@ -80,7 +80,7 @@ function ourConditions(parents) {
  */
 function worstProblem(conditions, failure) {
   const [bad, warning] = ["bad", "warn"].map((tone) => conditions.find((c) => p.conditionTone(c) === tone));
-  const references = bad?.message.endsWith("see ResolvedRefs") && conditions.find((c) => c.type === "ResolvedRefs");
+  const references = bad?.code === "UnresolvedRefs" && conditions.find((c) => c.type === "ResolvedRefs");
   if (bad) return { tone: "bad", reason: bad.reason, message: (references || bad).message };
   if (failure) return { tone: "bad", reason: failure.reason, message: p.describe(failure) };
   return warning && { tone: "warn", reason: warning.reason, message: warning.message };
@@ -95,6 +95,7 @@ function worstProblem(conditions, failure) {
 function state(conditions, failure, fine) {
   const problem = worstProblem(conditions, failure);
   if (problem) return [p.badge(problem.tone, problem.reason), h("p.message", problem.message)];
+  if (conditions.some((c) => !c.severity)) return p.badge("plain", "Unknown");
   return fine ? p.badge("good", fine) : p.badge("plain", "No status");
 }
 

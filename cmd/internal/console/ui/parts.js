@@ -1,6 +1,6 @@
 // Small parts that several views share.
 
-/** @import { Child, Condition, Parameters, Policy, Ref, Tally, Tone } from "./types.d.ts" */
+/** @import { Child, Condition, Difference, Parameters, Policy, Ref, Tally, Tone } from "./types.d.ts" */
 /** @import { Certificate, Finding, ListedRoute, Overview } from "./types.d.ts" */
 import { query } from "./api.js";
 import { element, h } from "./dom.js";
@@ -129,17 +129,16 @@ export function worst(tones) {
   return toneOf({ errors: Number(tones.includes("bad")), warnings: Number(tones.includes("warn")) });
 }
 
+/** @type {Record<string, Tone>} */
+const severityTones = { Error: "bad", Warning: "warn", None: "good" };
+
 /**
- * Returns the tone of a condition, by the rules of api.Condition.Bad and of the overview's severities.
+ * Returns the tone of a condition. It is plain for a notice, and if the replica has sent no severity.
  * @param {Condition} condition
  * @returns {Tone}
  */
-export function conditionTone({ type, status, reason }) {
-  if (["OverlappingTLSConfig", "InsecureFrontendValidationMode"].includes(type)) return "plain";
-  if (["fleetgate.io/SettingsLimited", "fleetgate.io/UnverifiedTLS"].includes(type)) return "plain";
-  if ((status === "True") !== ["Conflicted", "Conflict", "PartiallyInvalid"].includes(type)) return "good";
-  const harmless = ["RolledBack", "Pending", "Overruled", "NotServed"].includes(reason);
-  return harmless || ["fleetgate.io/HeadersEffective", "fleetgate.io/DNS"].includes(type) ? "warn" : "bad";
+export function conditionTone({ severity = "" }) {
+  return severityTones[severity] ?? "plain";
 }
 
 /** @param {number} n */
@@ -261,11 +260,11 @@ export function policyTable(policies, cluster) {
   return table(
     ["Policy", "Applies by", "Settings"],
     policies.map((p) => {
-      const failing = (p.conditions ?? []).filter((c) => conditionTone(c) !== "good").map((c) => c.message);
+      const failing = (p.conditions ?? []).filter((c) => conditionTone(c) !== "good");
       const settings = (p.settings ?? []).map(({ field, value, overriddenBy }) =>
         h("div", h("code.path", field), " ", overriddenBy ? [h("s", value), ` overridden by ${overriddenBy}`] : value),
       );
-      const causes = p.problem ? [p.problem] : failing.filter((text) => !text.endsWith("see ResolvedRefs"));
+      const causes = p.problem ? [p.problem] : failing.filter((c) => c.code !== "UnresolvedRefs").map((c) => c.message);
       const problems = [...new Set(causes)].map((text) => h("div.problem", text));
       const replaced = p.replacedBy && h("div.muted", `Replaced by ${p.replacedBy}`);
       return [
@@ -278,26 +277,28 @@ export function policyTable(policies, cluster) {
 }
 
 /**
- * Returns a line of the history or of a drift, with the old and the new value set apart.
- * @param {string} line
+ * Returns the differences of an entry of the history, or of a drift. Earlier releases send only their text.
+ * @param {{differences?: string[], details?: Difference[]}} entry
+ * @returns {Difference[]}
  */
-export function difference(line) {
-  if (line.startsWith("new problem: ")) return h("div.difference.problem", line);
-  if (line.startsWith("solved: ")) return h("div.difference.muted", line);
-  const [, path, change = ""] = /^(\S+): (.*)$/s.exec(line) ?? [];
-  if (!path) return h("div.difference", line);
-  const [, verb, value] = /^(added|removed)\b ?(.*)$/s.exec(change) ?? [];
-  const values = change.split(" -> ");
+export function differencesOf({ differences = [], details }) {
+  return details ?? differences.map((text) => ({ text }));
+}
+
+/**
+ * Returns a line of the history or of a drift, with the old and the new value set apart.
+ * @param {Difference} d
+ */
+export function difference(d) {
+  if (d.type === "NewProblem") return h("div.difference.problem", d.text);
+  if (d.type === "SolvedProblem") return h("div.difference.muted", d.text);
+  if (!d.path) return h("div.difference", d.text);
   /** @type {Child} */
-  let shown = change;
-  if (verb) {
-    shown = verb === "added" ? h("ins", `+ ${value || verb}`) : h("del", `− ${value || verb}`);
-  } else if (/^[+-]/.test(change) && values.length === 1 && !/ [+-]/.test(change)) {
-    shown = h(change.startsWith("+") ? "ins" : "del", change);
-  } else if (values.length === 2) {
-    shown = [h("del", values[0]), " → ", h("ins", values[1])];
-  }
-  return h("div.difference", h("code.path", path), " ", shown);
+  let shown = d.text;
+  if (d.type === "Added") shown = h("ins", `+ ${d.new ?? d.text}`);
+  if (d.type === "Removed") shown = h("del", `− ${d.old ?? d.text}`);
+  if (d.type === "Replaced") shown = [h("del", d.old), " → ", h("ins", d.new)];
+  return h("div.difference", h("code.path", d.path), " ", shown);
 }
 
 /**
@@ -309,12 +310,11 @@ export function hostnamesOf({ hostnames, parents }) {
 }
 
 /**
- * Returns the message of a finding, after its subject unless it begins with that.
+ * Returns the message of a finding, after its subject unless the message names the backend itself.
  * @param {Finding} finding
  */
-export function describe({ subject, message }) {
-  const name = `${subject.kind} ${nameOf(subject)}`;
-  return message.startsWith(`${name}:`) ? message : `${name}: ${message}`;
+export function describe({ subject, reason, message }) {
+  return reason === "NoEndpoints" ? message : `${subject.kind} ${nameOf(subject)}: ${message}`;
 }
 
 /**
@@ -331,9 +331,9 @@ export function certificateHref(cluster, secret) {
  * @param {Certificate} certificate
  * @returns {Tone}
  */
-export function certificateTone({ problem }) {
+export function certificateTone({ problem, severity }) {
   if (!problem) return "good";
-  return problem === "CertificateExpiresSoon" ? "warn" : "bad";
+  return severity === "Warning" ? "warn" : "bad";
 }
 
 /**

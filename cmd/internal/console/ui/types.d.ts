@@ -3,7 +3,15 @@
 export type Count = { good: number; total: number };
 export type Tally = { errors: number; warnings: number };
 export type Ref = { cluster?: string; kind: string; namespace?: string; name: string };
-export type Condition = { type: string; status: string; reason: string; message: string };
+export type Condition = {
+  type: string;
+  status: string;
+  reason: string;
+  message: string;
+  severity?: string;
+  code?: string;
+};
+export type Difference = { type?: string; path?: string; text: string; old?: string; new?: string };
 
 export type Finding = {
   severity: "Error" | "Warning";
@@ -18,6 +26,7 @@ export type ClusterSummary = Tally & {
   name: string;
   state: string;
   drained?: number;
+  severity?: string;
   proxies: Count;
   gateways: GatewaySummary[];
   moreGateways?: number;
@@ -44,6 +53,7 @@ export type SearchResult = { hits: Hit[]; more?: number };
 
 export type Policy = Ref & {
   target: string;
+  owner?: Ref;
   settings?: { field: string; value: string; overriddenBy?: string }[];
   problem?: string;
   replacedBy?: string;
@@ -58,7 +68,14 @@ export type Listener = {
   conditions: Condition[];
   certificates?: Certificate[];
 };
-export type Certificate = { secret: string; names: string[]; issuer: string; notAfter: string; problem?: string };
+export type Certificate = {
+  secret: string;
+  names: string[];
+  issuer: string;
+  notAfter: string;
+  problem?: string;
+  severity?: string;
+};
 export type Parent = {
   parent: string;
   conditions: Condition[];
@@ -168,6 +185,7 @@ export type Explanation = {
   listener?: string;
   hostname: string;
   route: string;
+  routeRef?: Ref;
   others?: string[];
   outcomes?: Outcome[];
   requires?: string[];
@@ -191,12 +209,13 @@ export type Change = Ref & {
   by?: string;
   operation?: string;
   differences?: string[];
+  details?: Difference[];
   live?: Liveness;
 };
 
 export type Drift = Ref & {
   same: string[];
-  others: { clusters: string[]; missing?: boolean; differences?: string[] }[];
+  others: { clusters: string[]; missing?: boolean; differences?: string[]; details?: Difference[] }[];
   outdated?: Record<string, string>;
 };
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/convert"
@@ -71,10 +70,10 @@ func try(kind string, spec Map) (reasons []string) {
 	if reasons != nil {
 		return reasons
 	}
-	out.Each(func(object, _ string, conditions []api.Condition) {
+	out.EachRef(func(object api.Ref, _ string, conditions []api.Condition) {
 		bad := api.FirstBad(conditions)
 		// The installation decides whether there is a rate limit service. A policy says more than what it closes.
-		if bad != nil && bad.Reason != "NoRateLimitService" && (reasons == nil || strings.HasPrefix(object, kind)) {
+		if bad != nil && bad.Reason != "NoRateLimitService" && (reasons == nil || object.Kind == kind) {
 			reasons = []string{fmt.Sprintf("Fleetgate would refuse its %s: %s", kind, bad.Message)}
 		}
 	})

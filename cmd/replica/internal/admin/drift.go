@@ -112,8 +112,9 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	slices.SortStableFunc(variants, func(a, b variant) int { return cmp.Compare(len(b.clusters), len(a.clusters)) })
 	out.Same = variants[0].clusters
 	for _, v := range variants[1:] {
-		out.Others = append(out.Others, api.DriftGroup{Clusters: v.clusters,
-			Differences: across(k.Kind, variants[0].withSpec(get, k), v.withSpec(get, k))})
+		details := across(k.Kind, variants[0].withSpec(get, k), v.withSpec(get, k))
+		out.Others = append(out.Others,
+			api.DriftGroup{Clusters: v.clusters, Differences: changes.Lines(details), Details: details})
 	}
 	if len(missing) > 0 {
 		out.Others = append(out.Others, api.DriftGroup{Clusters: missing, Missing: true})
@@ -140,15 +141,15 @@ func (v variant) withSpec(get recordReader, k record.Key) variant {
 	return v
 }
 
-func across(kind record.Kind, a, b variant) []string {
-	out, err := changes.Across(kind, a.Version, b.Version)
+func across(kind record.Kind, a, b variant) []changes.Difference {
+	out, err := changes.CompareAcross(kind, a.Version, b.Version)
 	switch {
 	case err != nil:
-		return []string{"unreadable: " + err.Error()}
+		return []changes.Difference{{Text: "unreadable: " + err.Error()}}
 	case a.degraded && !b.degraded:
-		return append([]string{"rejected by the proxies -> served"}, out...)
+		return append([]changes.Difference{{Text: "rejected by the proxies -> served"}}, out...)
 	case b.degraded && !a.degraded:
-		return append([]string{"served -> rejected by the proxies"}, out...)
+		return append([]changes.Difference{{Text: "served -> rejected by the proxies"}}, out...)
 	}
 	return out
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/changes"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -83,10 +84,22 @@ func TestDrift(t *testing.T) {
 		}
 		var got []string
 		for _, d := range found {
-			got = append(got, fmt.Sprint(d.Name, " ", d.Same, " ", d.Others, " ", d.Outdated))
+			got = append(got, fmt.Sprint(d.Name, " ", d.Same, " ", groupsOf(t, d), " ", d.Outdated))
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%+v: got %q, want %q", c.q, got, c.want)
 		}
 	}
+}
+
+// groupsOf returns the other versions of a drift without their details, which must match their lines.
+func groupsOf(t *testing.T, d api.Drift) (out []string) {
+	t.Helper()
+	for _, g := range d.Others {
+		if !slices.Equal(changes.Lines(g.Details), g.Differences) {
+			t.Errorf("the details %q do not match the differences %q", g.Details, g.Differences)
+		}
+		out = append(out, fmt.Sprintf("{%v %t %v}", g.Clusters, g.Missing, g.Differences))
+	}
+	return out
 }

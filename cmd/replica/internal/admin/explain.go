@@ -31,6 +31,9 @@ func (r Inspector) Explain(ctx context.Context, q api.ExplainQuery) ([]api.Expla
 			Hostname: a.Hostname, Route: a.Route, Answer: a.String(), Others: a.Others, Outcomes: a.Outcomes,
 			Requires: a.Requires, Notes: a.Notes, Policies: a.Policies,
 			Index: r.Serving.Due(record.FleetName(k.Cluster, k.Namespace, k.Name), a.Index)}
+		if o := a.Object; a.Route != "" {
+			e.RouteRef, e.Rule = &api.Ref{Cluster: k.Cluster, Kind: o.Kind, Namespace: o.Namespace, Name: o.Name}, a.Rule
+		}
 		switch {
 		case a.Route != "":
 			routed = append(routed, e)

@@ -108,19 +108,20 @@ func described(c api.Change, p store.Past, after []byte) api.Change {
 	switch {
 	case p.Note != "" && p.Became != nil && p.Rollback != nil:
 		for _, d := range differences(p.Key.Kind, p.Rollback.Content.Payload, after) {
-			c.Differences = append(c.Differences, p.Note+"; "+d)
+			c.Details = append(c.Details, changes.Difference{Text: p.Note + "; " + d.String()})
 		}
 	case p.Note != "":
-		c.Differences = []string{p.Note}
+		c.Details = []changes.Difference{{Text: p.Note}}
 	case p.Key.Kind == record.KindSecret && c.Kind == record.AccessPolicy:
-		c.Differences = []string{credentialsChange(p, after)}
+		c.Details = []changes.Difference{{Path: "credentials", Text: credentialsChange(p, after)}}
 	case p.Was == nil:
 		c.Action = api.Created
 	case p.Deleted:
 		c.Action = api.Deleted
 	default:
-		c.Differences = differences(p.Key.Kind, payloadOf(p.Was), after)
+		c.Details = differences(p.Key.Kind, payloadOf(p.Was), after)
 	}
+	c.Differences = changes.Lines(c.Details)
 	return c
 }
 
@@ -129,45 +130,46 @@ func credentialsChange(p store.Past, after []byte) string {
 	var s record.Secret
 	switch {
 	case p.Deleted:
-		return "credentials: no longer in use"
+		return "no longer in use"
 	case record.Unmarshal(after, &s) == nil && s.Problem != nil:
-		return "credentials: cannot be used"
+		return "cannot be used"
 	case p.Was == nil:
-		return "credentials: in use"
+		return "in use"
 	}
-	return "credentials: changed"
+	return "changed"
 }
 
 // withCertificate adds the names and the end of the certificate that a change of a Secret wrote, and whether it was
 // valid then. Only the newest payload of a Secret is known.
 func (r Inspector) withCertificate(c api.Change, k record.Key, after []byte) api.Change {
 	var s record.Secret
-	if c.Kind != "Secret" || len(c.Differences) != 1 || r.Open == nil || record.Unmarshal(after, &s) != nil {
+	if c.Kind != "Secret" || len(c.Details) != 1 || r.Open == nil || record.Unmarshal(after, &s) != nil {
 		return c
 	}
 	cert, ok := problems.Unseal(k, &s, r.Open)
 	if !ok {
 		return c
 	}
-	c.Differences[0] += ": now " + cert.String()
+	c.Details[0].Text += ": now " + cert.String()
 	if f := cert.At(c.Time); f != nil && f.Severity == api.SeverityError && !c.Time.IsZero() {
-		c.Differences = []string{"new problem: " + f.Message, c.Differences[0]}
+		c.Details = []changes.Difference{{Type: changes.NewProblem, Text: "new problem: " + f.Message}, c.Details[0]}
 	}
+	c.Differences = changes.Lines(c.Details)
 	return c
 }
 
 // differences describes a change. The history does not keep the payloads of secrets: only the newest one is known.
-func differences(kind record.Kind, before, after []byte) []string {
+func differences(kind record.Kind, before, after []byte) []changes.Difference {
 	if kind == record.KindSecret {
 		var s record.Secret
 		if record.Unmarshal(after, &s) == nil && s.Problem != nil {
-			return []string{"cannot be used: " + s.Problem.Message}
+			return []changes.Difference{{Text: "cannot be used: " + s.Problem.Message}}
 		}
-		return []string{"the certificate or its key"}
+		return []changes.Difference{{Text: "the certificate or its key"}}
 	}
-	out, err := changes.Between(kind, before, after)
+	out, err := changes.Compare(kind, before, after)
 	if err != nil {
-		return []string{"unreadable: " + err.Error()}
+		return []changes.Difference{{Text: "unreadable: " + err.Error()}}
 	}
 	return out
 }

@@ -37,7 +37,7 @@ func TestDriftOfPolicies(t *testing.T) {
 	found, err := drift(t.Context(), state, noRecords, api.HistoryQuery{})
 	var got []string
 	for _, d := range found {
-		got = append(got, fmt.Sprint(d.Kind, " ", d.Name, " ", d.Others))
+		got = append(got, fmt.Sprint(d.Kind, " ", d.Name, " ", groupsOf(t, d)))
 	}
 	want := []string{"AccessPolicy missing [{[b] true []}]",
 		"TrafficPolicy other [{[b] false [grpcWeb: removed false]}]"}

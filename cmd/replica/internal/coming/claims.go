@@ -2,9 +2,10 @@ package coming
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -16,9 +17,14 @@ func foreseen(affects func(assemble.Foreseen) bool) func(stored, record.Key, any
 }
 
 // namesAbsentSection reports whether an AccessPolicy names a section that its route or ListenerSet lacks.
-func namesAbsentSection(_ stored, _ record.Key, value any) bool {
+func namesAbsentSection(all stored, k record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
 	return ok && p.Object.Kind == record.AccessPolicy && slices.ContainsFunc(p.Targets, func(t record.Target) bool {
-		return t.Kind != "Gateway" && t.Problem != nil && strings.Contains(t.Problem.Message, "correct sectionName")
+		if t.Kind == "Gateway" || t.Section == "" || t.Problem == nil {
+			return false
+		}
+		target, _ := translate.RecordOf(k.Cluster, event.Event{Kind: t.Kind, Namespace: k.Namespace, Name: t.Name})
+		served, _ := all.assembled.InEffect("", target)
+		return served.Value != nil // The object exists, so its section is what the policy does not find.
 	})
 }

@@ -1,19 +1,23 @@
 package coming
 
 import (
-	"regexp"
+	"encoding/json"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-var unusableCredential = regexp.MustCompile(
-	`^authentication\.(basic|apiKey): Secret \S+: (line \d+ |the key of |\S+ and \S+ have the same key)`)
-
-// hasUnusableCredential reports whether an AccessPolicy is closed because of one entry of a Secret.
+// hasUnusableCredential reports whether an AccessPolicy with passwords or API keys is closed because of a Secret. The
+// records of these levels do not tell whether the cause is one entry or the whole Secret, so it names both.
 func hasUnusableCredential(_ stored, _ record.Key, value any) bool {
 	p, ok := value.(*record.Policy)
-	return ok && p.Object.Kind == record.AccessPolicy && slices.ContainsFunc(p.Problems, func(q record.Problem) bool {
-		return unusableCredential.MatchString(q.Message)
-	})
+	unusable := func(q record.Problem) bool { return q.Reason == "InvalidDataRef" }
+	if !ok || p.Object.Kind != record.AccessPolicy || !slices.ContainsFunc(p.Problems, unusable) {
+		return false
+	}
+	var spec struct{ Authentication struct{ Basic, APIKey any } }
+	if json.Unmarshal(p.Spec, &spec) != nil { // The record does not keep its spec.
+		return true
+	}
+	return spec.Authentication.Basic != nil || spec.Authentication.APIKey != nil
 }

@@ -20,7 +20,7 @@ func TestPoliciesWithUnusableCredentialsAreNamed(t *testing.T) {
 			"spec: {authentication: {%[2]s: {secretRef: {name: %[1]s}}}}\n", c[0], c[1], c[2])
 	}
 	got := names(compiled(t, format.SkippedCredentials-1, true, manifests, "a").find(t, "htpasswd"))
-	if want := []string{"a/empty", "a/locked", "a/twice"}; !slices.Equal(got, want) {
+	if want := []string{"a/empty", "a/locked", "a/nobody", "a/twice"}; !slices.Equal(got, want) {
 		t.Errorf("named %q, want %q", got, want)
 	}
 }

@@ -1,15 +1,16 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -69,9 +70,6 @@ func (v *Versions) rollBack(ctx context.Context, key record.Key, q api.RollbackR
 		}
 		return api.RollbackAnswer{Serves: fmt.Sprintf("the route itself has not changed since index %d", q.To)}, nil
 	}
-	if now.newest == nil {
-		which += " in place of the deleted route"
-	}
 	return v.serveEarlier(ctx, key, now, *earlier, termsOf(now, q, which), q)
 }
 
@@ -107,9 +105,9 @@ func (v *Versions) undo(ctx context.Context, rec *store.Record, q api.RollbackRe
 	if err != nil {
 		return api.RollbackAnswer{}, err
 	}
-	answer := api.RollbackAnswer{Serves: "the newest version is served", Losses: losses}
+	answer := api.RollbackAnswer{Serves: "the newest version " + v.is() + " served", Losses: losses}
 	if rec.Absent {
-		answer.Serves = "it is deleted again"
+		answer.Serves = "it " + v.is() + " deleted again"
 	}
 	if v.dryRun {
 		return v.previewed(ctx, rec.Key, routeVersionsOf(rec).newest, answer)
@@ -126,7 +124,7 @@ func (v *Versions) undo(ctx context.Context, rec *store.Record, q api.RollbackRe
 func (v *Versions) amend(ctx context.Context, rec *store.Record, q api.RollbackRequest) (out api.RollbackAnswer,
 	err error) {
 	t := termsOf(routeVersionsOf(rec), q, "")
-	out = api.RollbackAnswer{Serves: t.serves(), RolledBack: true}
+	out = api.RollbackAnswer{Serves: t.serves(v.is()), RolledBack: true}
 	if q.Seconds > 0 || q.Reason != "" {
 		out, err = v.begin(ctx, rec.Key, store.Rollback{Content: rec.Rollback.Content, Replaces: rec.Rollback.Replaces},
 			t,
@@ -140,9 +138,12 @@ func (v *Versions) amend(ctx context.Context, rec *store.Record, q api.RollbackR
 func (v *Versions) begin(ctx context.Context, key record.Key, back store.Rollback, t terms,
 	by string) (none api.RollbackAnswer, err error) {
 	if v.dryRun {
-		return v.previewed(ctx, key, &back.Content, api.RollbackAnswer{Serves: t.serves(), RolledBack: true})
+		return v.previewed(ctx, key, &back.Content, api.RollbackAnswer{Serves: t.serves(v.is()), RolledBack: true})
 	}
 	back.Until, back.Reason = t.until, t.String()
+	if v.Store.Level() >= format.Causes {
+		back.Version, back.Note = t.which, t.reason
+	}
 	res, err := v.Group.Propose(ctx, store.Command{Rollback: &store.RollbackCommand{Key: key, Rollback: &back,
 		Time: time.Now().Unix(), By: by, Why: back.Reason}})
 	if err == nil {
@@ -154,27 +155,33 @@ func (v *Versions) begin(ctx context.Context, key record.Key, back store.Rollbac
 	if rec, err := v.Store.Get(key); err != nil || res.Code != "" || !routeVersionsOf(rec).rolledBack() {
 		return none, Refusal{errChanged}
 	}
-	return api.RollbackAnswer{Serves: t.serves(), Index: res.Index, RolledBack: true}, nil
+	return api.RollbackAnswer{Serves: t.serves(v.is()), Index: res.Index, RolledBack: true}, nil
 }
 
 var errChanged = errors.New("the route has changed in the meantime: see fleetgate history, and try again")
 
-// terms describe a rollback. store.Rollback.Reason is their String.
-type terms struct {
-	which  string // the version
-	until  int64  // Unix seconds; 0 = until the route changes
-	reason string
+// is returns the verb of an answer.
+func (v *Versions) is() string {
+	if v.dryRun {
+		return "would be"
+	}
+	return "is"
 }
 
-const rolledBackPrefix = "rolled back: "
+// terms describe a rollback. store.Rollback.Reason is their String.
+type terms struct {
+	which   string // the version
+	until   int64  // Unix seconds; 0 = until the route changes
+	reason  string
+	deleted bool // the version takes the place of a deleted route
+}
 
 // termsOf returns the terms of a request. What it does not state stays as it is in the rollback in force.
-func termsOf(now routeVersions, q api.RollbackRequest, which string) (t terms) {
-	if now.rolledBack() {
-		var rest string
-		t.which, rest, _ = strings.Cut(strings.TrimPrefix(now.rollback.Reason, rolledBackPrefix), " until ")
-		_, rest, _ = strings.Cut(rest, " (")
-		t.until, t.reason = now.rollback.Until, strings.TrimSuffix(rest, ")")
+// Below format.Causes, the store has the version and the reason only as a sentence, so new terms drop both.
+func termsOf(now routeVersions, q api.RollbackRequest, which string) terms {
+	t := terms{deleted: now.newest == nil}
+	if back := now.rollback; now.rolledBack() {
+		t.which, t.until, t.reason = cmp.Or(back.Version, "an earlier version"), back.Until, back.Note
 	}
 	if which != "" {
 		t.which, t.until = which, 0
@@ -188,16 +195,21 @@ func termsOf(now routeVersions, q api.RollbackRequest, which string) (t terms) {
 	return t
 }
 
-func (t terms) serves() string {
-	if t.until == 0 {
-		return t.which + " until the route changes"
+func (t terms) serves(is string) string {
+	text := t.which + " " + is + " served"
+	if t.deleted {
+		text += " in place of the deleted route"
 	}
-	return t.which + " until " + time.Unix(t.until, 0).UTC().Format(time.DateTime) + " UTC, or the route changes"
+	if t.until == 0 {
+		return text + " until the route changes"
+	}
+	return text + " until " + time.Unix(t.until, 0).UTC().Format(time.DateTime) + " UTC, or the route changes"
 }
 
 func (t terms) String() string {
-	if t.reason == "" {
-		return rolledBackPrefix + t.serves()
+	text := "rolled back: " + t.serves("is")
+	if t.reason != "" {
+		text += " (" + t.reason + ")"
 	}
-	return rolledBackPrefix + t.serves() + " (" + t.reason + ")"
+	return text
 }

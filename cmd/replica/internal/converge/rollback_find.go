@@ -73,13 +73,13 @@ func historyOf(db *store.Store, key record.Key, f func(p store.Past, own bool, b
 // earlierVersion returns the content of a route that was served as of an index, and describes it. With index 0, it is
 // the one that was served before the newest change of the route itself.
 func earlierVersion(db *store.Store, key record.Key, now routeVersions, index uint64) (*store.Content, string, error) {
-	which, reached := fmt.Sprintf("the version as of index %d is served", index), index == 0
+	which, reached := fmt.Sprintf("the version as of index %d", index), index == 0
 	if index == 0 {
 		change, err := newestChange(db, key, now)
 		if err != nil {
 			return nil, "", err
 		}
-		which, index = fmt.Sprintf("the version before index %d is served", change), change-1
+		which, index = fmt.Sprintf("the version before index %d", change), change-1
 	}
 	then, changed := now, false
 	err := historyOf(db, key, func(p store.Past, own bool, _ *store.Content) bool {

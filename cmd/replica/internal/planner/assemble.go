@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -52,9 +52,9 @@ func (c *comparison) assembleExcerpt(newer map[record.Key]*record.Content) (done
 	if !x.Resembles(before) || slices.ContainsFunc(x.Exposed, differs) {
 		return false, nil
 	}
-	c.before, c.rewritten = newSide(before), map[string]bool{}
+	c.before, c.rewritten = newSide(before), map[record.Object]bool{}
 	for _, k := range x.Changed {
-		c.rewritten[routeName(k)] = true
+		c.rewritten[routeOf(k)] = true
 	}
 	c.setAfter(x.Records, newer)
 	return true, nil
@@ -67,17 +67,20 @@ func (c *comparison) setAfter(records assemble.Records, newer map[record.Key]*re
 	}
 }
 
-// routeName returns "Kind namespace/name".
-func routeName(k record.Key) string { return strings.Replace(k.Name, "/", " "+k.Namespace+"/", 1) }
+// routeOf returns the route of a record, as in explain.Answer.Object.
+func routeOf(k record.Key) (o record.Object) {
+	o.Kind, o.Namespace, o.Name = translate.ObjectOf(k)
+	return o
+}
 
 // routesAmong returns the routes among the records that a change writes. It returns nil if there are also records that
 // can change the answers of other routes.
-func routesAmong(newer map[record.Key]*record.Content, live assemble.Records) map[string]bool {
-	out := map[string]bool{}
+func routesAmong(newer map[record.Key]*record.Content, live assemble.Records) map[record.Object]bool {
+	out := map[record.Object]bool{}
 	for k := range newer {
 		added := live.Hash(k) == "" && (k.Kind == record.KindBackend || k.Kind == record.KindEndpoints)
 		if k.Kind == record.KindRoute {
-			out[routeName(k)] = true
+			out[routeOf(k)] = true
 		} else if k.Kind != record.KindPolicy && !added {
 			return nil
 		}

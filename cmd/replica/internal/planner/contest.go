@@ -2,27 +2,23 @@ package planner
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/translate/explain"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// objectOf returns the route of "Kind namespace/name, rule N, match N".
-func objectOf(match string) string {
-	object, _, _ := strings.Cut(match, ",")
-	return object
-}
-
-func namespaceOf(route string) string {
-	_, name, _ := strings.Cut(route, " ")
-	namespace, _, _ := strings.Cut(name, "/")
-	return namespace
+// nameOfRoute returns "Kind namespace/name", or "" for the zero Object.
+func nameOfRoute(route record.Object) string {
+	if route == (record.Object{}) {
+		return ""
+	}
+	return route.Kind + " " + route.Namespace + "/" + route.Name
 }
 
 // findContests lists the unchanged routes that lose a request or get it.
 func (c *comparison) findContests(at port, before, after explain.Answer, r plan.Request) {
-	if old, now := objectOf(before.Route), objectOf(after.Route); at.gateway.Cluster == c.result.Cluster {
+	if old, now := before.Object, after.Object; at.gateway.Cluster == c.result.Cluster {
 		c.addContest(old, plan.Loses, now, r)
 		c.addContest(now, plan.Wins, old, r)
 	}
@@ -30,17 +26,18 @@ func (c *comparison) findContests(at port, before, after explain.Answer, r plan.
 
 // shadowed handles a match that does not get its own sample after the change.
 func (c *comparison) shadowed(m explain.Match, a explain.Answer, r plan.Request) {
-	switch route := objectOf(m.Name); {
-	case !c.changed[route]:
+	switch {
+	case !c.changed[nameOfRoute(m.Object)]:
 	case slices.Contains(a.Others, m.Name):
-		c.addContest(objectOf(a.Route), plan.Wins, route, r)
+		c.addContest(a.Object, plan.Wins, m.Object, r)
 	case c.isNew(m.Name):
 		c.note("no sample reaches %s: it was tried with %s", m.Name, r)
 	}
 }
 
-func (c *comparison) addContest(route, effect, against string, r plan.Request) {
-	if route != "" && !c.changed[route] && namespaceOf(route) != namespaceOf(against) &&
+func (c *comparison) addContest(own record.Object, effect string, other record.Object, r plan.Request) {
+	route, against := nameOfRoute(own), nameOfRoute(other)
+	if route != "" && !c.changed[route] && own.Namespace != other.Namespace &&
 		c.isNew([3]string{route, effect, against}) {
 		c.result.Routes.Add(plan.Contest{Route: route, Effect: effect, Against: against, Request: r})
 	}

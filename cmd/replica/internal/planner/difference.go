@@ -175,8 +175,7 @@ func answerOf(a explain.Answer, r plan.Request) plan.Answer {
 			o.Path, o.Location = withoutQuery(o.Path), withoutQuery(o.Location)
 		}
 	}
-	text := strings.Replace(a.String(), " (--from sets it)", "", 1) // a flag of explain
-	return plan.Answer{Route: a.Route, Text: text, Outcomes: a.Outcomes, Requires: a.Requires}
+	return plan.Answer{Route: a.Route, Text: a.WithoutHints(), Outcomes: a.Outcomes, Requires: a.Requires}
 }
 
 func withoutQuery(target string) string {

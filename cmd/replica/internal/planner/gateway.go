@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -120,14 +119,14 @@ func (c *comparison) compareGateway(ctx context.Context, gateway record.Key, lis
 	return nil
 }
 
-func isStream(route string) bool {
-	return !strings.HasPrefix(route, "HTTPRoute ") && !strings.HasPrefix(route, "GRPCRoute ")
+func isStream(route record.Object) bool {
+	return route.Kind != "HTTPRoute" && route.Kind != "GRPCRoute"
 }
 
 // untouched reports whether a place is certain to answer as before, so that it needs no samples.
 func (c *comparison) untouched(before, after []explain.Match) bool {
 	return c.rewritten != nil && slices.EqualFunc(before, after, func(a, b explain.Match) bool {
-		return !c.rewritten[objectOf(a.Name)] && proto.Equal(a.Route, b.Route)
+		return !c.rewritten[a.Object] && proto.Equal(a.Route, b.Route)
 	})
 }
 

@@ -68,11 +68,11 @@ func newSide(s *assemble.State) side {
 type comparison struct {
 	*change
 	before, after side
-	rewritten     map[string]bool     // the routes that may answer differently, nil = any
-	groups        map[string]int      // see addDifference
-	listed        map[any]bool        // see isNew
-	respecified   map[record.Key]bool // see respecifiedGateways
-	varied        int                 // the variants so far: see maxAllVariants
+	rewritten     map[record.Object]bool // the routes that may answer differently, nil = any
+	groups        map[string]int         // see addDifference
+	listed        map[any]bool           // see isNew
+	respecified   map[record.Key]bool    // see respecifiedGateways
+	varied        int                    // the variants so far: see maxAllVariants
 }
 
 // newComparison compiles a proposal, and finds all but the differences of a log's requests.

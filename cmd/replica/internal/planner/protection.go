@@ -19,9 +19,9 @@ import (
 
 // findLosses lists the checks that a request has to pass before the change, but not after it.
 func (c *comparison) findLosses(before, after passage, r plan.Request) {
-	route := objectOf(after.Route)
+	route := nameOfRoute(after.Object)
 	// The requests of a deleted route may fall to one that has always been open, and that serves something else.
-	fallsThrough := route != objectOf(before.Route) && !c.changed[route] && !shareBackend(before.Answer, after.Answer)
+	fallsThrough := route != nameOfRoute(before.Object) && !c.changed[route] && !shareBackend(before.Answer, after.Answer)
 	if fallsThrough || !slices.ContainsFunc(after.Outcomes, serves) {
 		return
 	}

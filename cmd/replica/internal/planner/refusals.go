@@ -6,9 +6,9 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/cmd/internal/plan"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -18,15 +18,16 @@ import (
 // refusal is a plan.Refusal with its object.
 type refusal struct {
 	plan.Refusal
-	subject effects.Object
+	subject rootcause.Object
+	cause   record.Cause
 }
 
-func (r refusal) finding() effects.Finding {
+func (r refusal) finding() rootcause.Finding {
 	// A plan leaves out what is wrong already, so another problem of a listener must not stand for a closed one.
-	if r.subject.Kind != "AccessPolicy" && !effects.IsClosed(r.Reason) {
-		return effects.Finding{}
+	if r.subject.Kind != "AccessPolicy" && !rootcause.IsClosed(r.Reason) {
+		return rootcause.Finding{}
 	}
-	return effects.Finding{Subject: r.subject, Reason: r.Reason, Message: r.Message}
+	return rootcause.Finding{Subject: r.subject, Reason: r.Reason, Code: r.Code, Cause: r.cause}
 }
 
 // findRefusals lists the refusals, each cause once.
@@ -35,7 +36,7 @@ func (c *comparison) findRefusals() {
 		cause.Message += text
 		return cause
 	}
-	for _, r := range effects.Fold(c.refusals(), refusal.finding, amend) {
+	for _, r := range rootcause.Fold(c.refusals(), refusal.finding, amend) {
 		c.result.Refused.Add(r.Refusal)
 	}
 	c.findMissingClasses()
@@ -60,8 +61,8 @@ func (c *comparison) refusals() (out []refusal) {
 			if !slices.Contains(old, r) {
 				out = append(out, refusal{
 					plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref), Reason: r.Reason,
-						Message: r.Message},
-					effects.Object{Cluster: k.Cluster, Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}})
+						Message: r.Message, Code: r.Code},
+					rootcause.Object{Cluster: k.Cluster, Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}, r.Cause})
 			}
 		}
 	}
@@ -97,7 +98,7 @@ func (c *comparison) findMissingClasses() {
 		class := event.Ref{Kind: "GatewayClass", Name: string(g.Spec.GatewayClassName)}
 		if c.Objects.Get(class) == nil && c.applied[class] == nil {
 			c.result.Refused.Add(plan.Refusal{Object: e.Ref().String(), Place: c.places[e.Ref()], Reason: "NoClass",
-				Message: class.String() + " does not exist: correct the name, or create it"})
+				Message: class.String() + " does not exist: correct the name, or create it", Code: record.CodeClassNotFound})
 		}
 	}
 }

@@ -110,7 +110,7 @@ func (r *replay) add(e accesslog.Entry) error {
 			return err
 		}
 		all = append(all, traced{a, before, after})
-		if objectOf(before.Route) == e.Route {
+		if nameOfRoute(before.Object) == e.Route {
 			same = append(same, traced{a, before, after})
 		}
 	}

@@ -25,7 +25,7 @@ type Loss struct {
 // RouteLosses compares two States that differ in one route. It lists the checks that a request loses, also by falling
 // to another route, and those that are missing on a new way to what the route serves, such as on another listener.
 func RouteLosses(ctx context.Context, before, after *assemble.State, route record.Key) ([]Loss, error) {
-	c := routeComparison{before: newSide(before), after: newSide(after), route: routeName(route)}
+	c := routeComparison{before: newSide(before), after: newSide(after), route: nameOfRoute(routeOf(route))}
 	for _, gateway := range before.Gateways() {
 		if gateway.Cluster != route.Cluster {
 			continue
@@ -95,7 +95,7 @@ func (c *routeComparison) traceAll(ctx context.Context, gateway record.Key, prob
 // probes returns requests for each match of a place, and for what the route's matches have in common with each other
 // one. It returns none if the route has no part in the place.
 func (c *routeComparison) probes(at place, matches []explain.Match) (out []explain.Probe) {
-	own := slices.DeleteFunc(slices.Clone(matches), func(m explain.Match) bool { return objectOf(m.Name) != c.route })
+	own := slices.DeleteFunc(slices.Clone(matches), func(m explain.Match) bool { return nameOfRoute(m.Object) != c.route })
 	if at.isHTTP() && len(own) == 0 {
 		return nil
 	}
@@ -158,7 +158,7 @@ func (c *routeComparison) trace(gateway record.Key, p explain.Probe) (traced, er
 
 // serves reports whether the route gives the client something on a passage.
 func (c *routeComparison) serves(p passage) bool {
-	return objectOf(p.Route) == c.route && slices.ContainsFunc(p.Outcomes, serves)
+	return nameOfRoute(p.Object) == c.route && slices.ContainsFunc(p.Outcomes, serves)
 }
 
 func (c *routeComparison) losses() (out []Loss) {
@@ -167,7 +167,7 @@ func (c *routeComparison) losses() (out []Loss) {
 		for _, before := range append([]passage{r.before}, c.formerWay(r)...) {
 			unguarded := c.serves(r.after) && len(before.guards) > 0 && len(r.after.guards) == 0
 			for _, lost := range lostChecks(before, r.after) {
-				if id := (lossID{objectOf(r.after.Route), lost, unguarded}); !listed[id] {
+				if id := (lossID{nameOfRoute(r.after.Object), lost, unguarded}); !listed[id] {
 					listed[id] = true
 					out = append(out, Loss{plan.Loss{Route: id.route, Lost: lost, Request: r.Request}, unguarded})
 				}

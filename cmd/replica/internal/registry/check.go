@@ -59,7 +59,8 @@ func checkPoints(cluster string, all []registration.Point) (out []api.CheckPoint
 		if p.Remedy == registration.RemedyUpgrade {
 			p.Remedy += " " + cluster
 		}
-		out = append(out, api.CheckPoint(p))
+		out = append(out, api.CheckPoint{What: p.What, OK: p.OK, Detail: p.Detail, Remedy: p.Remedy,
+			Permission: p.Right != nil})
 	}
 	return out
 }

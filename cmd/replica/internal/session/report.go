@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/format"
 )
 
 // reporter keeps the last report of this replica, so that each entry can show since when it has been true.
@@ -57,7 +58,7 @@ func (s *Session) report() *shard.Report {
 				"the cluster and register it again"})
 		}
 		for _, p := range c.Problems() {
-			out.Problems = append(out.Problems, reportProblem(c.Name, p))
+			out.Problems = append(out.Problems, reportProblem(c.Name, p, s.Store.Level()))
 			if state.Reason == "" && !p.Contained {
 				state.Reason = p.Message
 			}
@@ -86,9 +87,13 @@ func unusableRecords(all []assemble.Unusable) []shard.Problem {
 	return out
 }
 
-func reportProblem(cluster string, p member.Problem) shard.Problem {
-	return shard.Problem{Cluster: cluster, File: p.File, Document: p.Document, Line: p.Line, Object: p.Object,
+func reportProblem(cluster string, p member.Problem, level int) shard.Problem {
+	out := shard.Problem{Cluster: cluster, File: p.File, Document: p.Document, Line: p.Line, Object: p.Object,
 		Field: p.Field, Message: p.Message}
+	if level >= format.Causes {
+		out.Reason, out.Subject, out.Class = p.Reason, p.Subject, p.Class
+	}
+	return out
 }
 
 // Reports returns the reports of live replicas, by replica id. A replica that this leader knows only from the shard

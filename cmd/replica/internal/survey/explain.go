@@ -3,7 +3,6 @@ package survey
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -63,14 +63,6 @@ func portOf(u *url.URL) int {
 	return 443
 }
 
-// ownerIn returns the record of the object with which a text such as "HTTPRoute shop/web, rule 1" begins, and the rest.
-func ownerIn(cluster, text string) (_ record.Key, rest string) {
-	kind, name, _ := strings.Cut(text, " ")
-	name, rest, _ = strings.Cut(name, ",")
-	namespace, name, _ := strings.Cut(name, "/")
-	return keyOf(api.Ref{Cluster: cluster, Kind: kind, Namespace: namespace, Name: name}), rest
-}
-
 // filtersIn returns the servers of the ExternalAuth filters that an explained request passes. The caller holds
 // s.examining.
 func (s *Survey) filtersIn(e api.Explanation, u *url.URL) (out []problems.Server) {
@@ -78,9 +70,10 @@ func (s *Survey) filtersIn(e api.Explanation, u *url.URL) (out []problems.Server
 		return nil
 	}
 	gateway := keyOf(api.Ref{Cluster: e.Cluster, Kind: "Gateway", Namespace: e.Namespace, Name: e.Gateway})
-	k, rest := ownerIn(e.Cluster, e.Route)
-	bindings := s.state.Bindings(k)
-	if e.Route == "" {
+	var bindings []assemble.Binding
+	if e.RouteRef != nil {
+		bindings = s.state.Bindings(keyOf(*e.RouteRef))
+	} else {
 		bindings = problems.EntrancesOf(s.state, gateway)
 	}
 	for _, at := range bindings {
@@ -89,12 +82,11 @@ func (s *Survey) filtersIn(e api.Explanation, u *url.URL) (out []problems.Server
 			out = append(out, problems.ServersOfFilters(s.state, at)...)
 		}
 	}
-	var rule int
-	if _, err := fmt.Sscanf(rest, " rule %d", &rule); err != nil {
+	if e.RouteRef == nil {
 		return out
 	}
-	if route := s.servedRoute("", k); rule < len(route.Rules) {
-		out = append(out, problems.ServersAmong(backendsOf(route.Rules[rule]), route.Object)...)
+	if route := s.servedRoute("", keyOf(*e.RouteRef)); e.Rule < len(route.Rules) {
+		out = append(out, problems.ServersAmong(backendsOf(route.Rules[e.Rule]), route.Object)...)
 	}
 	return out
 }
@@ -102,7 +94,7 @@ func (s *Survey) filtersIn(e api.Explanation, u *url.URL) (out []problems.Server
 // guardsIn returns the AccessPolicies that an explained request passes, in that order. The caller holds s.examining.
 func (s *Survey) guardsIn(e api.Explanation) (out []record.Attached) {
 	for _, p := range e.Policies {
-		owner, _ := ownerIn(e.Cluster, p.Target)
+		owner := keyOf(api.Ref{Cluster: e.Cluster, Kind: p.Owner.Kind, Namespace: p.Owner.Namespace, Name: p.Owner.Name})
 		served, _ := s.state.InEffect("", owner)
 		attached := record.PoliciesIn(served.Value)
 		if i := slices.IndexFunc(attached, func(a record.Attached) bool {

@@ -173,7 +173,7 @@ func TestRoutesSayWhatTheirRequestsGet(t *testing.T) {
 		{tenant + certificate(t, "a.shop.example", -1, 9) + to("name: secure", "web") + web,
 			"Served [a.shop.example]", ""},
 		{tenant + valid + to("name: secure, port: 1", "web") + web, "NotRouted:NoMatchingParent []", ""},
-		{gateway("envyo", "a.shop.example") + valid + to("name: secure", "web") + web, "", `"envyo" does not exist`},
+		{gateway("envyo", "a.shop.example") + valid + to("name: secure", "web") + web, "", `"envyo"`},
 	} {
 		w.put("a", c.manifests)
 		r := api.Route{Cluster: "a", Kind: "HTTPRoute", Namespace: "default", Name: "shop"}

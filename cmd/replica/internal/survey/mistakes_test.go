@@ -175,8 +175,12 @@ func (w *world) explained() string {
 	answers, err := w.Explaining(func(context.Context, api.ExplainQuery) ([]api.Explanation, error) {
 		a, err := explain.Gateway(w.served, keyOf(api.Ref{Cluster: "a", Kind: "Gateway", Namespace: "default",
 			Name: "secure"}), explain.Probe{URL: u, Method: "GET"})
-		return []api.Explanation{{Cluster: "a", Namespace: "default", Gateway: "secure", Listener: a.Listener,
-			Route: a.Route, Requires: a.Requires, Policies: a.Policies}}, err
+		e := api.Explanation{Cluster: "a", Namespace: "default", Gateway: "secure", Listener: a.Listener,
+			Rule: a.Rule, Requires: a.Requires, Policies: a.Policies}
+		if o := a.Object; a.Route != "" {
+			e.RouteRef = &api.Ref{Cluster: "a", Kind: o.Kind, Namespace: o.Namespace, Name: o.Name}
+		}
+		return []api.Explanation{e}, err
 	})(w.t.Context(), api.ExplainQuery{URL: u})
 	if err != nil {
 		w.t.Fatal(err)

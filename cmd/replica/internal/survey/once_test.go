@@ -25,8 +25,8 @@ func (w *world) leaderView(context.Context, api.Query) (api.View, error) {
 				continue
 			}
 			v.Gateways = append(v.Gateways, api.Gateway{Cluster: r.Cluster, Namespace: r.Namespace, Name: r.Name,
-				Programmed: "True", Conditions: api.Conditions(s.Conditions),
-				Listeners: api.Listeners(s.Listeners, s.Facts, s.Listeners)})
+				Programmed: "True", Conditions: statusview.Conditions(s.Conditions, s.Problems[""]),
+				Listeners: statusview.WithCauses(api.Listeners(s.Listeners, s.Facts, s.Listeners), s.Problems)})
 		case record.KindListenerSet:
 			s, ok := w.served.ListenerSetStatus(k)
 			if !ok {
@@ -63,7 +63,7 @@ func (w *world) lists() map[string][]string {
 }
 
 // TestABrokenPolicyStandsOnce holds status, an edge replica, the overview and the metric to one list. It uses the real
-// compiler, because the effects of a policy are recognized by their messages.
+// compiler, because each problem must get its code and its cause there.
 func TestABrokenPolicyStandsOnce(t *testing.T) {
 	const noSecret = "authentication: {basic: {secretRef: {name: users}}}"
 	broken := func(target, spec string) string { return policy("AccessPolicy", "door", target, spec) }
@@ -86,7 +86,7 @@ func TestABrokenPolicyStandsOnce(t *testing.T) {
 		name, manifests, ending string
 		others                  []string
 	}{
-		{"of a route", broken("HTTPRoute/web", noSecret), "create it; it closes HTTPRoute default/web", nil},
+		{"of a route", broken("HTTPRoute/web", noSecret), "it closes HTTPRoute default/web", nil},
 		{"of many rules", route("a", "a.example", long) + broken("HTTPRoute/a", noSecret),
 			"it closes HTTPRoute default/a", nil},
 		{"in a filter", route("a", "a.example", named+toWeb) + broken("HTTPRoute/web", noSecret),
@@ -96,7 +96,7 @@ func TestABrokenPolicyStandsOnce(t *testing.T) {
 		{"of a rule that does not exist", broken("HTTPRoute/web, sectionName: admin", "addresses: {allow: [10.0.0.0/8]}"),
 			"it closes HTTPRoute default/web", nil},
 		{"beside a mistake in a late rule", route("a", "a.example", long+"}, {"+toNothing) + broken("HTTPRoute/a", noSecret),
-			"create it", []string{"HTTPRoute default/a"}},
+			"", []string{"HTTPRoute default/a"}},
 		{"beside a missing parent", broken("HTTPRoute/a", noSecret) +
 			strings.Replace(route("a", "a.example", toWeb), "{name: gw}", "{name: gw}, {name: wg}", 1),
 			"", []string{"NoMatchingParent"}},
@@ -141,7 +141,7 @@ func TestHostsOfAListenerWithoutAHostname(t *testing.T) {
 		w.put("a", site, c.routes)
 		got := w.overview().Findings
 		if c.host == "" && len(got) > 0 || c.host != "" && (len(got) != 1 || got[0].Severity != c.severity ||
-			!strings.Contains(got[0].Message, "clients of "+c.host+" refuse it")) {
+			got[0].Reason != "HostnameNotCovered" || !strings.Contains(got[0].Message, c.host)) {
 			t.Errorf("%s: want %s for %q, got %+v", c.routes, c.severity, c.host, got)
 		}
 		for _, v := range []api.View{{Leader: "one"}, {Edge: &api.EdgeReplica{Ready: true, Connected: true}}} {
@@ -240,28 +240,28 @@ func TestASharedReferentStandsOnce(t *testing.T) {
 	}{
 		{"a Service", route("c", "c.example", toNothing) + route("a", "a.example", twice) + second +
 			strings.Replace(route("b", "b.example", toNothing), "{name: gw}", "{name: second}", 1),
-			[]string{"HTTPRoute default/a|name another; it also affects HTTPRoute default/b and 1 more"}},
+			[]string{"HTTPRoute default/a|it also affects HTTPRoute default/b and 1 more"}},
 		{"two Services", route("a", "a.example", toNothing) + route("b", "b.example", "backendRefs: [{name: x, port: 80}]"),
-			[]string{"HTTPRoute default/a|name another", "HTTPRoute default/b|name another"}},
+			[]string{"HTTPRoute default/a|", "HTTPRoute default/b|"}},
 		{"a Service beside another mistake", route("a", "a.example", toNothing) +
 			route("b", "b.example", "matches: [{path: {value: /a}}], "+toNothing+"}, {"+toForeign),
-			[]string{"HTTPRoute default/a|name another", "HTTPRoute default/b|create one"}},
+			[]string{"HTTPRoute default/a|", "HTTPRoute default/b|"}},
 		{"a grant", route("a", "a.example", toForeign) + route("b", "b.example", toForeign),
-			[]string{"HTTPRoute default/a|create one; it also affects HTTPRoute default/b"}},
+			[]string{"HTTPRoute default/a|it also affects HTTPRoute default/b"}},
 		{"a Gateway", at("{name: gone}", "b", "a"), []string{"HTTPRoute default/a|it also affects HTTPRoute default/b"}},
 		{"a Secret", gateway("envoy", "a.example") + set("b.example"),
-			[]string{"Gateway default/secure|create it; it also affects ListenerSet default/tenant"}},
+			[]string{"Gateway default/secure|it also affects ListenerSet default/tenant"}},
 		{"the parameters of a Gateway", at(toSet, "a") + at("{name: secure}", "secure") + set("a.example") +
 			certificate(t, "*.example", -1, 30) + strings.Replace(gateway("envoy", "secure.example"), "listeners:",
 			parameters+"listeners:", 1),
 			[]string{"Gateway default/secure|it also affects ListenerSet default/tenant"}},
 		{"the admission of a ListenerSet", at(toSet, "a", "b") +
 			object(v1, "ListenerSet", "tenant", "parentRef: {name: gw}, listeners: [{name: a, protocol: HTTP, port: 81}]"),
-			[]string{"ListenerSet default/tenant|allowedListeners; it also affects HTTPRoute default/a and 1 more"}},
+			[]string{"ListenerSet default/tenant|it also affects HTTPRoute default/a and 1 more"}},
 		{"the admission of two tenants", inBoth(at(toSet, "a") + tenantOf("gw")),
-			[]string{"ListenerSet blog/tenant|allowedListeners; it also affects ListenerSet shop/tenant and 2 more"}},
+			[]string{"ListenerSet blog/tenant|it also affects ListenerSet shop/tenant and 2 more"}},
 		{"the Gateway of tenants and routes", inBoth(tenantOf("gone")) + at("{name: gone, sectionName: http}", "a"),
-			[]string{"ListenerSet blog/tenant|parentRef; it also affects ListenerSet shop/tenant and 1 more"}},
+			[]string{"ListenerSet blog/tenant|it also affects ListenerSet shop/tenant and 1 more"}},
 		{"a grant for two tenants", open + inBoth(strings.Replace(route("a", "HERE.example", toForeign), "{name: gw}",
 			"{name: open, namespace: OWNER}", 1)), []string{"HTTPRoute blog/a|it also affects HTTPRoute shop/a"}},
 		{"the Secret of two policies", at("{name: gw}", "a", "b") + policy("AccessPolicy", "x", "HTTPRoute/b", password) +
@@ -304,7 +304,8 @@ func TestASharedReferentStandsOnce(t *testing.T) {
 			slices.Sort(got)
 			if !slices.EqualFunc(got, c.want, func(line, want string) bool {
 				subject, ending, _ := strings.Cut(want, "|")
-				return strings.HasPrefix(line, subject) && strings.HasSuffix(line, ending)
+				return strings.HasPrefix(line, subject) && strings.HasSuffix(line, ending) &&
+					(ending != "" || !strings.Contains(line, "it also affects"))
 			}) {
 				t.Errorf("without %s, %s finds %q", c.name, where, got)
 			}

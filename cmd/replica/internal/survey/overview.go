@@ -46,7 +46,7 @@ func (s *Survey) Overview(ctx context.Context, q api.OverviewQuery) (api.Overvie
 
 func viewTroubles(v api.View) (out []*trouble) {
 	for _, f := range v.Findings() {
-		t := &trouble{Finding: f, whole: f.Message}
+		t := &trouble{Finding: f}
 		t.Message = clip(f.Message)
 		if f.Graph != nil {
 			t.gateways = []record.Key{keyOf(*f.Graph)}
@@ -61,12 +61,12 @@ func summarize(state *assemble.State, v api.View, proxies map[string]api.Count, 
 	clusters := map[string]*api.ClusterSummary{}
 	cluster := func(name string) *api.ClusterSummary {
 		if clusters[name] == nil { // only the leader knows the state of clusters
-			clusters[name] = &api.ClusterSummary{Name: name, State: "Unknown"}
+			clusters[name] = &api.ClusterSummary{Name: name, State: "Unknown", Severity: api.SeverityWarning}
 		}
 		return clusters[name]
 	}
 	for _, c := range v.Clusters {
-		cluster(c.Name).State = c.State()
+		cluster(c.Name).State, cluster(c.Name).Severity = c.State(), c.StateSeverity()
 		if c.Drain != nil {
 			cluster(c.Name).Drained = c.Drain.Percent
 		}

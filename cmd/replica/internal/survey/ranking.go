@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -116,9 +115,7 @@ func urgency(a, b *trouble) int {
 // indirect returns 1 for a trouble that lets no request fail by itself, and 0 for the others.
 func indirect(t *trouble) int { return min(1, max(0, t.rank())) }
 
-func (t *trouble) rank() int {
-	return effects.Finding{Subject: effects.Object(t.Subject), Reason: t.Reason, Message: t.Message}.Rank()
-}
+func (t *trouble) rank() int { return t.facts().Rank() }
 
 // mostUrgent returns the first findings. Clusters take turns within a severity, so that a thousand broken routes in one
 // do not hide the only one in another.

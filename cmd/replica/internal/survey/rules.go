@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/internal/effects"
+	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -68,7 +68,7 @@ func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bi
 		rule := api.GraphRule{Name: compiled.Name, Matches: written.matches(), Filters: written.filters()}
 		closed := false
 		for _, p := range record.WithoutNotices(served.Problems) {
-			closes := effects.IsClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
+			closes := rootcause.IsClosed(p.Reason) && (p.Rule == i || p.Rule < 0) && backendsOf(compiled) == nil
 			closed = closed || closes
 			if closes || p.Rule == i {
 				rule.Problems = append(rule.Problems, clip(p.Message))
@@ -133,7 +133,8 @@ func (d *drawing) describeBackend(node *api.GraphBackend, gateway, k record.Key)
 		p, ok := served.Value.(*record.Policy)
 		if ok && node.Kind == "Service" && !record.HasTargets(p.Object.Kind) && slices.Contains(p.Services, node.Name) {
 			to.Policies = append(to.Policies, explain.Policy{Kind: p.Object.Kind, Namespace: k.Namespace,
-				Name: p.Object.Name, Target: "Service " + k.Namespace + "/" + node.Name})
+				Name: p.Object.Name, Target: "Service " + k.Namespace + "/" + node.Name,
+				Owner: record.Object{Kind: "Service", Namespace: k.Namespace, Name: node.Name}})
 		}
 	}
 	node.Policies = d.policies(to.Policies)

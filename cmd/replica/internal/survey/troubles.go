@@ -12,8 +12,8 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/cmd/internal/effects"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
+	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
 	"github.com/fleetgate/fleetgate/cmd/internal/statusview"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
@@ -26,14 +26,15 @@ type trouble struct {
 	key      record.Key   // of its subject; zero if that has no record
 	index    uint64       // at which its subject changed last, 0 = unknown
 	gateways []record.Key // that it affects
-	whole    string       // its message before it was clipped; "" only if it cannot repeat another trouble
+}
+
+func (t *trouble) facts() rootcause.Finding {
+	return rootcause.Finding{Subject: rootcause.Object(t.Subject), Reason: t.Reason, Code: t.Code, Cause: t.Cause}
 }
 
 // once returns troubles without those that only repeat another one, which then names them.
 func once(all []*trouble) []*trouble {
-	return effects.Fold(all, func(t *trouble) effects.Finding {
-		return effects.Finding{Subject: effects.Object(t.Subject), Reason: t.Reason, Message: cmp.Or(t.whole, t.Message)}
-	}, func(cause *trouble, others []*trouble, text string) *trouble {
+	return rootcause.Fold(all, (*trouble).facts, func(cause *trouble, others []*trouble, text string) *trouble {
 		out := *cause
 		out.Message, out.gateways = cause.Message+text, slices.Clip(cause.gateways)
 		if out.Hostnames == nil {
@@ -148,7 +149,7 @@ func worst(k record.Key, parts ...[]api.Condition) (t *trouble) {
 			return 0
 		case t.Severity != api.SeverityError:
 			return 1
-		case effects.IsClosed(t.Reason):
+		case rootcause.IsClosed(t.Reason):
 			return 2
 		}
 		return 3
@@ -168,8 +169,8 @@ func firstError(k record.Key, conditions []api.Condition) (warning *trouble) {
 			continue
 		}
 		c = *api.Cause(conditions[i:])
-		t := &trouble{key: k, whole: c.Message,
-			Finding: api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason, Message: clip(c.Message)}}
+		t := &trouble{key: k, Finding: api.Finding{Severity: c.Severity(), Subject: refOf(k), Reason: c.Reason,
+			Message: clip(c.Message), Code: c.Code, Cause: c.Cause}}
 		if t.Severity == api.SeverityError {
 			return t
 		}
@@ -225,10 +226,10 @@ func gatewaysOf(route record.Key, s assemble.RouteStatus) (out []record.Key) {
 func listenersOf(k record.Key, s assemble.ListenerSetStatus) (listeners []api.Listener, own []api.Condition) {
 	st := status.ListenerSet(s, statusview.CaughtUp, metav1.Time{}, gatewayv1.ListenerSetStatus{})
 	listeners = api.Listeners(api.ListenersOfEntries(s.Listeners), s.Facts, api.ListenersOfEntries(st.Listeners))
-	for i, l := range listeners {
+	for i, l := range statusview.WithCauses(listeners, s.Problems) {
 		listeners[i].Name = record.Join(k.Namespace, k.Name, l.Name)
 	}
-	return listeners, api.Conditions(st.Conditions)
+	return listeners, statusview.Conditions(st.Conditions, s.Problems[""])
 }
 
 func setTrouble(state *assemble.State, k record.Key) *trouble {

@@ -222,7 +222,7 @@ func (b statusView) viewGateway(k record.Key) (api.Gateway, bool) {
 		Programmed: "Unknown", Created: b.created(k.Cluster, "Gateway", k.Namespace, k.Name),
 		Where:      b.where(k.Cluster, s.Object),
 		Generation: s.Object.Generation, Index: s.Index, Proxies: c.Counted, Acked: c.Acked,
-		Conditions: api.Conditions(st.Conditions)}
+		Conditions: statusview.Conditions(st.Conditions, s.Problems[""])}
 	for _, a := range st.Addresses {
 		g.Addresses = append(g.Addresses, a.Value)
 	}
@@ -231,7 +231,7 @@ func (b statusView) viewGateway(k record.Key) (api.Gateway, bool) {
 			g.Programmed, g.Reason, g.Message = string(cond.Status), cond.Reason, cond.Message
 		}
 	}
-	g.Listeners = api.Listeners(s.Listeners, s.Facts, st.Listeners)
+	g.Listeners = statusview.WithCauses(api.Listeners(s.Listeners, s.Facts, st.Listeners), s.Problems)
 	return g, true
 }
 
@@ -245,8 +245,8 @@ func (b statusView) viewListenerSet(k record.Key) (api.ListenerSet, bool) {
 	return api.ListenerSet{Cluster: k.Cluster, Namespace: k.Namespace, Name: k.Name,
 		Gateway: s.Gateway.Namespace + "/" + s.Gateway.Name,
 		Created: b.created(k.Cluster, s.Object.Kind, k.Namespace, k.Name), Generation: s.Object.Generation,
-		Index: s.Index, Listeners: listeners, Conditions: api.Conditions(st.Conditions),
-		Where: b.where(k.Cluster, s.Object)}, true
+		Index: s.Index, Listeners: statusview.WithCauses(listeners, s.Problems),
+		Conditions: statusview.Conditions(st.Conditions, s.Problems[""]), Where: b.where(k.Cluster, s.Object)}, true
 }
 
 func (b statusView) viewPolicy(k record.Key) (api.Policy, bool) {
@@ -257,7 +257,7 @@ func (b statusView) viewPolicy(k record.Key) (api.Policy, bool) {
 	return api.Policy{Cluster: k.Cluster, Kind: s.Object.Kind, Namespace: s.Object.Namespace, Name: s.Object.Name,
 		Created:    b.created(k.Cluster, s.Object.Kind, s.Object.Namespace, s.Object.Name),
 		Generation: s.Object.Generation, Where: b.where(k.Cluster, s.Object), Global: s.Global,
-		Ancestors: statusview.Ancestors(b.policyStatus(k, s), s.Object.Namespace, b.isOurs)}, true
+		Ancestors: statusview.Ancestors(s, b.policyStatus(k, s), b.isOurs)}, true
 }
 
 func (b statusView) viewRoute(k record.Key) (api.Route, bool) {

@@ -38,7 +38,7 @@ func withRollback(route api.Route, s assemble.RouteStatus) api.Route {
 		}
 		first.Message += fmt.Sprintf("; change the route, or run fleetgate rollback %s/%s -n %s --cluster %s --undo",
 			strings.ToLower(route.Kind), route.Name, route.Namespace, route.Cluster)
-		route.Parents[i].Conditions = append([]api.Condition{first}, others...)
+		route.Parents[i].Conditions = append([]api.Condition{first.Graded()}, others...)
 	}
 	return route
 }

@@ -4,26 +4,24 @@ package judge
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/changes"
 )
 
 // DoorPolicy returns the name of the AccessPolicy of a version of Policy. Each is created once, and deleted once.
 func DoorPolicy(version int) string { return fmt.Sprint("door-", version) }
 
-var versionChange = regexp.MustCompile(`value: (\d+) -> (\d+)`)
-
 // History judges entries of the group's history, newest first. namespaces are those of the tenants.
-func (j *Judge) History(now time.Time, changes []api.Change, namespaces []string) {
+func (j *Judge) History(now time.Time, entries []api.Change, namespaces []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	deleted := map[[2]string]bool{}
-	for _, c := range slices.Backward(changes) {
+	for _, c := range slices.Backward(entries) {
 		tenant := slices.Index(namespaces, c.Namespace)
 		if tenant < 0 {
 			continue
@@ -37,7 +35,7 @@ func (j *Judge) History(now time.Time, changes []api.Change, namespaces []string
 		case c.Action == api.Created && deleted[id]:
 			what = "is back after its deletion"
 		case c.Kind == "HTTPRoute":
-			what = lowered(c.Differences)
+			what = lowered(c.Details)
 		}
 		if what != "" {
 			j.violate(now, WentBack, "the history", "at index %d, %s %s of tenant %d %s", c.Index, c.Kind, c.Name, tenant,
@@ -53,10 +51,11 @@ func (j *Judge) wasDeleted(tenant int, c api.Change) bool {
 }
 
 // lowered describes a difference that lowers the version of a route, and is "" if there is none.
-func lowered(differences []string) string {
-	if m := versionChange.FindStringSubmatch(strings.Join(differences, "\n")); m != nil {
-		from, _ := strconv.Atoi(m[1])
-		if to, _ := strconv.Atoi(m[2]); to < from {
+func lowered(differences []changes.Difference) string {
+	for _, d := range differences {
+		from, errOld := strconv.Atoi(d.Old)
+		to, errNew := strconv.Atoi(d.New)
+		if strings.HasSuffix(d.Path, ".value") && errOld == nil && errNew == nil && to < from {
 			return fmt.Sprintf("goes from version %d to %d", from, to)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/changes"
 )
 
 // script makes up the writes and the answers of tenant 0, whose door is open at first.
@@ -51,8 +52,9 @@ func TestRules(t *testing.T) {
 	policy := func(action string) api.Change {
 		return api.Change{Kind: "AccessPolicy", Name: DoorPolicy(2), Action: action}
 	}
-	route := func(difference string) api.Change {
-		return api.Change{Kind: "HTTPRoute", Name: "site", Action: api.Changed, Differences: []string{difference}}
+	route := func(from, to string) api.Change {
+		return api.Change{Kind: "HTTPRoute", Name: "site", Action: api.Changed,
+			Details: []changes.Difference{{Path: "rules[0].filters[0].responseHeaderModifier.set[0].value", Old: from, New: to}}}
 	}
 	for _, c := range []struct {
 		name string
@@ -205,9 +207,9 @@ func TestRules(t *testing.T) {
 			closeDoor(s)
 			s.status("b", Door, 401)
 			s.write(Policy)
-			s.history(policy(api.Deleted), policy(api.Created), route("value: 9 -> 10"))
+			s.history(policy(api.Deleted), policy(api.Created), route("9", "10"))
 		}},
-		{"history lowers a version", WentBack, func(s *script) { s.history(route("value: 10 -> 9")) }},
+		{"history lowers a version", WentBack, func(s *script) { s.history(route("10", "9")) }},
 		{"history deletes a policy that exists", WentBack, func(s *script) { closeDoor(s); s.history(policy(api.Deleted)) }},
 		{"history brings a policy back", WentBack, func(s *script) {
 			closeDoor(s)
