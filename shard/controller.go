@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -619,12 +620,14 @@ func lostWithCRD(records []store.Key) string {
 		len(objectNames(records)))
 }
 
+var endpointKinds = backendref.EndpointKinds()
+
 // batch returns the next operations. Their order ensures that no record ever refers to a missing one: a record is
 // written before the records that refer to it, and deleted after them. It leaves out those that wait for a watermark,
 // the end of a pause or a requested object, and endpoints that the log committed less than resendEvery ago.
 func (c *Controller) batch(now time.Time) proposal {
 	behind, paused, unanswered, waiting := false, false, false, c.waitingNamespaces()
-	endpointsBehind := c.isBehindIn("Service", "EndpointSlice", "XBackend")
+	endpointsBehind := c.isBehindIn(endpointKinds...)
 	endpointsWait := false
 	ops, left := c.pending.choose(func(op store.Op) bool {
 		switch {

@@ -5,35 +5,26 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
-	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 	"google.golang.org/protobuf/proto"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
-	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
-	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/address"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// The consumer is the last part of a backend's name. It says how the referring object uses the backend: which protocol
-// it requires, and whether it has its own retry policy. It is plain text, not a hash, because the replica that compiles
-// the backend knows only the name.
+// The consumers of backends: see backendref.Name.
 const (
-	consumerAuto = "auto" // the appProtocol of the Service port decides
-	// consumerOwnRetry is like consumerAuto, but without the default retry policy: the requests have one of their own, or
-	// must not be retried. Envoy would prefer the cluster's policy to that of the route.
-	consumerOwnRetry = "own-retry"
-	consumerH2       = "h2"  // HTTP/2 with prior knowledge: gRPC
-	consumerTCP      = "tcp" // a stream of bytes: assembly creates a cluster for each listener
-	consumerUDP      = "udp" // datagrams, in the same way
+	consumerAuto     = backendref.ConsumerAuto
+	consumerOwnRetry = backendref.ConsumerOwnRetry
+	consumerH2       = backendref.ConsumerH2
+	consumerTCP      = backendref.ConsumerTCP
+	consumerUDP      = backendref.ConsumerUDP
 )
-
-var consumers = []string{consumerAuto, consumerOwnRetry, consumerH2, consumerTCP, consumerUDP}
 
 // withOwnRetry returns the consumer for requests that must not have the default retry policy.
 func withOwnRetry(consumer string) string {
@@ -71,47 +62,40 @@ var socketProtocols = []string{"kubernetes.io/ws", "kubernetes.io/wss"}
 // defines no reason for this case.
 const reasonServiceType = "UnsupportedServiceType"
 
-func backendName(service string, port int32, consumer string) string {
-	return record.Join(service, strconv.Itoa(int(port)), consumer)
-}
-
-// splitBackend parses a name made by backendName, withRole or ruleCompiler.variant. ok is false if another version
-// wrote the name in a different format.
-func splitBackend(name string) (service string, port int32, consumer string, ok bool) {
-	parts := strings.Split(name, "/")
-	if len(parts) < 3 {
-		return "", 0, "", false
+// backendName returns the name of a backend without policies or a role. It leaves out the port if the kind needs none.
+func backendName(kind *backendref.Kind, object string, port int32, consumer string) backendref.Name {
+	if kind.NeedsPort == backendref.No {
+		port = 0
 	}
-	n, err := strconv.ParseUint(parts[1], 10, 16)
-	consumer = strings.TrimSuffix(parts[len(parts)-1], mirrorSuffix)
-	return parts[0], int32(n), consumer, err == nil && slices.Contains(consumers, consumer)
+	return backendref.Name{Kind: kind.Name, Object: record.Join(object), Port: port, Consumer: consumer}
 }
 
-// serviceOfKey returns the Service of a backend. Other kinds have a prefix (see xbackendPrefix and importPrefix).
-func serviceOfKey(k record.Key) string {
-	service, _, _, _ := splitBackend(k.Name)
-	return service
+// nameOfBackend returns the name of a backend or its endpoints. For other records, it returns a name without an object.
+func nameOfBackend(k record.Key) backendref.Name {
+	name, _ := backendref.Parse(k.Name)
+	if name.Consumer == "" {
+		return backendref.Name{Kind: backendref.Service.Name}
+	}
+	return name
 }
 
-// backendObject returns the Service, XBackend or ServiceImport that a backend record is compiled from.
+// serviceOfKey returns the Service of a backend. For other kinds, it returns a name that no Service can have.
+func serviceOfKey(k record.Key) string { return backendref.TargetOf(k.Name) }
+
+// backendObject returns the object that a backend record is compiled from.
 func backendObject(k record.Key) input {
-	service := serviceOfKey(k)
-	if kind, name, ok := strings.Cut(service, ":"); ok {
-		return input{kind, k.Namespace, name}
-	}
-	return input{"Service", k.Namespace, service}
+	name := nameOfBackend(k)
+	return input{name.Kind, k.Namespace, name.Object}
 }
 
 // authority returns the Host header for requests that the proxy itself originates, such as authorization checks. It is
 // the hostname of an external XBackend, or else a name in the cluster. It must be a valid host name, because some
 // servers, Envoy among them, close the connection otherwise.
 func authority(v *view, k record.Key) string {
-	in := backendObject(k)
-	if in.kind == kindXBackend {
-		if f := fact[xbackendFact](v, kindXBackend, in.namespace, in.name); f != nil && f.external() {
-			return f.host()
-		}
+	if f := xbackendOf(v, k); f != nil && f.external() {
+		return f.host()
 	}
+	in := backendObject(k)
 	return in.name + "." + in.namespace
 }
 
@@ -132,13 +116,13 @@ func withEndpoints(k record.Key) []record.Key {
 
 // findPort returns the Service port that a backend's name refers to.
 func findPort(v *view, k record.Key) (port servicePort, consumer string, ok bool) {
-	service, number, consumer, ok := splitBackend(k.Name)
+	name, ok := backendref.Parse(k.Name)
 	if !ok {
 		return servicePort{}, "", false
 	}
-	f := fact[serviceFact](v, "Service", k.Namespace, service)
-	port, reason := f.port(number, consumer)
-	return port, consumer, reason == ""
+	f := fact[serviceFact](v, "Service", k.Namespace, serviceOfKey(k))
+	port, reason := f.port(name.Port, name.Consumer)
+	return port, name.Consumer, reason == ""
 }
 
 // port returns the port that has the given number and the protocol of the consumer. If the port cannot be used, reason
@@ -170,21 +154,15 @@ func compileBackend(v *view, k record.Key) compiled {
 	out := compileCluster(v, k, policies)
 	b := out.value.(record.Backend)
 	b.Policies = policies
-	_, _, consumer, _ := splitBackend(k.Name)
-	b.Strict = k.Role() != "" && consumer != consumerH2 && v.c.cfg.Allows(format.Servers)
+	name := nameOfBackend(k)
+	b.Strict = name.Role != "" && name.Consumer != consumerH2 && v.c.cfg.Allows(format.Servers)
 	b.JoinsLines = b.Strict && v.c.cfg.Allows(format.JoinedLines)
 	return compiled{value: b, refs: out.refs}
 }
 
-// compileCluster compiles the Envoy cluster of a (service, port, consumer). The record is marked Missing if the port
+// compileService compiles the Envoy cluster of a (service, port, consumer). The record is marked Missing if the port
 // does not exist. The serviceFields that apply are added to the entries of policies.
-func compileCluster(v *view, k record.Key, policies []record.Attached) compiled {
-	switch in := backendObject(k); in.kind {
-	case kindXBackend:
-		return compileXBackend(v, k, in.name)
-	case kindImport:
-		return compileImport(v, k, in.name)
-	}
+func compileService(v *view, k record.Key, policies []record.Attached) compiled {
 	out := record.Backend{Name: record.ClusterName(k), Policies: policies}
 	port, consumer, ok := findPort(v, k)
 	if !ok {
@@ -244,12 +222,11 @@ func compileEndpoints(v *view, k record.Key) compiled {
 			return out
 		}
 	}
-	switch in := backendObject(k); in.kind {
-	case kindXBackend:
-		return compileXEndpoints(v, k, in.name)
-	case kindImport: // assembly takes the endpoints from the exports
-		return compiled{value: record.Endpoints{Name: record.ClusterName(k)}}
-	}
+	return codeOfBackend(k).endpoints(v, k)
+}
+
+// compileServiceEndpoints is compileEndpoints for a Service.
+func compileServiceEndpoints(v *view, k record.Key) compiled {
 	port, _, ok := findPort(v, k)
 	if !ok {
 		return compiled{value: endpointsRecord(k, nil)}
@@ -394,39 +371,18 @@ func mustBytes(m proto.Message, err error) []byte {
 	panic(err)
 }
 
-// resolveBackend validates a reference to a backend. It checks the permission first, so that a forbidden reference does
-// not reveal whether its target exists.
-func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectReference, consumer string) (record.Key,
-	*record.Problem) {
-	switch group, kind := value(ref.Group), value(ref.Kind); {
-	case group == gatewayxv1alpha1.GroupName && kind == kindXBackend:
-		return resolveXBackend(v, from, ref, consumer)
-	case group == mcsv1beta1.GroupName && kind == kindImport:
-		return resolveImport(v, from, ref, consumer)
+// checkService returns the problem of a reference to a Service, nil = it is valid.
+func checkService(v *view, to referent, port *gatewayv1.PortNumber, consumer string) *record.Problem {
+	number := int32(value(port))
+	f := fact[serviceFact](v, "Service", to.namespace, to.name)
+	_, why := f.port(number, consumer)
+	if why == "" {
+		return nil
 	}
-	if (ref.Group != nil && *ref.Group != "") || (ref.Kind != nil && *ref.Kind != "Service") {
-		p := unresolved("InvalidKind",
-			fmt.Sprintf("backend %s has an unsupported kind: use a core Service, an XBackend or a ServiceImport",
-				ref.Name))
-		return record.Key{}, &p
+	reason := string(gatewayv1.RouteReasonBackendNotFound)
+	if f != nil && f.external {
+		reason = reasonServiceType
 	}
-	to, problem := v.refer(from, "Service", ref.Namespace, ref.Name, string(gatewayv1.RouteReasonBackendNotFound))
-	if problem != nil {
-		return record.Key{}, problem
-	}
-	namespace, name := to.namespace, to.name
-	var number int32
-	if ref.Port != nil {
-		number = int32(*ref.Port)
-	}
-	f := fact[serviceFact](v, "Service", namespace, name)
-	if _, why := f.port(number, consumer); why != "" {
-		reason := string(gatewayv1.RouteReasonBackendNotFound)
-		if f != nil && f.external {
-			reason = reasonServiceType
-		}
-		p := unresolved(reason, fmt.Sprintf("Service %s/%s %s", namespace, name, why))
-		return record.Key{}, new(v.blame(p, to.asCause("Service", fmt.Sprint(number))))
-	}
-	return to.key(record.KindBackend, backendName(name, number, consumer)), nil
+	p := unresolved(reason, fmt.Sprintf("Service %s/%s %s", to.namespace, to.name, why))
+	return new(v.blame(p, to.asCause("Service", fmt.Sprint(number))))
 }

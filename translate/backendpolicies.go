@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
@@ -23,23 +24,23 @@ func backendSettings(p *attach.Policy) ([]record.Setting, []record.Problem) {
 
 // variant returns the backend with the settings of the rule's policies.
 func (r *ruleCompiler) variant(backend record.Key) record.Key {
-	var policies []string
+	plain := nameOfBackend(backend)
+	name := plain
 	target := targetOfObject(r.spec.object)
 	for _, target.Section = range slices.Compact([]string{"", string(value(r.rule.Name))}) {
 		p := r.policies.traffic.Winner(target)
 		if p != nil && len(settingsFor(backend, p)) > 0 {
-			policies = append(policies, strings.TrimSuffix(p.Object.Namespace+":"+p.Object.Name+":"+target.Section,
-				":"))
+			name = name.WithPolicy(backendref.Policy{Namespace: p.Object.Namespace, Name: p.Object.Name,
+				Rule: target.Section})
 		}
 	}
-	if len(policies) == 0 {
+	if name == plain {
 		return backend
 	}
-	if backendObject(backend).kind == kindXBackend {
+	if kindOfBackend(backend).Endpoints == backendref.FromSelector {
 		r.use(backend) // its pods are looked up only while one of record.Pods.Backends is referred to
 	}
-	parts := strings.Split(backend.Name, "/")
-	backend.Name = strings.Join(slices.Insert(parts, 2, policies...), "/")
+	backend.Name = name.String()
 	return backend
 }
 
@@ -70,8 +71,8 @@ func settingsFor(backend record.Key, p *attach.Policy) []record.Setting {
 	return slices.DeleteFunc(all, func(s record.Setting) bool { return !backend.Takes(s.Field) })
 }
 
-// backendPolicies returns the TrafficPolicies of a backend, the most specific one last: those of the route and the
-// rule, and those of the Service or XBackend and the port.
+// backendPolicies returns the TrafficPolicies of a backend, the most specific one last: the policies of the route and
+// the rule, and then the policies of the backend's object and its port.
 func backendPolicies(v *view, k record.Key) (out []record.Attached) {
 	if !v.c.cfg.Allows(format.Policies) {
 		return nil
@@ -81,14 +82,11 @@ func backendPolicies(v *view, k record.Key) (out []record.Attached) {
 			out = append(out, record.Attached{Policy: p.Object, Section: section, Settings: settingsFor(k, p)})
 		}
 	}
-	parts := strings.Split(k.Name, "/")
-	for i := 2; i < len(parts)-1 && k.Role() == ""; i++ {
-		namespace, rest, _ := strings.Cut(parts[i], ":")
-		name, rule, _ := strings.Cut(rest, ":")
-		add(fact[attach.Policy](v, kindTrafficPolicy, namespace, name), rule)
+	for p := range nameOfBackend(k).Policies() {
+		add(fact[attach.Policy](v, kindTrafficPolicy, p.Namespace, p.Name), p.Rule)
 	}
 	target := targetOfBackend(k)
-	if backendOfTarget(target) == "" {
+	if !mayTarget(kindTrafficPolicy, target) {
 		return out
 	}
 	all := v.candidates(kindTrafficPolicy, k.Namespace, target)

@@ -117,7 +117,7 @@ func describeTLS(v *view, p *attach.Policy, out *record.Policy) {
 }
 
 func refuseTLSTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
-	if !isService(t) {
+	if !mayTarget(kindBackendTLS, t) {
 		return attach.NotFound("target %s is not a core Service: name a Service", t.Name)
 	}
 	service := fact[serviceFact](v, "Service", p.Object.Namespace, t.Name)

@@ -118,59 +118,6 @@ func New(cfg Config) *Compiler {
 	}
 }
 
-// Apply applies a batch of object changes, and returns the resulting changes of records.
-//
-// It calls Config.MayGoOn between units of work.
-func (c *Compiler) Apply(events []event.Event) Output {
-	dirty := map[record.Key]struct{}{}
-	c.revisiting = c.setUnknown(events)
-	if c.revisiting {
-		for k := range c.results {
-			dirty[k] = struct{}{}
-		}
-	}
-	for _, e := range events {
-		if !c.cfg.MayGoOn() {
-			return Output{}
-		}
-		if c.mustBorrow(input{e.Kind, e.Namespace, e.Name}) {
-			continue
-		}
-		if e.Unpack() != nil { // one by one, to limit the peak of memory
-			e.Unknown = true
-			c.unknown[input{e.Kind, e.Namespace, e.Name}] = true
-		}
-		for _, k := range c.recordReply(e) {
-			dirty[k] = struct{}{}
-		}
-		if e.Kind == "GatewayClass" || e.Kind == "Namespace" || e.Kind == "CustomResourceDefinition" {
-			e.Namespace = ""
-		}
-		if e.Unknown || c.setUnreadable(e, dirty) {
-			continue
-		}
-		if c.isUnusedSlice(e.Object) {
-			e.Object = nil // It may have left a Service that is used.
-		}
-		for _, in := range c.setFacts(e) {
-			for k := range c.readers[in].All() {
-				dirty[k] = struct{}{}
-			}
-		}
-		if k, ok := c.unitOf(e); ok && c.results[k] == nil {
-			dirty[k] = struct{}{}
-		}
-	}
-	for _, in := range c.applyQuotas() {
-		for k := range c.readers[in].All() {
-			dirty[k] = struct{}{}
-		}
-	}
-	out := c.compileAll(dirty)
-	out.UnknownChanged, c.revisiting, c.mustSweep = c.revisiting || c.mustSweep, false, false
-	return out
-}
-
 // SetLevel changes Config.Level, and compiles everything again.
 func (c *Compiler) SetLevel(level int) Output {
 	c.cfg.Level = level

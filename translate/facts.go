@@ -16,6 +16,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -89,7 +90,7 @@ type servicePort struct {
 }
 
 type sliceFact struct {
-	service     string // or, for an XBackend, xbackendPrefix and the value of LabelXBackend
+	service     string // or, for an XBackend, the backendref.Target of the value of LabelXBackend
 	family      string // IPv4, IPv6
 	ports       []slicePort
 	addresses   []string // of ready endpoints
@@ -276,7 +277,7 @@ func sliceOf(s *discoveryv1.EndpointSlice) *sliceFact {
 // serviceOfSlice returns sliceFact.service.
 func serviceOfSlice(s *discoveryv1.EndpointSlice) string {
 	if of := s.Labels[v1alpha1.LabelXBackend]; of != "" {
-		return xbackendPrefix + of
+		return backendref.Target(kindXBackend, of)
 	}
 	return s.Labels[discoveryv1.LabelServiceName]
 }

@@ -7,6 +7,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -26,10 +27,6 @@ const (
 	kindImport = mcsv1beta1.ServiceImportKindName
 )
 
-// importPrefix precedes the name of a ServiceImport in a backend's name, which otherwise begins with the name of a
-// Service (see xbackendPrefix).
-const importPrefix = kindImport + ":"
-
 // compileExport compiles a ServiceExport. The record contains what other clusters need to know about its Service.
 func compileExport(v *view, k record.Key) compiled {
 	f := fact[exportFact](v, kindExport, k.Namespace, k.Name)
@@ -45,7 +42,8 @@ func compileExport(v *view, k record.Key) compiled {
 		port := record.ExportedPort{Name: p.name, Port: p.port, Protocol: p.protocol, AppProtocol: p.app,
 			HTTP2: slices.Contains(h2Protocols, p.app), WebSocket: slices.Contains(socketProtocols, p.app)}
 		if consumer, ok := exportConsumers[p.protocol]; ok {
-			port.Backend = new(v.key(record.KindBackend, k.Namespace, backendName(k.Name, p.port, consumer)))
+			name := backendName(backendref.Service, k.Name, p.port, consumer)
+			port.Backend = new(v.key(record.KindBackend, k.Namespace, name.String()))
 		}
 		out.Ports = append(out.Ports, port)
 	}
@@ -84,20 +82,23 @@ func checkExported(f *serviceFact, name string) *record.Problem {
 	return &p
 }
 
-// resolveImport validates a reference to a ServiceImport, as far as this cluster's objects allow. Assembly determines
-// whether any cluster exports the Service.
-func resolveImport(v *view, from record.Object, ref gatewayv1.BackendObjectReference, consumer string) (record.Key,
-	*record.Problem) {
-	to, problem := v.refer(from, kindImport, ref.Namespace, ref.Name, string(gatewayv1.RouteReasonBackendNotFound))
-	if problem != nil {
-		return record.Key{}, problem
-	}
-	return to.key(record.KindBackend, backendName(importPrefix+to.name, int32(value(ref.Port)), consumer)), nil
+// checkImport accepts every reference to a ServiceImport. Assembly determines whether any cluster exports the Service.
+func checkImport(*view, referent, *gatewayv1.PortNumber, string) *record.Problem { return nil }
+
+// compileImportEndpoints returns an empty record, because assembly takes the endpoints from the exports.
+func compileImportEndpoints(_ *view, k record.Key) compiled {
+	return compiled{value: record.Endpoints{Name: record.ClusterName(k)}}
+}
+
+// keptImportEndpoints keeps nothing, because the record of a ServiceImport has no endpoints.
+func keptImportEndpoints(*view, record.Key, record.Endpoints) (_ compiled, ok bool) {
+	return compiled{}, false
 }
 
 // compileImport compiles the Envoy cluster of a ServiceImport, except for the settings that depend on other clusters.
-func compileImport(v *view, k record.Key, service string) compiled {
-	_, port, consumer, _ := splitBackend(k.Name)
+func compileImport(v *view, k record.Key, _ []record.Attached) compiled {
+	name := nameOfBackend(k)
+	service, port, consumer := name.Object, name.Port, name.Consumer
 	out := record.Backend{Name: record.ClusterName(k), Import: &record.Import{Service: service, Port: port,
 		Protocol: "TCP", HTTP2: consumer == consumerH2, Stream: consumer == consumerUDP || consumer == consumerTCP}}
 	if consumer == consumerUDP {

@@ -32,15 +32,11 @@ func keptEndpoints(v *view, k record.Key) (_ compiled, ok bool) {
 	if payload := v.c.cfg.Committed(k); payload == nil || record.Unmarshal(payload, &stored) != nil {
 		return compiled{}, false
 	}
-	switch in := backendObject(k); in.kind {
-	case kindImport:
-		return compiled{}, false
-	case kindXBackend:
-		if f := fact[xbackendFact](v, kindXBackend, in.namespace, in.name); f != nil && !f.external() {
-			return compiled{}, false
-		}
-		return compiled{value: stored}, true
-	}
+	return codeOfBackend(k).kept(v, k, stored)
+}
+
+// keptServiceEndpoints is keptEndpoints for a Service.
+func keptServiceEndpoints(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool) {
 	found := v.slices(k.Namespace, serviceOfKey(k))
 	port, _, named := findPort(v, k)
 	exists := named

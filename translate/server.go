@@ -1,11 +1,9 @@
 package translate
 
 import (
-	"slices"
-	"strings"
-
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -23,22 +21,23 @@ func resolveServer(v *view, from record.Object, ref gatewayv1.BackendObjectRefer
 	}
 	k, problem := resolveBackend(v, from, ref, consumer)
 	if problem == nil && v.c.cfg.Allows(format.Policies) {
-		k.Name = withRole(k.Name, role)
+		k.Name = withRole(nameOfBackend(k), role)
 	}
 	return k, problem
 }
 
-func withRole(backend string, role record.Role) string {
-	return strings.Join(slices.Insert(strings.Split(backend, "/"), 2, string(role)), "/")
+func withRole(name backendref.Name, role record.Role) string {
+	name.Role = string(role)
+	return name.String()
 }
 
-// serverNames returns the names that the backends of an XBackend have as servers.
-func (v *view) serverNames(xbackend string) (out []string) {
+// serverNames returns the names that the backends of an object with one port have as servers.
+func (v *view) serverNames(kind *backendref.Kind, object string) (out []string) {
 	if !v.c.cfg.Allows(format.Policies) {
 		return nil
 	}
 	for _, consumer := range []string{consumerOwnRetry, consumerH2} {
-		name := backendName(xbackendPrefix+xbackend, 0, consumer)
+		name := backendName(kind, object, 0, consumer)
 		out = append(out, withRole(name, record.RoleServer), withRole(name, record.RoleForward))
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -71,10 +72,8 @@ func (r *ruleCompiler) share(ref *gatewayv1.HTTPBackendRef) share {
 	key = r.variant(key)
 	r.use(key)
 	out.cluster, out.key = record.ClusterName(key), key
-	switch in := backendObject(key); in.kind {
-	case kindXBackend:
-		out.backend = fact[xbackendFact](r.view, kindXBackend, in.namespace, in.name)
-	case kindImport:
+	out.backend = xbackendOf(r.view, key)
+	if kindOfBackend(key).IsImport() {
 		out.imported = true
 		r.noteNotTaken(key, out.weight)
 	}
@@ -83,7 +82,7 @@ func (r *ruleCompiler) share(ref *gatewayv1.HTTPBackendRef) share {
 
 // consumer returns the consumer of the rule's backends.
 func (r *ruleCompiler) consumer() string {
-	imported := func(b gatewayv1.HTTPBackendRef) bool { return value(b.Kind) == kindImport }
+	imported := func(b gatewayv1.HTTPBackendRef) bool { return backendref.Named(string(value(b.Kind))).IsImport() }
 	if r.rule.Retry != nil || slices.ContainsFunc(r.rule.BackendRefs, imported) { // see failOver
 		return withOwnRetry(r.spec.consumer)
 	}

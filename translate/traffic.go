@@ -9,6 +9,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -18,14 +19,10 @@ import (
 // in the backend's namespace, and is compiled into the backend's record.
 const kindTraffic = "XBackendTrafficPolicy"
 
-// backendOfTarget returns the name of a targeted Service, or the prefixed name of a targeted XBackend. It returns ""
-// for targets of other kinds.
+// backendOfTarget returns the backendref.Target of a backend that policies may target, and "" for other targets.
 func backendOfTarget(t attach.Target) string {
-	switch {
-	case isService(t):
-		return t.Name
-	case t.Group == gatewayxv1alpha1.GroupName && t.Kind == kindXBackend:
-		return xbackendPrefix + t.Name
+	if kind, _ := backendref.Find(t.Group, t.Kind); kind.IsTarget() {
+		return backendref.Target(t.Kind, t.Name)
 	}
 	return ""
 }
@@ -33,17 +30,14 @@ func backendOfTarget(t attach.Target) string {
 // targetOfBackend returns the object that a backend is compiled from, as the target of policies.
 func targetOfBackend(k record.Key) attach.Target {
 	in := backendObject(k)
-	if in.kind == kindXBackend {
-		return attach.Target{Group: gatewayxv1alpha1.GroupName, Kind: in.kind, Name: in.name}
-	}
-	return attach.Target{Kind: in.kind, Name: in.name}
+	return attach.Target{Group: backendref.Named(in.kind).Group, Kind: in.kind, Name: in.name}
 }
 
 // retryBudget returns the retry budget of a backend, or nil if no valid policy sets one.
 func retryBudget(v *view, k record.Key) *envoy.RetryBudget {
 	target := targetOfBackend(k)
 	p := v.candidates(kindTraffic, k.Namespace, target).Winner(target)
-	if p == nil || backendOfTarget(target) == "" {
+	if p == nil || !mayTarget(kindTraffic, target) {
 		return nil
 	}
 	budget, problems := readTraffic(specOf[gatewayxv1alpha1.BackendTrafficPolicySpec](p))
@@ -140,7 +134,7 @@ func describeBudget(_ *view, p *attach.Policy, out *record.Policy) {
 }
 
 func refuseBudgetTarget(v *view, p *attach.Policy, t attach.Target) *record.Problem {
-	if backendOfTarget(t) == "" {
+	if !mayTarget(kindTraffic, t) {
 		return attach.NotFound("target %s %s is neither a core Service nor an XBackend: name one of these", t.Kind,
 			t.Name)
 	}

@@ -9,7 +9,6 @@ import (
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
-	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -17,29 +16,28 @@ import (
 // units that read this object. Its last readable version stays in use. If the compiler has none, the object is unknown,
 // and those units keep their records. An AccessPolicy closes its targets instead, because it may have gained some.
 
-// setUnreadable records whether the object of an event is a stand-in, and marks the units that this concerns. It
-// reports whether the event is used up. A policy's is not, because its targets and its status are known.
-func (c *Compiler) setUnreadable(e event.Event, dirty map[record.Key]struct{}) (used bool) {
-	in, kind := input{e.Kind, e.Namespace, e.Name}, kinds.Named(e.Kind)
-	now := e.Unreadable() != "" && (!kind.Is(kinds.Policy) || kind.Record == "")
-	if now == c.unreadable[in] {
-		return now
-	}
-	if now {
+// setUnreadable records that the object of an event is a stand-in.
+func (c *Compiler) setUnreadable(e event.Event, dirty map[record.Key]struct{}) {
+	if in := (input{e.Kind, e.Namespace, e.Name}); !c.unreadable[in] {
 		c.unreadable[in] = true
 		c.restoreRoute(e, dirty)
-		return true
+	}
+}
+
+// clearUnreadable records that an object is no stand-in. If the object was one and has no fact, it marks the units that
+// have kept their records because of that.
+func (c *Compiler) clearUnreadable(in input, dirty map[record.Key]struct{}) {
+	if !c.unreadable[in] {
+		return
 	}
 	delete(c.unreadable, in)
-	if _, known := c.facts[in]; !known {
-		c.mustSweep = true // it may have a committed record, which this compiler has not made
-		for _, read := range []string{in.kind, in.kind + inputPorts, in.kind + "/class", in.kind + "/controller"} {
-			for k := range c.readers[input{read, in.namespace, in.name}].All() {
-				dirty[k] = struct{}{}
-			}
-		}
+	if _, known := c.facts[in]; known {
+		return
 	}
-	return false
+	c.mustSweep = true // it may have a committed record, which this compiler has not made
+	for _, read := range []string{in.kind, in.kind + inputPorts, in.kind + "/class", in.kind + "/controller"} {
+		c.markReaders([]input{{read, in.namespace, in.name}}, dirty)
+	}
 }
 
 // restoreRoute takes the last readable version of a route from its committed record, as after a restart, so that it

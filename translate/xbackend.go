@@ -12,6 +12,7 @@ import (
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/address"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -24,37 +25,28 @@ import (
 // change ten times as often as endpoints, and readiness and termination work as for any Service.
 const kindXBackend = "XBackend"
 
-// xbackendPrefix precedes the name of an XBackend in a backend's name, which otherwise begins with the name of a
-// Service. No Service can have such a name. The port in the backend's name is then 0, because the XBackend specifies
-// it.
-const xbackendPrefix = kindXBackend + ":"
+// xbackendOf returns the XBackend of a backend, nil = it does not exist, or the backend is of another kind.
+func xbackendOf(v *view, k record.Key) *xbackendFact {
+	if in := backendObject(k); in.kind == kindXBackend {
+		return fact[xbackendFact](v, in.kind, in.namespace, in.name)
+	}
+	return nil
+}
 
-// resolveXBackend validates a reference to an XBackend. An XBackend can be used only from its own namespace, and a
-// ReferenceGrant does not change that (GEP-4894).
-func resolveXBackend(v *view, from record.Object, ref gatewayv1.BackendObjectReference, consumer string) (record.Key,
-	*record.Problem) {
-	name := string(ref.Name)
-	if ref.Namespace != nil && string(*ref.Namespace) != from.Namespace {
-		p := unresolved("RefNotPermitted", fmt.Sprintf("XBackend %s of namespace %s can only be used in that "+
-			"namespace, even with a ReferenceGrant: create one in namespace %s", name, *ref.Namespace, from.Namespace))
-		return record.Key{}, &p
-	}
-	to, problem := v.refer(from, kindXBackend, nil, ref.Name, "BackendNotFound")
-	if problem != nil {
-		return record.Key{}, problem
-	}
-	f := fact[xbackendFact](v, kindXBackend, from.Namespace, name)
+// checkXBackend returns the problem of a reference to an XBackend, nil = it is valid.
+func checkXBackend(v *view, to referent, port *gatewayv1.PortNumber, _ string) *record.Problem {
+	f := fact[xbackendFact](v, kindXBackend, to.namespace, to.name)
 	if f == nil {
 		p := unresolved("BackendNotFound", fmt.Sprintf("XBackend %s/%s does not exist: create it, or name another",
-			from.Namespace, name))
-		return record.Key{}, new(p.CausedBy(record.CodeReferentNotFound, to.asCause(kindXBackend, "")))
+			to.namespace, to.name))
+		return new(p.CausedBy(record.CodeReferentNotFound, to.asCause(kindXBackend, "")))
 	}
-	if port := f.spec.Port.Number; ref.Port != nil && int32(*ref.Port) != int32(port) {
+	if own := f.spec.Port.Number; port != nil && int32(*port) != int32(own) {
 		p := unresolved("BackendNotFound", fmt.Sprintf("XBackend %s/%s has port %d, not %d: omit the port",
-			from.Namespace, name, port, *ref.Port))
-		return record.Key{}, new(p.CausedBy(record.CodeReferentInvalid, to.asCause(kindXBackend, fmt.Sprint(*ref.Port))))
+			to.namespace, to.name, own, *port))
+		return new(p.CausedBy(record.CodeReferentInvalid, to.asCause(kindXBackend, fmt.Sprint(*port))))
 	}
-	return to.key(record.KindBackend, backendName(xbackendPrefix+name, 0, consumer)), nil
+	return nil
 }
 
 // destination is the supported part of an XBackend's spec.
@@ -70,9 +62,10 @@ func (x *destination) refused() bool {
 
 // compileXBackend compiles the Envoy cluster of an XBackend. The record is marked Missing if the XBackend does not
 // exist or cannot be reached as specified.
-func compileXBackend(v *view, k record.Key, name string) compiled {
+func compileXBackend(v *view, k record.Key, _ []record.Attached) compiled {
 	out := record.Backend{Name: record.ClusterName(k)}
-	_, _, consumer, _ := splitBackend(k.Name)
+	parsed := nameOfBackend(k)
+	name, consumer := parsed.Object, parsed.Consumer
 	f := fact[xbackendFact](v, kindXBackend, k.Namespace, name)
 	if f == nil {
 		out.Missing = true
@@ -120,8 +113,9 @@ func refsOfBackend(b record.Backend) []record.Key {
 // compileXEndpoints compiles the load assignment of an XBackend. For selected pods, it contains their addresses. For an
 // external hostname, it contains that name if assembly creates the cluster. Otherwise it is empty, because the cluster
 // itself contains the endpoint.
-func compileXEndpoints(v *view, k record.Key, name string) compiled {
-	_, _, consumer, _ := splitBackend(k.Name)
+func compileXEndpoints(v *view, k record.Key) compiled {
+	parsed := nameOfBackend(k)
+	name, consumer := parsed.Object, parsed.Consumer
 	f := fact[xbackendFact](v, kindXBackend, k.Namespace, name)
 	switch {
 	case f == nil || f.external() && consumer != consumerTCP:
@@ -139,6 +133,14 @@ func compileXEndpoints(v *view, k record.Key, name string) compiled {
 	return compiled{value: v.usableEndpoints(k, nil, found, servicePort{protocol: "TCP"})}
 }
 
+// keptXEndpoints keeps the stored endpoints of an XBackend, unless it exists and selects pods.
+func keptXEndpoints(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool) {
+	if f := xbackendOf(v, k); f != nil && !f.external() {
+		return compiled{}, false
+	}
+	return compiled{value: stored}, true
+}
+
 // podsOf returns the EndpointSlices of the pods that an XBackend selects. If Kubernetes creates the slices, they are
 // labeled with the UID of the XBackend instead of its name, because the slices of a deleted XBackend remain for a
 // moment.
@@ -147,7 +149,7 @@ func (v *view) podsOf(f *xbackendFact) []*sliceFact {
 	if v.c.cfg.SlicesFollow {
 		of = f.object.UID
 	}
-	return v.slices(f.object.Namespace, xbackendPrefix+of)
+	return v.slices(f.object.Namespace, backendref.Target(kindXBackend, of))
 }
 
 var alpn = map[envoy.Protocol][]string{envoy.HTTP1: {"http/1.1"}, envoy.HTTP2: {"h2"},
@@ -159,7 +161,7 @@ func (f *xbackendFact) protocol(consumer string, tls bool) (protocol envoy.Proto
 	given := value(f.spec.Protocol)
 	switch {
 	case consumer == consumerUDP:
-		return 0, "supports only TCP: name it in another kind of route"
+		return envoy.HTTP1, "" // compileCluster refuses this use, whatever the spec says
 	case consumer == consumerTCP && given != "" && given != gatewayxv1alpha1.BackendProtocolTCP:
 		return 0, fmt.Sprintf("has protocol %s, which TCPRoutes and TLSRoutes do not support: use TCP, or omit it",
 			given)
@@ -291,8 +293,8 @@ func (f *xbackendFact) pods() (pods *record.Pods, reason string) {
 	if _, err := labels.ValidatedSelectorFromSet(out.Labels); err != nil {
 		return nil, fmt.Sprintf("endpointSelector.matchLabels is not valid (%v): correct it", err)
 	}
-	for _, consumer := range consumers {
-		out.Backends = append(out.Backends, backendName(xbackendPrefix+f.object.Name, 0, consumer))
+	for _, consumer := range backendref.Consumers {
+		out.Backends = append(out.Backends, backendName(backendref.XBackend, f.object.Name, 0, consumer).String())
 	}
 	return out, ""
 }
@@ -318,11 +320,12 @@ func checkExternalHost(host string) (reason string) {
 // to create a headless Service.
 func compileXBackendPolicy(v *view, namespace, name string) record.Policy {
 	f := fact[xbackendFact](v, kindXBackend, namespace, name)
-	out := record.Policy{Object: f.object, Services: []string{xbackendPrefix + name}}
+	out := record.Policy{Object: f.object, Services: []string{backendref.Target(kindXBackend, name)}}
 	x := readXBackend(v, f)
 	out.Problems, out.Pods = x.problems, x.pods
 	if x.pods != nil {
-		x.pods.Backends = slices.Concat(x.pods.Backends, v.mirrorNames(name), v.serverNames(name))
+		x.pods.Backends = slices.Concat(x.pods.Backends, v.mirrorNames(backendref.XBackend, name),
+			v.serverNames(backendref.XBackend, name))
 	}
 	if x.tls != nil {
 		out.Secret = x.tls.ClientKey

@@ -27,6 +27,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/member/directory"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 )
 
 // pod is a simulated pod.
@@ -282,7 +283,8 @@ func (p *pods) decode(name, stamp string) bool {
 	if err != nil {
 		return false
 	}
-	objects, problems := directory.Decode(map[string][]byte{name: b}, "Deployment", "Service", "XBackend")
+	wanted := append(backendref.Names((*backendref.Kind).HasOwnEndpoints), "Deployment")
+	objects, problems := directory.Decode(map[string][]byte{name: b}, wanted...)
 	if len(problems) > 0 {
 		objects = p.files[name].objects
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/suggest"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -212,7 +213,7 @@ func (a *auditor) concernsOthers(all []reference) bool {
 
 var forOthers = Unchecked{Reason: otherController, Message: "it applies only to traffic of other controllers"}
 
-// auditPolicies accounts for policies and XBackends.
+// auditPolicies accounts for policies, and for backends that have a status.
 func (a *auditor) auditPolicies() {
 	a.t.Policies = slices.DeleteFunc(a.t.Policies, func(p Policy) bool {
 		ref := member.Ref{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
@@ -225,7 +226,8 @@ func (a *auditor) auditPolicies() {
 	}
 	for _, o := range a.Objects {
 		switch ref := refOf(o); {
-		case a.checked[ref.String()] || !strings.HasSuffix(ref.Kind, "Policy") && ref.Kind != "XBackend":
+		case a.checked[ref.String()]:
+		case !strings.HasSuffix(ref.Kind, "Policy") && backendref.Named(ref.Kind).HasStatus != backendref.Yes:
 		case a.concernsOthers(a.references[ref]):
 			a.add(ref.String(), "", forOthers)
 		default:

@@ -9,6 +9,7 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/translate/smallset"
@@ -38,10 +39,8 @@ func serviceOf(k record.Key) (globalService, bool) {
 // importedBy returns the Service that a backend imports, and false if it is no import.
 func importedBy(backend record.Key) (globalService, bool) {
 	kind, name := backend.BackendObject()
-	return globalService{backend.Namespace, name}, kind == kindServiceImport
+	return globalService{backend.Namespace, name}, backendref.Named(kind).IsImport()
 }
-
-const kindServiceImport = "ServiceImport"
 
 // importsOf returns the backends, in all clusters, that import the Service that a record belongs to.
 func (s *State) importsOf(k record.Key) smallset.Set[record.Key] {

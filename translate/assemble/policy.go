@@ -7,6 +7,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -202,7 +203,8 @@ func upstream(t *record.BackendTLS, g *gateway) envoy.BackendTLS {
 func policyConditions(p *record.Policy) []metav1.Condition {
 	generation := p.Object.Generation
 	message := "the policy is in effect"
-	if p.Object.Kind == kindXBackend {
+	isBackend := backendref.Named(p.Object.Kind).HasStatus == backendref.Yes
+	if isBackend {
 		message = "the backend is valid"
 	} else if record.HasTargets(p.Object.Kind) {
 		message = "the policy is valid"
@@ -219,7 +221,7 @@ func policyConditions(p *record.Policy) []metav1.Condition {
 	}
 	out := []metav1.Condition{accepted, resolved}
 	known := []string{accepted.Type, resolved.Type}
-	if p.Object.Kind == "XBackendTrafficPolicy" || p.Object.Kind == kindXBackend {
+	if p.Object.Kind == "XBackendTrafficPolicy" || isBackend {
 		// the API defines no other condition for these
 		out, known = out[:1], known[:1]
 	}

@@ -7,8 +7,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
-	gatewayxv1alpha1 "sigs.k8s.io/gateway-api/apisx/v1alpha1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -35,18 +35,16 @@ type use struct {
 	target *record.Target // nil = the record lists the policy, which does not target it
 }
 
-// keyOfTarget returns the record of a target, or for a Service or an XBackend what targetOf returns.
+// keyOfTarget returns the record of a target, or for a backend what targetOf returns.
 func keyOfTarget(policy record.Key, t record.Target) record.Key {
 	k := record.Key{Cluster: policy.Cluster, Namespace: policy.Namespace, Name: t.Name}
-	switch t.Kind {
-	case "Gateway":
+	switch {
+	case t.Kind == "Gateway":
 		k.Kind = record.KindGateway
-	case "ListenerSet":
+	case t.Kind == "ListenerSet":
 		k.Kind = record.KindListenerSet
-	case "Service":
-		k.Kind = record.KindBackend
-	case kindXBackend:
-		k.Kind, k.Name = record.KindBackend, kindXBackend+":"+t.Name
+	case backendref.Named(t.Kind).IsTarget():
+		k.Kind, k.Name = record.KindBackend, backendref.Target(t.Kind, t.Name)
 	default:
 		k.Kind, k.Name = record.KindRoute, record.Join(t.Kind, t.Name)
 	}
@@ -244,11 +242,8 @@ func (s *State) unserved(p *record.Policy, used bool) *UnservedPolicy {
 	group, kind, name := "fleetgate.io", p.Object.Kind, p.Object.Name
 	if len(p.Targets) > 0 {
 		group, kind, name = gatewayv1.GroupName, p.Targets[0].Kind, p.Targets[0].Name
-		switch kind {
-		case "Service":
-			group = ""
-		case kindXBackend:
-			group = gatewayxv1alpha1.GroupName
+		if backend := backendref.Named(kind); backend.IsTarget() {
+			group = backend.Group
 		}
 	}
 	why := whyRefused(p)

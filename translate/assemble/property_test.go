@@ -471,7 +471,7 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 	case record.KindBackend:
 		b := backendRecord(k)
 		kind, name := k.BackendObject()
-		if kind == kindServiceImport {
+		if kind == "ServiceImport" {
 			b.Import = &record.Import{Service: name, Port: pick[int32](r, 80, 0), Protocol: "TCP",
 				Network: pick(r, "", "n"),
 				HTTP2:   r.IntN(4) == 0, Stream: r.IntN(4) == 0}
@@ -485,7 +485,7 @@ func randomValue(r *rand.Rand, w *world, k record.Key) (any, []record.Key) {
 		b.Bytes = append(b.Bytes, byte('0'+r.IntN(3)))
 		switch r.IntN(6) {
 		case 2:
-			if kind != kindXBackend { // a policy for a Service has no client certificate
+			if kind != "XBackend" { // a policy for a Service has no client certificate
 				return b, nil
 			}
 			secret := secretKey("infra", pick(r, "cert1", "cert2"))
@@ -558,7 +558,7 @@ func randomExport(r *rand.Rand, k record.Key) record.Export {
 }
 
 func randomXBackend(r *rand.Rand, k record.Key) record.Policy {
-	p := record.Policy{Object: record.Object{Kind: kindXBackend, Namespace: k.Namespace, Name: "s1",
+	p := record.Policy{Object: record.Object{Kind: "XBackend", Namespace: k.Namespace, Name: "s1",
 		UID: pick(r, "u1", "u2")}, Services: []string{"XBackend:s1"}}
 	if r.IntN(3) > 0 {
 		p.Pods = &record.Pods{Labels: map[string]string{"app": pick(r, "x", "y")}, Port: 80,

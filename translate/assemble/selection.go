@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
-// kindXBackend is the object kind of policies that are XBackends.
-const kindXBackend = "XBackend"
+// selectsPods reports whether objects of a kind are backends that may select pods.
+func selectsPods(kind string) bool {
+	return backendref.Named(kind).Endpoints == backendref.FromSelector
+}
 
 // Selection is an XBackend that selects pods, which the caller has to look up.
 type Selection struct {
@@ -25,7 +28,7 @@ func (s *State) Selection(k record.Key) (_ *Selection, known bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	p := liveAs[record.Policy](s.entries[k])
-	if p == nil || p.Object.Kind != kindXBackend {
+	if p == nil || !selectsPods(p.Object.Kind) {
 		return nil, false
 	}
 	if p.Pods == nil {
@@ -64,19 +67,19 @@ func (s *State) namedBy(k record.Key) []record.Key {
 
 // Selections returns the policy records of all XBackends, sorted.
 func (s *State) Selections() []record.Key {
-	return slices.DeleteFunc(s.Policies(), func(k record.Key) bool { return !isXBackend(k) })
+	return slices.DeleteFunc(s.Policies(), func(k record.Key) bool { return !isSelection(k) })
 }
 
-func isXBackend(policy record.Key) bool {
+func isSelection(policy record.Key) bool {
 	kind, _, _ := strings.Cut(policy.Name, "/")
-	return kind == kindXBackend
+	return selectsPods(kind)
 }
 
 // selections returns the XBackends that changed, and those that changed objects refer to.
 func (s *State) selections(w *work) []record.Key {
 	out := set{}
 	for k := range w.status {
-		if k.Kind == record.KindPolicy && isXBackend(k) {
+		if k.Kind == record.KindPolicy && isSelection(k) {
 			out[k] = struct{}{}
 		}
 		e := s.entries[k]
@@ -95,9 +98,9 @@ func (s *State) selections(w *work) []record.Key {
 // policyOf returns the policy record of the XBackend that a backend is compiled from, and false if there is none.
 func policyOf(backend record.Key) (record.Key, bool) {
 	kind, name := backend.BackendObject()
-	if backend.Kind != record.KindBackend || kind != kindXBackend {
+	if backend.Kind != record.KindBackend || !selectsPods(kind) {
 		return record.Key{}, false
 	}
-	backend.Kind, backend.Name = record.KindPolicy, record.Join(kindXBackend, name)
+	backend.Kind, backend.Name = record.KindPolicy, record.Join(kind, name)
 	return backend, true
 }

@@ -3,10 +3,10 @@ package assemble
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -84,7 +84,8 @@ func (s *State) unverifiedMembers(k record.Key, i *record.Import) (out []record.
 // for which the listener decides whether the proxy speaks TLS.
 func asksUnverified(policy record.Object, k record.Key, l live) *record.Backend {
 	asks := func(a record.Attached) bool { return hasField(a, record.FieldUnverifiedTLS) }
-	if k.Kind != record.KindBackend || strings.HasSuffix(k.Name, "/tcp") ||
+	name, _ := backendref.Parse(k.Name)
+	if k.Kind != record.KindBackend || name.Consumer == backendref.ConsumerTCP ||
 		!slices.ContainsFunc(listed(l.decoded, policy), asks) {
 		return nil
 	}

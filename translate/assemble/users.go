@@ -4,8 +4,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -116,8 +116,8 @@ func (s *State) usersOf(backend record.Key) iter.Seq[*fleet] {
 	}
 }
 
-// targetOf returns the key that stands for all backends of the same Service or XBackend, which is what policies target.
+// targetOf returns the key that stands for all backends of the same object, which is what policies target.
 func targetOf(backend record.Key) record.Key {
-	backend.Name, _, _ = strings.Cut(backend.Name, "/")
+	backend.Name = backendref.TargetOf(backend.Name)
 	return backend
 }

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"strconv"
 	"strings"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -176,10 +176,6 @@ func (b Backend) String() string {
 
 // backendOf returns the backend of a record.
 func backendOf(k record.Key) *Backend {
-	b := &Backend{Namespace: k.Namespace}
-	b.Kind, b.Name = k.BackendObject()
-	_, rest, _ := strings.Cut(k.Name, "/")
-	port, _, _ := strings.Cut(rest, "/")
-	b.Port, _ = strconv.Atoi(port) // stays 0 if there is none
-	return b
+	name, _ := backendref.Parse(k.Name)
+	return &Backend{Kind: name.Kind, Namespace: k.Namespace, Name: name.Object, Port: int(name.Port)}
 }

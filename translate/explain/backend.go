@@ -10,6 +10,7 @@ import (
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -67,12 +68,12 @@ func (t *trace) reach(cluster string, r *routev3.Route) Outcome {
 
 // backendKey reverses record.ClusterName. It returns false for a cluster that stands for an invalid backend.
 func backendKey(cluster string) (record.Key, bool) {
-	parts := strings.SplitN(cluster, "/", 3)
-	if len(parts) < 3 {
+	member, namespace, name, ok := backendref.CutCluster(cluster)
+	if !ok {
 		return record.Key{}, false
 	}
-	k := record.Key{Kind: record.KindBackend, Name: parts[2]}
-	k.Cluster, k.Namespace, _ = record.SplitName(parts[0] + "/" + parts[1] + "/")
+	k := record.Key{Kind: record.KindBackend, Name: name}
+	k.Cluster, k.Namespace, _ = record.SplitName(member + "/" + namespace + "/")
 	return k, true
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -176,7 +177,7 @@ func (t *trace) showBackend(k record.Key) {
 	}
 }
 
-func ofBackend(p Policy) bool { return p.Owner.Kind == "Service" || p.Owner.Kind == "XBackend" }
+func ofBackend(p Policy) bool { return backendref.Named(p.Owner.Kind).IsTarget() }
 
 // complete adds the settings for backends to a policy of the route that is shown already.
 func (t *trace) complete(p Policy, rule string) {

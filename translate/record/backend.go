@@ -1,6 +1,6 @@
 package record
 
-import "strings"
+import "github.com/fleetgate/fleetgate/internal/backendref"
 
 // The backend fields of a TrafficPolicy.
 const (
@@ -21,31 +21,27 @@ type Role string
 
 // The roles.
 const (
-	RoleServer  Role = "server"  // Envoy calls the backend directly, as for ExternalAuth
-	RoleForward Role = "forward" // Envoy calls the backend through the asker, for forward authentication
+	RoleServer  Role = backendref.RoleServer  // Envoy calls the backend directly, as for ExternalAuth
+	RoleForward Role = backendref.RoleForward // Envoy calls the backend through the asker, for forward authentication
 )
 
 // Role returns the role in the name of a backend, where it precedes the consumer; "" = the name has none.
 func (k Key) Role() Role {
-	rest := k.Name[:max(strings.LastIndexByte(k.Name, '/'), 0)]
-	if role := Role(rest[strings.LastIndexByte(rest, '/')+1:]); role == RoleServer || role == RoleForward {
-		return role
-	}
-	return ""
+	name, _ := backendref.Parse(k.Name)
+	return Role(name.Role)
 }
 
 // Takes reports whether a backend field of a TrafficPolicy applies to the backend with this key.
 func (k Key) Takes(field string) bool {
-	kind, _ := k.BackendObject()
-	switch consumer := k.Name[strings.LastIndexByte(k.Name, '/')+1:]; {
-	case consumer == "udp":
+	name, _ := backendref.Parse(k.Name)
+	switch {
+	case name.Consumer == backendref.ConsumerUDP:
 		return false
-	case kind == "ServiceImport" && (field == FieldHealthCheck || field == FieldOutliers ||
-		field == FieldProxyProtocol):
-		return false // it detects lost clusters itself, and its endpoints may be east-west Gateways
-	case strings.HasSuffix(consumer, "-mirror"):
+	case backendref.Named(name.Kind).Settings[field] == backendref.No: // A field of a later release has no answer.
+		return false
+	case name.Mirror:
 		return field == FieldProxyProtocol // its own limits keep it from slowing clients down
 	default:
-		return consumer != "tcp" || field != FieldIdleTimeout
+		return name.Consumer != backendref.ConsumerTCP || field != FieldIdleTimeout
 	}
 }

@@ -12,9 +12,10 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 	"unique"
+
+	"github.com/fleetgate/fleetgate/internal/backendref"
 )
 
 // Kind names a kind of record. The values are stored: never change or reuse one.
@@ -42,8 +43,8 @@ type Key struct {
 	Cluster   string
 	Namespace string
 	Kind      Kind
-	// Name is "kind/name" for routes, policies and CA certificates, "service/port/consumer", "XBackend:name/0/consumer" or
-	// "ServiceImport:name/port/consumer" for backends and endpoints, and otherwise the object's name.
+	// Name is "kind/name" for routes, policies and CA certificates, a backendref.Name such as "service/port/consumer"
+	// for backends and endpoints, and otherwise the object's name.
 	Name string
 }
 
@@ -60,11 +61,8 @@ func (k Key) Canonical() Key { return unique.Make(k).Value() }
 // BackendObject returns the kind and the name of the object that a backend or its endpoints are compiled from: a
 // Service, unless the name of the record begins with another kind.
 func (k Key) BackendObject() (kind, name string) {
-	object, _, _ := strings.Cut(k.Name, "/")
-	if kind, name, ok := strings.Cut(object, ":"); ok {
-		return kind, name
-	}
-	return "Service", object
+	kind, name, _, _ = backendref.Labels(k.Name)
+	return kind, name
 }
 
 // String formats the key for messages.

@@ -21,9 +21,8 @@ import (
 
 // API groups of CRDs, and of the kinds that they define.
 const (
-	gatewayGroup      = gatewayv1.GroupName
-	experimentalGroup = "gateway.networking.x-k8s.io"
-	crdGroup          = "apiextensions.k8s.io"
+	gatewayGroup = gatewayv1.GroupName
+	crdGroup     = "apiextensions.k8s.io"
 )
 
 // kindCRD is the kind of the events that report which of our CRDs exist, with their annotations.

@@ -10,12 +10,13 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 )
 
 // The events of one watch are ordered, but those of different watches are not. A route may therefore arrive before a
-// Service or XBackend that was created earlier, and would answer 500 until that backend arrives too. To prevent this,
-// the backends that a new or changed route refers to are read from the API server, if they are not known yet, before
-// the route is delivered.
+// backend that was created earlier, and would answer 500 until that backend arrives too. To prevent this, the backends
+// that a new or changed route refers to are read from the API server, if they are not known yet, before the route is
+// delivered.
 
 const (
 	fetchTimeout  = time.Second // after that, the watch delivers the object
@@ -24,13 +25,13 @@ const (
 
 var backendReference = reflect.TypeFor[gatewayv1.BackendObjectReference]()
 
-// backendID identifies a Service or XBackend that a route refers to.
+// backendID identifies a backend that a route refers to.
 type backendID struct {
 	kind string
 	at   key
 }
 
-// backends returns the Services and XBackends that a route refers to, anywhere in its spec.
+// backends returns the backends that a route refers to, anywhere in its spec, if their objects have to exist.
 func backends(o member.Object) map[backendID]bool {
 	out := map[backendID]bool{}
 	eachBackend(reflect.ValueOf(o).Elem().FieldByName("Spec"), func(b gatewayv1.BackendObjectReference) {
@@ -45,7 +46,7 @@ func backends(o member.Object) map[backendID]bool {
 		if b.Namespace != nil {
 			id.at.namespace = string(*b.Namespace)
 		}
-		if id.kind == "Service" && group == "" || id.kind == "XBackend" && group == experimentalGroup {
+		if kind, _ := backendref.Find(group, id.kind); kind.NeedsObject == backendref.Yes {
 			out[id] = true
 		}
 	})
@@ -87,7 +88,7 @@ func (r *runner) recordRoute(k *kind, o member.Object) {
 }
 
 // fetchMissingBackends reads the unknown backends that new and changed routes refer to. Before the first complete view
-// it has nothing to do: no route is compiled without the lists of Services and XBackends.
+// it has nothing to do: no route is compiled without the lists of backends.
 func (r *runner) fetchMissingBackends() {
 	routes := r.fresh
 	r.fresh = nil

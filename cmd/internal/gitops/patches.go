@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 )
 
 // patch is a patch of a kustomization, as far as needed to tell which objects it may change.
@@ -57,7 +59,8 @@ func (l *layout) isPatched(ref member.Ref, dirs []string) bool {
 
 // routingKinds finds the kinds that decide where a request goes, in a text that is not parsed.
 var routingKinds = regexp.MustCompile(`kind"?:.*\b((HTTP|GRPC|TLS|TCP|UDP)Route|Gateway|GatewayClass|ListenerSet|` +
-	`ReferenceGrant|BackendTLSPolicy|XBackend\w*|EnvoyFleet|Service)\b`)
+	`ReferenceGrant|BackendTLSPolicy|XBackendTrafficPolicy|EnvoyFleet|` +
+	strings.Join(backendref.Names((*backendref.Kind).HasOwnEndpoints), "|") + `)\b`)
 
 // changes returns the fields with which the kustomization of a directory may change where requests go.
 func (l *layout) changes(dir string) (fields []string) {

@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/internal/backendref"
 )
 
 // A Key names something whose requests Envoy counts. Replicas send keys to agents of other releases, so their form
@@ -17,9 +19,9 @@ type Key string
 // PortKey returns the key of all HTTP or HTTPS listeners of a port.
 func PortKey(protocol, number string) Key { return Key("port " + protocol + " " + number) }
 
-// BackendKey returns the key of all variants of a backend. An XBackend has only one port, which a route need not name.
+// BackendKey returns the key of all variants of a backend. It has no port if a route need not name one.
 func BackendKey(kind, namespace, name, port string) Key {
-	if kind == "XBackend" {
+	if backendref.Named(kind).NeedsPort == backendref.No {
 		port = ""
 	}
 	return Key("backend " + kind + " " + namespace + " " + name + " " + port)

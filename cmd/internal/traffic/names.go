@@ -2,7 +2,11 @@
 
 package traffic
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/fleetgate/fleetgate/internal/backendref"
+)
 
 // port identifies the HTTP or HTTPS listeners of one port, which share their statistics.
 type port struct{ protocol, number string }
@@ -22,13 +26,11 @@ func (b backend) labels() []string { return []string{b.namespace, b.kind, b.name
 // backendOf parses the result of record.ClusterName. Of any other cluster, it returns only the name.
 func backendOf(cluster string) backend {
 	// Envoy replaces ":" with "_" in the names of statistics. No name of a Kubernetes object contains either.
-	parts := strings.SplitN(strings.ReplaceAll(cluster, "_", ":"), "/", 5)
-	if len(parts) < 5 {
+	_, namespace, name, _ := backendref.CutCluster(strings.ReplaceAll(cluster, "_", ":"))
+	b := backend{namespace: namespace}
+	b.kind, b.name, b.port, b.variant = backendref.Labels(name)
+	if b.variant == "" {
 		return backend{name: cluster}
-	}
-	b := backend{namespace: parts[1], kind: "Service", name: parts[2], port: parts[3], variant: parts[4]}
-	if kind, name, ok := strings.Cut(b.name, ":"); ok {
-		b.kind, b.name = kind, name
 	}
 	return b
 }

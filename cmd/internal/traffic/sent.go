@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+
+	"github.com/fleetgate/fleetgate/internal/backendref"
 )
 
 // Totals holds the counters that show how far the drain of a member cluster has come.
@@ -65,7 +67,7 @@ func readSent(ctx context.Context, client *http.Client, admin, member string) (m
 	imports := map[string]map[string]importedEndpoint{} // by Envoy cluster and address
 	err := readLines(ctx, client, admin+"/clusters?filter=ServiceImport", func(line string) (err error) {
 		cluster, rest, _ := strings.Cut(line, "::")
-		if backendOf(cluster).kind != "ServiceImport" {
+		if !backendref.Named(backendOf(cluster).kind).IsImport() {
 			return nil
 		}
 		if imports[cluster] == nil {

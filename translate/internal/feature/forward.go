@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 )
@@ -43,7 +44,7 @@ func addForward(g *Guard) (err error) {
 		return err
 	}
 	out.Cluster, out.Sent = server.Cluster, append(out.Sent, usualRequestHeaders...)
-	if kind, _ := server.Key.BackendObject(); kind == "XBackend" { // it may be one of many sites at its address
+	if kind, _ := server.Key.BackendObject(); backendref.Named(kind).VirtualHost == backendref.Yes {
 		out.Host = server.Authority
 	}
 	g.Refs = append(g.Refs, server.Key)

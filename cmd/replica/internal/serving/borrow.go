@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -27,7 +28,7 @@ type service struct{ namespace, name string }
 func sharedBy(k store.Key) (_ service, ok bool) {
 	if k.Kind == record.KindBackend {
 		kind, name := k.BackendObject()
-		return service{k.Namespace, name}, kind == "ServiceImport"
+		return service{k.Namespace, name}, backendref.Named(kind).IsImport()
 	}
 	return service{k.Namespace, k.Name}, k.Kind == record.KindExport
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
+	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
@@ -18,7 +19,7 @@ import (
 )
 
 // EndpointKinds are the kinds of objects from which endpoints are compiled.
-var EndpointKinds = []string{"Service", "EndpointSlice", "XBackend"}
+var EndpointKinds = backendref.EndpointKinds()
 
 // OwnEndpoints keeps the endpoints of an edge replica's cluster up to date, whether or not the group can be reached. It
 // compiles the endpoints that the store contains from the current objects of the cluster, and serves the result instead

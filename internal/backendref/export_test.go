@@ -1,0 +1,3 @@
+package backendref
+
+const UseCount = useCount

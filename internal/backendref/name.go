@@ -1,0 +1,183 @@
+package backendref
+
+import (
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A consumer says how the referring object uses a backend: which protocol it requires, and whether it has its own
+// retry policy.
+const (
+	ConsumerAuto = "auto" // the appProtocol of the Service port decides
+	// ConsumerOwnRetry is like ConsumerAuto, but without the default retry policy: the requests have one of their own,
+	// or must not be retried. Envoy would prefer the cluster's policy to the route's.
+	ConsumerOwnRetry = "own-retry"
+	ConsumerH2       = "h2"  // HTTP/2 with prior knowledge: gRPC
+	ConsumerTCP      = "tcp" // a stream of bytes: assembly creates a cluster for each listener
+	ConsumerUDP      = "udp" // datagrams, in the same way
+)
+
+// Consumers lists all consumers, in the order in which records list them. It is read-only.
+var Consumers = []string{ConsumerAuto, ConsumerOwnRetry, ConsumerH2, ConsumerTCP, ConsumerUDP}
+
+// A role marks the backend of a server that Envoy calls by itself.
+const (
+	RoleServer  = "server"  // Envoy calls the backend directly, as for ExternalAuth
+	RoleForward = "forward" // Envoy calls the backend through the forward-auth listener
+)
+
+const mirrorSuffix = "-mirror"
+
+// Name is the name of the records of a backend and its endpoints, and the end of the name of its Envoy cluster:
+//
+//	[Kind:]object/port[/policy...|/role]/consumer[-mirror]
+//
+// It is plain text and no hash, because the shard that compiles a backend knows only the name. Names are stored, and
+// replicas of other releases read them, so their form never changes.
+type Name struct {
+	Kind     string // the name of a Kind; the text leaves out Service
+	Object   string // contains no slash
+	Port     int32  // 0 if the object specifies the port
+	Role     string // "" = the backend is no server; a name with a role has no policies
+	Consumer string // "" = the name stands for all backends of the object, and has no further fields
+	Mirror   bool   // the backend receives only copies of requests
+
+	policies string // each is "namespace:name" or "namespace:name:rule"; slashes separate them
+}
+
+// Policy is a TrafficPolicy of a route or a rule whose settings need a variant of the backend.
+type Policy struct {
+	Namespace, Name string
+	Rule            string // "" = the policy targets the whole route
+}
+
+// Parse reverses Name.String, and does not allocate. ok is false unless the text names one backend that this release
+// can compile. The fields that could be read are set even then.
+func Parse(text string) (n Name, ok bool) {
+	var port, variant string
+	n.Kind, n.Object, port, variant = Labels(text)
+	if variant == "" {
+		return n, false
+	}
+	n.Port, ok = parsePort(port)
+	i := strings.LastIndexByte(variant, '/')
+	n.Consumer, n.Mirror = strings.CutSuffix(variant[i+1:], mirrorSuffix)
+	if middle := variant[:max(i, 0)]; middle == RoleServer || middle == RoleForward {
+		n.Role = middle
+	} else {
+		n.policies = middle
+	}
+	return n, ok && slices.Contains(Consumers, n.Consumer)
+}
+
+func parsePort(text string) (port int32, valid bool) {
+	if text == "" || text[0] > '9' { // the name of another kind of record, for which strconv would allocate an error
+		return 0, false
+	}
+	n, err := strconv.ParseInt(text, 10, 32)
+	return int32(n), err == nil && n >= 0 && n <= 65535
+}
+
+// String returns the name as it is stored.
+func (n Name) String() string {
+	if n.Consumer == "" {
+		return Target(n.Kind, n.Object)
+	}
+	b := make([]byte, 0, 256)
+	if n.Kind != Service.Name {
+		b = append(append(b, n.Kind...), ':')
+	}
+	b = strconv.AppendInt(append(append(b, n.Object...), '/'), int64(n.Port), 10)
+	for _, part := range [...]string{n.policies, n.Role, n.Consumer} {
+		if part != "" {
+			b = append(append(b, '/'), part...)
+		}
+	}
+	if n.Mirror {
+		b = append(b, mirrorSuffix...)
+	}
+	return string(b)
+}
+
+// WithPolicy returns the name with one more policy, which is more specific than the earlier ones.
+func (n Name) WithPolicy(p Policy) Name {
+	slash, colon := "/", ":"
+	if n.policies == "" {
+		slash = ""
+	}
+	if p.Rule == "" {
+		colon = ""
+	}
+	n.policies = n.policies + slash + p.Namespace + ":" + p.Name + colon + p.Rule
+	return n
+}
+
+// Policies returns the policies in the name, the most specific one last.
+func (n Name) Policies() iter.Seq[Policy] {
+	return func(yield func(Policy) bool) {
+		for rest := n.policies; rest != ""; {
+			var p Policy
+			var one string
+			one, rest, _ = strings.Cut(rest, "/")
+			p.Namespace, one, _ = strings.Cut(one, ":")
+			p.Name, p.Rule, _ = strings.Cut(one, ":")
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// Use returns what the backend is used for.
+func (n Name) Use() Use {
+	switch {
+	case n.Role == RoleServer:
+		return UseExternalAuth
+	case n.Role == RoleForward:
+		return UseForwardAuth
+	case n.Mirror:
+		return UseMirror
+	case n.Consumer == ConsumerH2:
+		return UseGRPC
+	case n.Consumer == ConsumerTCP:
+		return UseTCP
+	case n.Consumer == ConsumerUDP:
+		return UseUDP
+	}
+	return UseHTTP
+}
+
+// Target returns the name that stands for all backends of an object, which is what policies target.
+func Target(kind, object string) string {
+	if kind == Service.Name {
+		return object
+	}
+	return kind + ":" + object
+}
+
+// TargetOf returns the Target with which the text of a name begins, and does not allocate.
+func TargetOf(text string) string {
+	target, _, _ := strings.Cut(text, "/")
+	return target
+}
+
+// Labels cuts the text of a name into the labels of metrics. variant is all that follows the port.
+func Labels(text string) (kind, object, port, variant string) {
+	target, rest, _ := strings.Cut(text, "/")
+	port, variant, _ = strings.Cut(rest, "/")
+	kind, object, prefixed := strings.Cut(target, ":")
+	if !prefixed {
+		return Service.Name, target, port, variant
+	}
+	return kind, object, port, variant
+}
+
+// CutCluster cuts the result of record.ClusterName into the member cluster and the namespace, which stay escaped, and
+// the text of a name. ok is false for an Envoy cluster that has fewer parts.
+func CutCluster(cluster string) (member, namespace, text string, ok bool) {
+	member, rest, _ := strings.Cut(cluster, "/")
+	namespace, text, ok = strings.Cut(rest, "/")
+	return member, namespace, text, ok
+}

@@ -1,0 +1,91 @@
+package translate
+
+import (
+	"fmt"
+
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// backendKind is the code for one row of the table in package backendref.
+type backendKind struct {
+	// check returns the problem of a permitted reference, nil = it is valid. port is nil if the reference names none.
+	check func(v *view, to referent, port *gatewayv1.PortNumber, consumer string) *record.Problem
+	// cluster compiles the Envoy cluster, and marks the record Missing if the backend cannot be used. It may add
+	// settings to the entries of policies.
+	cluster func(v *view, k record.Key, policies []record.Attached) compiled
+	// endpoints compiles the load assignment.
+	endpoints func(v *view, k record.Key) compiled
+	// kept is like endpoints for a backend that is kept, given its committed endpoints. If ok is false, the result of
+	// endpoints counts.
+	kept func(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool)
+}
+
+var backendKinds = map[string]backendKind{
+	backendref.Service.Name:       {checkService, compileService, compileServiceEndpoints, keptServiceEndpoints},
+	backendref.XBackend.Name:      {checkXBackend, compileXBackend, compileXEndpoints, keptXEndpoints},
+	backendref.ServiceImport.Name: {checkImport, compileImport, compileImportEndpoints, keptImportEndpoints},
+}
+
+// codeOfBackend returns the code for the kind of a backend. A kind that only a later release knows is compiled as a
+// Service, which cannot exist, because the kind is a part of its name (see serviceOfKey).
+func codeOfBackend(k record.Key) backendKind {
+	if code, ok := backendKinds[backendObject(k).kind]; ok {
+		return code
+	}
+	return backendKinds[backendref.Service.Name]
+}
+
+// kindOfBackend returns the row of the kind of a backend.
+func kindOfBackend(k record.Key) *backendref.Kind { return backendref.Named(nameOfBackend(k).Kind) }
+
+// mayTarget reports whether a target is a backend that a kind of policy may target.
+func mayTarget(policy string, t attach.Target) bool {
+	kind, _ := backendref.Find(t.Group, t.Kind)
+	return kind.Policies[policy] == backendref.Yes
+}
+
+// resolveBackend validates a reference to a backend. It checks the permission first, so that a forbidden reference does
+// not reveal whether its target exists.
+func resolveBackend(v *view, from record.Object, ref gatewayv1.BackendObjectReference, consumer string) (record.Key,
+	*record.Problem) {
+	named := backendref.Service.Name
+	if ref.Kind != nil {
+		named = string(*ref.Kind)
+	}
+	kind, ok := backendref.Find(string(value(ref.Group)), named)
+	if !ok {
+		return record.Key{}, new(unresolved("InvalidKind", fmt.Sprintf(
+			"backend %s has an unsupported kind: use a core Service, an XBackend or a ServiceImport", ref.Name)))
+	}
+	if kind.CrossNamespace == backendref.No && ref.Namespace != nil && string(*ref.Namespace) != from.Namespace {
+		return record.Key{}, new(unresolved("RefNotPermitted", fmt.Sprintf("%s %s of namespace %s can only be used in "+
+			"that namespace, even with a ReferenceGrant: create one in namespace %s", kind.Name, ref.Name,
+			*ref.Namespace, from.Namespace)))
+	}
+	to, problem := v.refer(from, kind.Name, ref.Namespace, ref.Name, string(gatewayv1.RouteReasonBackendNotFound))
+	if problem == nil {
+		problem = backendKinds[kind.Name].check(v, to, ref.Port, consumer)
+	}
+	if problem != nil {
+		return record.Key{}, problem
+	}
+	return to.key(record.KindBackend, backendName(kind, to.name, int32(value(ref.Port)), consumer).String()), nil
+}
+
+// compileCluster compiles the Envoy cluster of a backend. It refuses a use that the kind of the backend cannot serve.
+func compileCluster(v *view, k record.Key, policies []record.Attached) compiled {
+	out, name := codeOfBackend(k).cluster(v, k, policies), nameOfBackend(k)
+	why := backendref.Named(name.Kind).Refusals[name.Use()]
+	if why == "" || out.value.(record.Backend).Missing {
+		return out
+	}
+	p := unresolved(string(gatewayv1.RouteReasonUnsupportedProtocol),
+		fmt.Sprintf("%s %s/%s %s", name.Kind, k.Namespace, name.Object, why))
+	cause := record.Cause{Kind: name.Kind, Namespace: k.Namespace, Name: name.Object}
+	return compiled{value: record.Backend{Name: record.ClusterName(k), Missing: true,
+		Problem: new(p.CausedBy(record.CodeReferentInvalid, cause))}}
+}
