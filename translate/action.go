@@ -6,6 +6,7 @@ import (
 	"time"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
@@ -19,11 +20,11 @@ import (
 // action is what a rule does with a request. It is the same for all matches of the rule.
 type action struct {
 	request, response headerOps
-	filters           feature.Filters       // all that are neither header modifiers nor authorizations
-	auths             []envoy.Authorization // all must allow the request, in this order
-	shares            []share               // empty = no backend to forward to: answer 500
-	split             *division             // nil = the Gateway decides
-	timeout           time.Duration         // 0 = none
+	filters           feature.Filters // all that are no header modifiers, and take no slot
+	auths             []*anypb.Any    // the filters that take a route slot each, in their order
+	shares            []share         // empty = no backend to forward to: answer 500
+	split             *division       // nil = the Gateway decides
+	timeout           time.Duration   // 0 = none
 	// idleTimeout is the idle timeout of the stream: 0 disables it, nil keeps Envoy's default.
 	idleTimeout *time.Duration
 	retry       *routev3.RetryPolicy
@@ -55,7 +56,7 @@ func (r *ruleCompiler) compileAction() *action {
 	r.shape(a)
 	ok = ok && r.chargeGuards(a)
 	r.addReports(a)
-	if err := a.checkAuths(); err != nil {
+	if err := a.checkSlots(); err != nil {
 		r.refuse("UnsupportedValue", err.Error())
 		ok = false
 	}

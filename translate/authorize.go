@@ -25,8 +25,11 @@ func readExternalAuth(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) 
 	if problem != nil {
 		return problem.Reason, causedError{errors.New(problem.Message), problem.Code, problem.Cause}
 	}
-	r.use(server)
-	a.auths = append(a.auths, auth)
+	stage, err := envoy.Authorize(auth)
+	if err != nil {
+		return "UnsupportedValue", err
+	}
+	r.addWithServers(feature.Filter{Stage: stage, Servers: []record.Key{server}}, a)
 	return "", nil
 }
 
@@ -106,27 +109,6 @@ func CheckCopiedHeaders(names []string) error {
 	return nil
 }
 
-// checkAuths returns an error if a request would need more authorization servers than there are slots. A request passes
-// the servers of the rule first, then those of its backend.
-func (a *action) checkAuths() error {
-	most := len(a.auths)
-	for _, s := range a.shares {
-		if s.own != nil {
-			most = max(most, len(a.auths)+len(s.own.auths))
-		}
-	}
-	if most > envoy.RouteSlots {
-		return fmt.Errorf("%d ExternalAuth filters for one request are not supported: use at most %d", most,
-			envoy.RouteSlots)
-	}
-	if checks, quotas := a.stages(); most+len(checks) > envoy.RouteSlots ||
-		most+len(checks)+len(quotas) > envoy.RouteSlots+1 {
-		return fmt.Errorf("its AccessPolicies and ExternalAuth filters take %d steps, and a rule can have %d: move "+
-			"a policy to the Gateway, or remove a filter", most+len(checks)+max(len(quotas)-1, 0), envoy.RouteSlots)
-	}
-	return nil
-}
-
 // headerList validates header names, and returns them in lower case.
 func headerList(field string, names []string) (out []string, err error) {
 	for _, n := range names {
@@ -154,8 +136,7 @@ func pathPrefix(prefix string) (string, error) {
 	return "/" + prefix, nil
 }
 
-// perFilter returns the per-route configuration of Envoy's filters. All values were marshaled once when they were read,
-// so a failure here is a broken invariant, and is left to the panic guard.
+// perFilter returns the per-route configuration of Envoy's filters.
 func (a *action) perFilter(response headerOps) map[string]*anypb.Any {
 	out := map[string]*anypb.Any{}
 	cors := a.filters.Any(feature.AnswersPreflights)
@@ -170,30 +151,12 @@ func (a *action) perFilter(response headerOps) map[string]*anypb.Any {
 			out[e.Filter] = e.Config
 		}
 	}
-	var auths []*anypb.Any
-	for _, auth := range a.auths {
-		packed, err := envoy.Authorize(auth)
-		if err != nil {
-			panic(err)
-		}
-		auths = append(auths, packed)
-	}
-	if forged := a.forged(auths); len(forged) > 0 {
+	if forged := a.forged(); len(forged) > 0 {
 		out[envoy.HeadersFilter] = envoy.RemoveInRoute(out[envoy.HeadersFilter], forged)
 	}
 	checks, quotas := a.stages()
-	for i, stage := range slices.Concat(checks, auths, quotas) {
+	for i, stage := range slices.Concat(checks, a.auths, quotas) {
 		out[envoy.RouteSlot(i)] = stage
 	}
 	return out
-}
-
-// stages returns the stages of the action's AccessPolicies: those that fail closed, and the others.
-func (a *action) stages() (checks, quotas []*anypb.Any) {
-	for _, g := range a.guards {
-		if checks = append(checks, g.Stages...); g.Quota != nil {
-			quotas = append(quotas, g.Quota)
-		}
-	}
-	return checks, quotas
 }

@@ -10,17 +10,13 @@ import (
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/restrict"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Whatever restricts access claims its requests before its validity is judged. This file decides that from the spec
 // alone, and makes the claims of what cannot be compiled. Assembly has the other half: see assemble/claims.go.
-
-// harmlessFilters lists the filters that never restrict access. Any other may, including one that is unknown.
-var harmlessFilters = []gatewayv1.HTTPRouteFilterType{gatewayv1.HTTPRouteFilterRequestHeaderModifier,
-	gatewayv1.HTTPRouteFilterResponseHeaderModifier, gatewayv1.HTTPRouteFilterRequestRedirect,
-	gatewayv1.HTTPRouteFilterURLRewrite, gatewayv1.HTTPRouteFilterRequestMirror, gatewayv1.HTTPRouteFilterCORS}
 
 // restricts reports whether the rule is meant to keep some of its requests from the backends.
 func (r *ruleCompiler) restricts() bool {
@@ -40,17 +36,12 @@ func filtersOf(rule *gatewayv1.HTTPRouteRule) []gatewayv1.HTTPRouteFilter {
 	return out
 }
 
-// mayRestrict reports whether a filter may refuse requests. That of an ExtensionRef may, unless its object says
-// otherwise.
+// mayRestrict reports whether a filter may refuse requests. An AccessPolicy that only reports refuses none.
 func (r *ruleCompiler) mayRestrict(f gatewayv1.HTTPRouteFilter) bool {
-	if ref := value(f.ExtensionRef); ref.Group == policyv1.Group && ref.Kind == policyv1.KindRouteFilter {
-		p := fact[attach.Policy](r.view, policyv1.KindRouteFilter, r.spec.object.Namespace, string(ref.Name))
-		return p == nil || specOf[policyv1.RouteFilterSpec](p).DirectResponse != nil
+	if filterkind.Names(&f, kindAccess) && r.view.namesReport(r.spec.object.Namespace, string(f.ExtensionRef.Name)) {
+		return false
 	}
-	if ref := value(f.ExtensionRef); ref.Group == policyv1.Group && ref.Kind == kindAccess {
-		return !r.view.namesReport(r.spec.object.Namespace, string(ref.Name))
-	}
-	return !slices.Contains(harmlessFilters, f.Type)
+	return r.view.filterSpec(r.spec.object, &f).Kind().MayRestrict()
 }
 
 // refusesSome reports whether an AccessPolicy is meant to refuse any request.

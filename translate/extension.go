@@ -10,6 +10,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -19,14 +20,12 @@ const reasonInvalidFilter = "InvalidFilter"
 // readExtension reads a filter of the type ExtensionRef.
 func readExtension(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {
 	switch ref := value(f.ExtensionRef); {
-	case ref.Group == policyv1.Group && ref.Kind == policyv1.KindRouteFilter:
-		if err := r.readRouteFilter(string(ref.Name), a); err != nil {
+	case filterkind.Names(f, policyv1.KindRouteFilter):
+		if err := r.readRouteFilter(f, a); err != nil {
 			return reasonInvalidFilter, fmt.Errorf("RouteFilter %s: %w", ref.Name, err)
 		}
 		return "", nil
-	case ref.Group == policyv1.Group && ref.Kind == kindAccess && a.ofBackend:
-		return "UnsupportedValue", errors.New("an AccessPolicy cannot apply to one backend: name it in the rule")
-	case ref.Group == policyv1.Group && ref.Kind == kindAccess: // readPolicies has found it
+	case filterkind.Names(f, kindAccess): // readPolicies has found it
 		if fact[attach.Policy](r.view, kindAccess, r.spec.object.Namespace, string(ref.Name)) == nil {
 			return reasonInvalidPolicy, r.missingFilter(kindAccess, string(ref.Name),
 				fmt.Errorf("AccessPolicy %s does not exist, so nobody may enter: create it", ref.Name))
@@ -44,7 +43,8 @@ func (r *ruleCompiler) missingFilter(kind, name string, err error) error {
 }
 
 // readRouteFilter adds a RouteFilter to an action, and lists it in the record of the route.
-func (r *ruleCompiler) readRouteFilter(name string, a *action) error {
+func (r *ruleCompiler) readRouteFilter(in *gatewayv1.HTTPRouteFilter, a *action) error {
+	name := string(in.ExtensionRef.Name)
 	if !r.view.c.cfg.Allows(format.Policies) {
 		return errors.New("it " + notYetEnforced)
 	}
@@ -52,18 +52,23 @@ func (r *ruleCompiler) readRouteFilter(name string, a *action) error {
 	if p == nil {
 		return r.missingFilter(policyv1.KindRouteFilter, name, errors.New("it does not exist: create it, or name another"))
 	}
-	f, setting, err := feature.Extension{Spec: specOf[policyv1.RouteFilterSpec](p), GRPC: r.spec.grpc,
-		Objects: objectsOf{r.view, p.Object}, CheckRegex: r.checkRewrite}.Compile()
+	spec := r.view.filterSpec(r.spec.object, in)
+	kind := spec.Kind()
+	if !kind.Known() {
+		return errors.New("spec is empty, or has a filter that this release does not know: set a supported filter")
+	}
+	f, text, err := kind.Compile(feature.Extension{Spec: spec.RouteFilter, GRPC: r.spec.grpc,
+		Objects: objectsOf{r.view, p.Object}, CheckRegex: r.checkRewrite})
 	if err == nil && !r.spec.takeRoom(f.Size*max(len(r.rule.Matches), 1)) {
-		err = fmt.Errorf("%s: %w", setting.Field, errNoRoom)
+		err = errNoRoom
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("%s: %w", kind.Name, err)
 	}
 	r.policies.note(record.Attached{Policy: p.Object, Section: string(value(r.rule.Name)),
-		Settings: []record.Setting{setting}}, r.index)
+		Settings: []record.Setting{{Field: kind.Name, Value: text}}}, r.index)
 	f.Name = "RouteFilter " + name
-	a.filters = append(a.filters, f)
+	r.addWithServers(f, a)
 	return nil
 }
 

@@ -3,13 +3,13 @@ package translate
 import (
 	"slices"
 
-	"google.golang.org/protobuf/types/known/anypb"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -23,9 +23,8 @@ func checkOf(p *attach.Policy) headerplan.Check {
 	return headerplan.OfPolicy(p.Object.Name, feature.HeadersOf(specOf[policyv1.AccessPolicySpec](p)))
 }
 
-// forged returns the headers that the Envoy route of an action removes before its checks, given the slots of its
-// ExternalAuth filters.
-func (a *action) forged(auths []*anypb.Any) []string {
+// forged returns the headers that the Envoy route of an action removes before its checks.
+func (a *action) forged() []string {
 	if len(a.claimed) == 0 {
 		return nil
 	}
@@ -35,8 +34,8 @@ func (a *action) forged(auths []*anypb.Any) []string {
 		check.Reports = g.Reports
 		checks = append(checks, check)
 	}
-	for _, slot := range auths {
-		checks = append(checks, headerplan.OfAuthorization(slot))
+	for _, slot := range a.auths {
+		checks = append(checks, filterkind.CheckIn(slot))
 	}
 	return headerplan.Forged(a.claimed, checks)
 }
@@ -48,10 +47,10 @@ func identityHeaders(policies ...*attach.Policy) (out []string) {
 	return out
 }
 
-// copiedHeaders returns the identity headers that the ExternalAuth filters of a rule and of its backends name.
-func copiedHeaders(rule *gatewayv1.HTTPRouteRule) (out []string) {
+// filterIdentities returns the identity headers that the filters of a rule and of its backends set.
+func (v *view) filterIdentities(route record.Object, rule *gatewayv1.HTTPRouteRule) (out []string) {
 	for _, f := range filtersOf(rule) {
-		out = append(out, feature.Identifying(value(value(f.ExternalAuth).HTTPAuthConfig).AllowedResponseHeaders)...)
+		out = append(out, feature.Identifying(v.filterSpec(route, &f).Sets())...)
 	}
 	return out
 }

@@ -157,7 +157,7 @@ func listenerPolicies(v *view, owner record.Object, object any) (out []record.At
 		if p := traffic.Winner(target); p != nil {
 			effects, _ := v.traffic(p)
 			out = append(out, record.Attached{Policy: p.Object, Section: target.Section,
-				Settings: append(settingsOf(effects), gatewayDefaults(p, target)...)})
+				Settings: append(v.settingsOf(effects), gatewayDefaults(p, target)...)})
 		}
 	}
 	return out
@@ -173,9 +173,10 @@ func listenerGuard(g *feature.Guard, section string) record.Attached {
 	return out
 }
 
-func settingsOf(effects []feature.Effect) (out []record.Setting) {
+func (v *view) settingsOf(effects []feature.Effect) (out []record.Setting) {
 	for _, e := range effects {
-		s := record.Setting{Field: e.Field, Value: e.Value, Filter: e.Filter}
+		s := v.switchSetting(e.Field, e.Value, !e.Off)
+		s.Filter = e.Filter
 		if e.Config != nil {
 			s.Config = mustBytes(e.Config, nil)
 		}

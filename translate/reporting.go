@@ -3,8 +3,6 @@ package translate
 import (
 	"slices"
 
-	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
-
 	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -59,13 +57,6 @@ func (r *ruleCompiler) addReports(a *action) {
 	if len(policies) == 0 {
 		return
 	}
-	checks, quotas := a.stages()
-	room := envoy.RouteSlots - len(checks) - max(len(quotas)-1, 0)
-	for _, f := range filtersOf(r.rule) {
-		if f.Type == gatewayv1.HTTPRouteFilterExternalAuth {
-			room--
-		}
-	}
 	added := 0
 	for _, p := range policies {
 		g := r.view.ofTarget(p.Policy)
@@ -73,14 +64,14 @@ func (r *ruleCompiler) addReports(a *action) {
 		switch {
 		case attached.Guard.Idle != "":
 			r.policies.note(attached, r.index)
-		case len(g.Stages) > room:
+		case a.usedSlots()+len(g.Stages) > envoy.RouteSlots:
 			r.policies.entry(attached).Guard.Idle = "a rule has too few steps left for it, so it reports nothing " +
 				"there: let it target the Gateway, or remove another policy"
 		case r.spec.reported.spend(g.work*r.copies(a)) != nil:
 			r.policies.entry(attached).Guard.Idle = "it reports nothing in a rule, because " + tooManyCopies
 		default:
 			r.policies.note(attached, r.index)
-			a.guards, added, room = slices.Insert(a.guards, added, g), added+1, room-len(g.Stages)
+			a.guards, added = slices.Insert(a.guards, added, g), added+1
 		}
 	}
 }

@@ -6,10 +6,10 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -82,7 +82,8 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 				all, out.identity = append(all, applied{p, names[i]}), append(out.identity, identityHeaders(p)...)
 			}
 		}
-		out.access, out.identity = append(out.access, all), append(out.identity, copiedHeaders(&spec.rules[i])...)
+		out.access = append(out.access, all)
+		out.identity = append(out.identity, v.filterIdentities(spec.object, &spec.rules[i])...)
 	}
 	for i := 0; byRule && i < len(spec.rules); i++ {
 		named := slices.DeleteFunc(namedPolicies(&spec.rules[i]), func(name string) bool {
@@ -101,9 +102,8 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 // namedPolicies returns the AccessPolicies that the filters of a rule name.
 func namedPolicies(rule *gatewayv1.HTTPRouteRule) (out []string) {
 	for _, f := range rule.Filters {
-		ref := value(f.ExtensionRef)
-		if f.Type == gatewayv1.HTTPRouteFilterExtensionRef && ref.Group == policyv1.Group && ref.Kind == kindAccess {
-			out = append(out, string(ref.Name))
+		if filterkind.Names(&f, kindAccess) {
+			out = append(out, string(f.ExtensionRef.Name))
 		}
 	}
 	return out

@@ -1,13 +1,17 @@
 package translate
 
 import (
+	"errors"
 	"fmt"
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -23,7 +27,7 @@ func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, r
 			ok = false
 			continue
 		}
-		if reason, err := read(r, f, a); err != nil {
+		if reason, err := r.readFilter(read, f, a); err != nil {
 			refuse(withCauseOf(accepted(reason, fmt.Sprintf("filter %s: %v", f.Type, err)), err))
 			ok = false
 		}
@@ -35,9 +39,46 @@ func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, r
 	return ok
 }
 
-// filterReaders maps each supported filter type to the function that reads it into an action.
-var filterReaders = map[gatewayv1.HTTPRouteFilterType]func(*ruleCompiler, *gatewayv1.HTTPRouteFilter,
-	*action) (reason string, err error){
+// filterSpec returns a filter of a route together with the RouteFilter that it names.
+func (v *view) filterSpec(route record.Object, f *gatewayv1.HTTPRouteFilter) filterkind.Spec {
+	out := filterkind.Spec{HTTPRouteFilter: f}
+	if filterkind.Names(f, policyv1.KindRouteFilter) && v.c.cfg.Allows(format.Policies) {
+		p := fact[attach.Policy](v, policyv1.KindRouteFilter, route.Namespace, string(f.ExtensionRef.Name))
+		if p != nil {
+			out.RouteFilter = specOf[policyv1.RouteFilterSpec](p)
+		}
+	}
+	return out
+}
+
+// readFilter reads a filter into an action, and holds the filter to its row in the table of package filterkind.
+func (r *ruleCompiler) readFilter(read filterReader, f *gatewayv1.HTTPRouteFilter, a *action) (string, error) {
+	kind, route, place := r.view.filterSpec(r.spec.object, f).Kind(), filterkind.HTTPRoute, filterkind.Rule
+	if r.spec.grpc {
+		route = filterkind.GRPCRoute
+	}
+	if a.ofBackend {
+		place = filterkind.BackendRef
+	}
+	refusal := kind.Allowed(route, place)
+	if refusal != nil && kind.Known() {
+		return "UnsupportedValue", refusal
+	}
+	slots := len(a.auths)
+	if reason, err := read(r, f, a); err != nil { // The reader can say better why a filter is unknown.
+		return reason, err
+	}
+	if takes := len(a.auths) > slots; takes != (kind.Slot == filterkind.RouteSlot) {
+		return "UnsupportedValue", errors.New("its slot differs from the table of filters: report this as a bug")
+	}
+	return "UnsupportedValue", refusal
+}
+
+// filterReader reads a filter into an action. The reason counts only if there is an error.
+type filterReader func(*ruleCompiler, *gatewayv1.HTTPRouteFilter, *action) (reason string, err error)
+
+// filterReaders maps each supported filter type to its reader.
+var filterReaders = map[gatewayv1.HTTPRouteFilterType]filterReader{
 	gatewayv1.HTTPRouteFilterRequestHeaderModifier: func(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter,
 		a *action) (reason string, err error) {
 		a.request, err = r.modify(f.RequestHeaderModifier, envoy.Request)
@@ -58,8 +99,20 @@ var filterReaders = map[gatewayv1.HTTPRouteFilterType]func(*ruleCompiler, *gatew
 
 // add adds a filter. An invalid one counts too, so that its conflicts are reported at once.
 func (a *action) add(f feature.Filter, invalid error) (reason string, err error) {
-	a.filters = append(a.filters, f)
+	if f.Stage != nil {
+		a.auths = append(a.auths, f.Stage)
+	} else {
+		a.filters = append(a.filters, f)
+	}
 	return "UnsupportedValue", invalid
+}
+
+// addWithServers adds a valid filter, and records the backends that it calls.
+func (r *ruleCompiler) addWithServers(f feature.Filter, a *action) {
+	for _, server := range f.Servers {
+		r.use(server)
+	}
+	_, _ = a.add(f, nil)
 }
 
 func readRedirect(r *ruleCompiler, f *gatewayv1.HTTPRouteFilter, a *action) (reason string, err error) {

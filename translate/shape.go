@@ -45,7 +45,7 @@ func (r *ruleCompiler) shape(a *action) {
 	for i, p := range all {
 		attached := record.Attached{Policy: p.Object, Section: p.section}
 		for _, e := range effects[i] {
-			attached.Settings = append(attached.Settings, record.Setting{Field: e.Field, Value: e.Value})
+			attached.Settings = append(attached.Settings, r.view.switchSetting(e.Field, e.Value, !e.Off))
 			replaced := slices.ContainsFunc(slices.Concat(effects[i+1:]...),
 				func(f feature.Effect) bool { return f.Field == e.Field })
 			if !replaced && r.fits(a, p.Policy, e) {
@@ -54,6 +54,15 @@ func (r *ruleCompiler) shape(a *action) {
 		}
 		r.policies.note(attached, r.index)
 	}
+}
+
+// switchSetting returns the setting of a field for which record.Setting.Enabled answers.
+func (v *view) switchSetting(field, text string, on bool) record.Setting {
+	out := record.Setting{Field: field, Value: text}
+	if v.c.cfg.Allows(format.SettingStates) {
+		out.On, out.Off = on, !on
+	}
+	return out
 }
 
 // fits reports whether the route has room for an effect on this rule, and records the problem if not.

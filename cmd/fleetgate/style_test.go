@@ -7,6 +7,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -30,10 +31,11 @@ var textReaders = map[string]string{
 
 	"cluster/group.IsUnknownCall":  "released replicas send only this text, and a mixed group must recognize it",
 	"cluster/group.backWithOwner":  "releases have stored only this text on their volumes",
+	"translate/record.Enabled":     "records of released levels have only the text of a setting",
 	"cmd/internal/convert.causeOf": "it finds findings that read alike, whatever their words are",
 }
 
-// TestMessagesAreNotParsed keeps messages free to be reworded: code reads a code, a field or a typed error instead.
+// TestMessagesAreNotParsed keeps display texts free to be reworded: code reads a code, a field or a typed error instead.
 func TestMessagesAreNotParsed(t *testing.T) {
 	used := map[string]bool{}
 	eachGoFile(t, func(name string, set *token.FileSet, f *ast.File) {
@@ -45,7 +47,7 @@ func TestMessagesAreNotParsed(t *testing.T) {
 			if function, ok := d.(*ast.FuncDecl); ok {
 				reader += function.Name.Name
 			}
-			for _, n := range parsedMessages(d) {
+			for _, n := range slices.Concat(parsedMessages(d), parsedSettings(d)) {
 				used[reader] = true
 				if textReaders[reader] == "" {
 					t.Errorf("%s reads a message: give it a code, a field or a typed error", set.Position(n.Pos()))
@@ -98,17 +100,25 @@ func TestStyleChecksCanFail(t *testing.T) {
 		`_ = c.Reason == "Pending"`:                       {0, 0},
 		`_ = strings.TrimSuffix(a+": "+p.Message, ": ")`:  {0, 0},
 		`_ = strings.ReplaceAll(err.Error(), "\n", "; ")`: {0, 0},
-		`if f(); ok {}`:                   {0, 1},
-		`if n++; ok {}`:                   {0, 1},
-		`if c <- 1; ok {}`:                {0, 1},
-		`if ok {} else if a.x = y; ok {}`: {0, 1},
-		`switch n += 2; {}`:               {0, 1},
-		`switch f(); v.(type) {}`:         {0, 1},
-		`if x := f(); ok {}`:              {0, 0},
-		`if x, err = f(); err != nil {}`:  {0, 0},
+		`_ = s.Field == "a" && s.Value != "off"`:          {1, 0},
+		`_ = s.Field == "a" && s.Value == api.On`:         {1, 0},
+		`_, _ = s.Field, ParseQuantity(s.Value)`:          {1, 0},
+		`_, _ = s.Field, strings.Cut(s.Value, " ")`:       {1, 0},
+		`_ = s.Field == "a" && header.Value == "b"`:       {0, 0},
+		`_ = s.Field + ": " + s.Value`:                    {0, 0},
+		`_ = rule.Text == "all"`:                          {1, 0},
+		`if f(); ok {}`:                                   {0, 1},
+		`if n++; ok {}`:                                   {0, 1},
+		`if c <- 1; ok {}`:                                {0, 1},
+		`if ok {} else if a.x = y; ok {}`:                 {0, 1},
+		`switch n += 2; {}`:                               {0, 1},
+		`switch f(); v.(type) {}`:                         {0, 1},
+		`if x := f(); ok {}`:                              {0, 0},
+		`if x, err = f(); err != nil {}`:                  {0, 0},
 	} {
 		f := parseFile(t, "case.go", fmt.Sprintf("package p; func _() { %s }", statement))
-		if got := [2]int{len(parsedMessages(f)), len(sideEffects(f))}; got != want {
+		got := [2]int{len(parsedMessages(f)) + len(parsedSettings(f)), len(sideEffects(f))}
+		if got != want {
 			t.Errorf("%s: got %v, want %v", statement, got, want)
 		}
 	}
@@ -143,9 +153,11 @@ var (
 	// matchers are the names of the functions and methods of strings, bytes, regexp and fmt that look into a text.
 	matchers = regexp.MustCompile(`^(Contains|Has(Pre|Suf)fix|Cut|(Last)?Index|Split|Trim(Pre|Suf)fix|Replace|Count|` +
 		`EqualFold|Match|Find|Sscan)`)
+	parsers = regexp.MustCompile(`^((Must)?Parse|Atoi|Fields)`)
 	// conversions return much the same text that they get.
 	conversions   = []string{"string", "ToLower", "ToUpper", "TrimSpace"}
-	messageFields = []string{"Message", "message", "Detail", "What", "Why", "Remedy", "Problem", "Trouble", "Serves"}
+	messageFields = []string{"Message", "message", "Detail", "What", "Why", "Remedy", "Problem", "Trouble", "Serves",
+		"Text", "Idle", "Label", "Description", "Summary", "Title"}
 )
 
 // parsedMessages returns the places below a node that match a message, or compare it with a literal. A reason may be
@@ -173,6 +185,37 @@ func parsedMessages(root ast.Node) (out []ast.Node) {
 			found = isMessage(n.Tag) && slices.ContainsFunc(n.Body.List, func(c ast.Stmt) bool {
 				return slices.ContainsFunc(c.(*ast.CaseClause).List, isWords)
 			})
+		}
+		if found {
+			out = append(out, node)
+		}
+	}
+	return out
+}
+
+// parsedSettings returns the places below a node that match, parse or compare the text of a setting. Many types have a
+// field Value, so a setting is recognized by the use of its Field: the text means nothing without it.
+func parsedSettings(root ast.Node) (out []ast.Node) {
+	settings := map[string]bool{}
+	for node := range ast.Preorder(root) {
+		if n, ok := node.(*ast.SelectorExpr); ok && n.Sel.Name == "Field" {
+			settings[types.ExprString(n.X)] = true
+		}
+	}
+	isValue := func(e ast.Expr) bool {
+		n, ok := e.(*ast.SelectorExpr)
+		return ok && n.Sel.Name == "Value" && settings[types.ExprString(n.X)]
+	}
+	for node := range ast.Preorder(root) {
+		found := false
+		switch n := node.(type) {
+		case *ast.CallExpr:
+			name := lastName(n.Fun)
+			found = (matchers.MatchString(name) || parsers.MatchString(name)) && slices.ContainsFunc(n.Args, isValue)
+		case *ast.BinaryExpr:
+			found = (n.Op == token.EQL || n.Op == token.NEQ) && (isValue(n.X) || isValue(n.Y))
+		case *ast.SwitchStmt:
+			found = isValue(n.Tag)
 		}
 		if found {
 			out = append(out, node)

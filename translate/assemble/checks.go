@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -32,7 +33,7 @@ func (g *listenerFilters) addOwner(o *ownerChecks, policies []*record.Attached, 
 		o.checks, claimed = append(o.checks, checkOf(a)), slices.Concat(claimed, removed, checkOf(a).Identities())
 	}
 	for i := 0; own != nil && i < len(own.Run); i++ {
-		check := headerplan.OfAuthorization(slotOf(own.Run[i].Config))
+		check := filterkind.CheckIn(slotOf(own.Run[i].Config))
 		stages, g.refs = append(stages, own.Run[i].Config), append(g.refs, own.Run[i].Backend)
 		o.checks, claimed = append(o.checks, check), append(claimed, check.Identities()...)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -17,7 +16,7 @@ var endpointFields = []string{record.FieldHealthCheck, record.FieldOutliers, rec
 func (b routeBackend) viaClusterIP() bool {
 	return slices.ContainsFunc(b.Policies, func(a record.Attached) bool {
 		return slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
-			return s.Field == record.FieldSendTo && s.Value == policyv1.SendToClusterIP
+			return s.Field == record.FieldSendTo && s.Enabled()
 		})
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -256,9 +257,8 @@ func checksOf(r *record.Route, rule int, route *routev3.Route) []headerplan.Chec
 		}
 	}
 	out := append(reporting, headerplan.Order(enforced, func(c headerplan.Check) headerplan.Check { return c })...)
-	before, after := r.StepsOf(rule)
-	for i := before; route.TypedPerFilterConfig[envoy.RouteSlot(i+after)] != nil; i++ {
-		out = append(out, headerplan.OfAuthorization(route.TypedPerFilterConfig[envoy.RouteSlot(i)]))
+	for _, slot := range filterkind.RouteSlots(r, rule, route.TypedPerFilterConfig) {
+		out = append(out, filterkind.CheckIn(slot))
 	}
 	return out
 }

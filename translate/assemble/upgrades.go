@@ -27,7 +27,7 @@ func newUpgradingRoutes() upgradingRoutes {
 // upgrades while a backend is missing.
 func namesUpgrades(a record.Attached) bool {
 	return slices.ContainsFunc(a.Settings,
-		func(s record.Setting) bool { return s.Field == "upgrades" && s.Value != "off" })
+		func(s record.Setting) bool { return s.Field == "upgrades" && s.Enabled() })
 }
 
 // placeUpgrades replaces the attachment of a route. It counts for all listeners that accept it, also if another

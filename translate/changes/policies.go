@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -135,14 +136,13 @@ func withoutPolicyFilters(match map[string]any, r *record.Route, rule int) {
 		return
 	}
 	own := map[string]any{}
-	for _, name := range []string{envoy.HeadersFilter, envoy.LocationFilter, envoy.CORSFilter, envoy.SessionFilter} {
+	for _, name := range append(filterkind.FixedSlots(), envoy.SessionFilter) {
 		if all[name] != nil {
 			own[name] = all[name]
 		}
 	}
-	before, after := r.StepsOf(rule)
-	for i := before; all[envoy.RouteSlot(i+after)] != nil; i++ {
-		own[envoy.RouteSlot(i-before)] = all[envoy.RouteSlot(i)]
+	for i, slot := range filterkind.RouteSlots(r, rule, all) {
+		own[envoy.RouteSlot(i)] = slot
 	}
 	match["typedPerFilterConfig"] = own
 }

@@ -8,11 +8,14 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	bodyv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/body_size_limit/v3"
 	hcmv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/network/http_connection_manager/v3"
 	xffv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/http/original_ip_detection/xff/v3"
-	quantity "k8s.io/apimachinery/pkg/api/resource"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/internal/oneform"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -157,23 +160,28 @@ func (t *trace) passHost(host assemble.HostPolicies, q Request) (refusal string)
 	return refusal
 }
 
-// tooLarge returns why the declared length of a request is refused, "" = it is not.
-func tooLarge(policies []assemble.Applied, q Request) (why string) {
-	length, err := strconv.ParseInt(q.Header["content-length"], 10, 64)
+// tooLarge returns why the declared length of a request for a route is refused, "" = it is not. The most specific
+// policy with a limit decides.
+func tooLarge(policies []assemble.Applied, r *routev3.Route, q Request) (why string) {
+	length, err := strconv.ParseUint(q.Header["content-length"], 10, 63)
 	if err != nil {
 		return ""
 	}
 	for _, a := range policies {
 		for _, s := range a.Settings {
-			if s.Field != "maxRequestBody" { // other values are users' text, which could take hours to parse
+			if s.Field != "maxRequestBody" {
 				continue
 			}
-			limit, err := quantity.ParseQuantity(s.Value)
-			if err != nil {
+			slot := r.TypedPerFilterConfig[envoy.BodySlot] // A route has its settings in its matches.
+			if config := new(anypb.Any); len(s.Config) > 0 && proto.Unmarshal(s.Config, config) == nil {
+				slot = config
+			}
+			if slot == nil {
 				continue
 			}
 			why = ""
-			if !limit.IsZero() && length > limit.Value() {
+			var limit bodyv3.BodySizeLimit
+			if headerplan.Unpack(slot, &limit) && length > limit.MaxRequestBytes.GetValue() {
 				why = policyOf(a).String() + " limits the body to " + s.Value
 			}
 		}

@@ -11,13 +11,12 @@ import (
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
-	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	corsv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/cors/v3"
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
-	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
@@ -150,7 +149,7 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	if envoy.Skips(r, envoy.RouteSlot(0)) {
 		own = nil
 	}
-	if why := tooLarge(all, q); why != "" {
+	if why := tooLarge(all, r, q); why != "" {
 		return &Outcome{Action: Respond, Status: 413, Reason: why}
 	}
 	t.forget(q, headerplan.RemovedInRoute(r))
@@ -163,11 +162,11 @@ func (t *trace) filter(host assemble.HostPolicies, r *routev3.Route, q Request) 
 	if why := t.pass(own, q); why != "" {
 		return &Outcome{Action: Respond, Status: 403, Reason: why}
 	}
-	before, after := t.served(from.key).StepsOf(from.rule)
-	slot := func(i int) *anypb.Any { return r.TypedPerFilterConfig[envoy.RouteSlot(i)] }
-	for i := before; unpack[compositev3.CompositePerRoute](slot(i+after)) != nil; i++ {
-		t.require(Authorization) // the rule has more slots than its policies take
-		t.answer.Authorizers += headerplan.Identify(slot(i))
+	for _, slot := range filterkind.RouteSlots(t.served(from.key), from.rule, r.TypedPerFilterConfig) {
+		if filterkind.InSlot(slot).MayRestrict() {
+			t.require(Authorization)
+			t.answer.Authorizers += headerplan.Identify(slot)
+		}
 	}
 	return nil
 }

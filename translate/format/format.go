@@ -134,6 +134,8 @@ const (
 	Watermarks = 10
 	// Causes lets a problem name its code, its cause and its field, and a rollback its terms.
 	Causes = 10
+	// SettingStates lets a setting say whether it switches its field on or off.
+	SettingStates = 10
 	// Newest is the highest level that this build supports.
 	Newest = 10
 )

@@ -18,12 +18,15 @@ type Attached struct {
 // Setting is one field of a policy. In the record of a route, its effect is part of the matches instead.
 type Setting struct {
 	Field  string // as in the spec, such as "authentication.jwt"
-	Value  string // human-readable; never a credential
+	Value  string // only for people; never a credential
 	Filter string `json:",omitempty"` // the HTTP filter that Config is for
 	Config []byte `json:",omitempty"` // google.protobuf.Any
 	Action []byte `json:",omitempty"` // envoy.config.route.v3.RouteAction: fields for routes that forward
 	// Cluster is an envoy.config.cluster.v3.Cluster with the fields that it changes for backends: see envoy.Tune.
 	Cluster []byte `json:",omitempty"`
+	// On or Off is set for the fields that Enabled answers for. Read them through Enabled.
+	On  bool `json:",omitempty" level:"10"`
+	Off bool `json:",omitempty" level:"10"`
 }
 
 // Guard is what an AccessPolicy makes requests pass.

@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	routev3 "github.com/envoyproxy/go-control-plane/envoy/config/route/v3"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Filter is what one filter of a rule or of a backendRef does to an Envoy route. The compiler knows only its traits.
@@ -14,6 +17,9 @@ type Filter struct {
 	Does, Excludes Trait
 	Edit           func(*routev3.Route, Place)
 	Size           int // bytes of users' content that Edit adds
+	// Stage is set in place of Edit for a filter that takes a route slot. Servers are the backends that it calls.
+	Stage   *anypb.Any
+	Servers []record.Key
 }
 
 // Trait is a set of properties of a filter.

@@ -1,12 +1,10 @@
 package feature
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
-	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // Extension is a RouteFilter, with what it needs to know about the route that names it.
@@ -18,29 +16,26 @@ type Extension struct {
 	CheckRegex func(string) error
 }
 
-// Compile returns the filter without its name, and its setting for people. An error begins with the name of a field.
-func (e Extension) Compile() (out Filter, s record.Setting, err error) {
-	switch spec := e.Spec; {
-	case spec.RegexRewrite != nil:
-		s = record.Setting{Field: "regexRewrite",
-			Value: fmt.Sprintf("%q to %q", spec.RegexRewrite.Pattern, spec.RegexRewrite.Replacement)}
-		out, err = rewriteByRegex(spec.RegexRewrite, e.CheckRegex)
-	case spec.DirectResponse != nil:
-		s = record.Setting{Field: "directResponse", Value: fmt.Sprint(spec.DirectResponse.Status)}
-		out, err = respond(spec.DirectResponse, e.Objects, e.GRPC)
-	case spec.CORS != nil:
-		s = record.Setting{Field: "cors", Value: strings.Join(plainStrings(spec.CORS.AllowOrigins), ", ")}
-		var exposed []string
-		if e.GRPC {
-			exposed = GRPCWebHeaders
-		}
-		out, err = CORS(spec.CORS, exposed...)
-		out.Excludes = AnswersPreflights
-	default:
-		return out, s, errors.New("spec is empty: set regexRewrite, directResponse or cors")
+// RegexRewrite returns the filter of the member regexRewrite, and its text for people.
+func (e Extension) RegexRewrite() (Filter, string, error) {
+	in := e.Spec.RegexRewrite
+	out, err := rewriteByRegex(in, e.CheckRegex)
+	return out, fmt.Sprintf("%q to %q", in.Pattern, in.Replacement), err
+}
+
+// DirectResponse returns the filter of the member directResponse, and its text for people.
+func (e Extension) DirectResponse() (Filter, string, error) {
+	out, err := respond(e.Spec.DirectResponse, e.Objects, e.GRPC)
+	return out, fmt.Sprint(e.Spec.DirectResponse.Status), err
+}
+
+// CORS returns the filter of the member cors, and its text for people.
+func (e Extension) CORS() (Filter, string, error) {
+	var exposed []string
+	if e.GRPC {
+		exposed = GRPCWebHeaders
 	}
-	if err != nil {
-		err = fmt.Errorf("%s: %w", s.Field, err)
-	}
-	return out, s, err
+	out, err := CORS(e.Spec.CORS, exposed...)
+	out.Excludes = AnswersPreflights
+	return out, strings.Join(plainStrings(e.Spec.CORS.AllowOrigins), ", "), err
 }

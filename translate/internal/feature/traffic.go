@@ -29,15 +29,16 @@ type Effect struct {
 	Filter       string // the HTTP filter that Config is for, "" = none
 	Config       *anypb.Any
 	Action       *routev3.RouteAction // fields for routes that forward, nil = none
+	Off          bool                 // the field only undoes what a less specific policy says
 	Bulky        bool                 // Config holds users' content, of which a route has room for only so much
 }
 
-// valueOff is the value of a field that switches off what a less specific policy says.
+// valueOff is the text of an effect that is Off. Below format.SettingStates, it is a part of the format.
 const valueOff = "off"
 
 func switchedOff(slot string) (*Effect, error) {
 	config, err := envoy.InSlot()
-	return &Effect{Value: valueOff, Filter: slot, Config: config}, err
+	return &Effect{Value: valueOff, Off: true, Filter: slot, Config: config}, err
 }
 
 // Traffic returns the effects of a TrafficPolicy. A field with a problem has none, and does not affect the others.

@@ -29,5 +29,5 @@ func allowUpgrades(spec *v1alpha1.TrafficPolicySpec, _ Objects) (*Effect, error)
 		action.UpgradeConfigs = append(action.UpgradeConfigs, &routev3.RouteAction_UpgradeConfig{
 			UpgradeType: protocol, Enabled: wrapperspb.Bool(slices.Contains(allowed, protocol))})
 	}
-	return &Effect{Value: cmp.Or(strings.Join(allowed, ", "), valueOff), Action: action}, nil
+	return &Effect{Value: cmp.Or(strings.Join(allowed, ", "), valueOff), Off: len(allowed) == 0, Action: action}, nil
 }

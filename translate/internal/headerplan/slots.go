@@ -10,6 +10,7 @@ import (
 	compositev3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/composite/v3"
 	authzv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/ext_authz/v3"
 	headermutationv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/header_mutation/v3"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -30,6 +31,12 @@ func filtersOf(slot *anypb.Any) []*corev3.TypedExtensionConfig {
 		return nil
 	}
 	return action.GetFilterChain().GetTypedConfig()
+}
+
+// Unpack reads the first filter of a slot that has the type of into, and reports whether there is one.
+func Unpack(slot *anypb.Any, into proto.Message) bool {
+	return slices.ContainsFunc(filtersOf(slot),
+		func(f *corev3.TypedExtensionConfig) bool { return f.TypedConfig.UnmarshalTo(into) == nil })
 }
 
 // OfAuthorization returns the check of a result of envoy.Authorize.

@@ -4,6 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	clusterv3 "github.com/envoyproxy/go-control-plane/envoy/config/cluster/v3"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -12,7 +15,7 @@ func hasSetting(field string) func(stored, record.Key, any) bool {
 	return func(_ stored, _ record.Key, value any) bool {
 		return slices.ContainsFunc(record.PoliciesIn(value), func(a record.Attached) bool {
 			return slices.ContainsFunc(a.Settings, func(s record.Setting) bool {
-				return s.Field == field && s.Value != "off"
+				return s.Field == field && s.Enabled()
 			})
 		})
 	}
@@ -25,7 +28,9 @@ func checksStream(all stored, _ record.Key, value any) bool {
 		return false
 	}
 	asks := func(s record.Setting) bool {
-		return s.Field == record.FieldHealthCheck && len(s.Cluster) > 0 && !strings.HasPrefix(s.Value, "TCP")
+		var patch clusterv3.Cluster
+		return s.Field == record.FieldHealthCheck && proto.Unmarshal(s.Cluster, &patch) == nil &&
+			len(patch.HealthChecks) > 0 && patch.HealthChecks[0].GetTcpHealthCheck() == nil
 	}
 	return slices.ContainsFunc(r.Rules[0].Stream, func(share record.Share) bool {
 		if share.Backend == nil {

@@ -79,6 +79,11 @@ func (c policyChange) describe(field string) string {
 	return text
 }
 
+// has reports whether the policy sets a field.
+func (g guard) has(field string) bool {
+	return slices.ContainsFunc(g.Settings, func(s record.Setting) bool { return s.Field == field })
+}
+
 // valueOf returns the text of a field for people, "" = the policy lacks the field.
 func (g guard) valueOf(field string) string {
 	if at := slices.IndexFunc(g.Settings, func(s record.Setting) bool { return s.Field == field }); at >= 0 {
@@ -145,10 +150,10 @@ func (c policyChange) lostRules() []string {
 	}
 	was := c.before.rules(c.String(), fieldRules)
 	keeps := func(q guard) bool {
-		return q.valueOf(fieldRules) != "" && admitsNoMore(c.after.rules(q.String(), fieldRules), was) &&
+		return q.has(fieldRules) && admitsNoMore(c.after.rules(q.String(), fieldRules), was) &&
 			(c.isNamed(q) || len(c.forgeable(q)) == 0) // lostInputs describes those of the successor.
 	}
-	if c.valueOf(fieldRules) == "" || admitsNoMore(admitAll, was) || slices.ContainsFunc(c.after.guards, keeps) {
+	if !c.has(fieldRules) || admitsNoMore(admitAll, was) || slices.ContainsFunc(c.after.guards, keeps) {
 		return nil
 	}
 	return []string{c.describe(fieldRules)}

@@ -1,0 +1,143 @@
+package filterkind
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"testing"
+
+	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/deploy"
+	"github.com/fleetgate/fleetgate/translate/envoy"
+)
+
+// unanswered returns the fields that a row must set, but does not.
+func unanswered(k Kind) (out []string) {
+	member, slot := k.Source == RouteFilter, k.Slot == RouteSlot
+	needed := map[string]bool{"Runs": slot, "IsSet": member, "Compile": member} // All other fields always are.
+	for field, value := range reflect.ValueOf(k).Fields() {
+		if need, listed := needed[field.Name]; value.IsZero() && (need || !listed) {
+			out = append(out, field.Name)
+		}
+	}
+	if slot && k.Headers != nil && (k.Headers.Sets == nil || k.Headers.InSlot == nil) {
+		out = append(out, "Headers")
+	}
+	return out
+}
+
+func TestRowsAnswerEveryQuestion(t *testing.T) {
+	for i, k := range table {
+		if open := unanswered(k); open != nil {
+			t.Errorf("the row of %s does not set %v", k.Name, open)
+		}
+		for _, earlier := range table[:i] {
+			if k.Runs != nil && reflect.TypeOf(k.Runs) == reflect.TypeOf(earlier.Runs) {
+				t.Errorf("the slots of %s and %s cannot be told apart", k.Name, earlier.Name)
+			}
+			if k.Source == RouteFilter && earlier.Source == RouteFilter && k.MayRestrict() && !earlier.MayRestrict() {
+				t.Errorf("move the row of %s before the row of %s", k.Name, earlier.Name)
+			}
+		}
+	}
+	got := unanswered(Kind{Name: "new", Source: RouteFilter, Slot: RouteSlot, Headers: noCheck})
+	if want := []string{"Access", "Routes", "Places", "Runs", "IsSet", "Compile", "Headers"}; !slices.Equal(got, want) {
+		t.Errorf("an incomplete row lacks %v, want %v", got, want)
+	}
+}
+
+type schema struct {
+	Properties map[string]*schema
+	Items      *schema
+	Enum       []any
+}
+
+// specSchema returns the schema of the spec in a CRD.
+func specSchema(t *testing.T, file string) *schema {
+	t.Helper()
+	var crd struct {
+		Spec struct {
+			Versions []struct {
+				Schema struct{ OpenAPIV3Schema *schema }
+			}
+		}
+	}
+	text, err := deploy.CRDs.ReadFile("crds/" + file)
+	if err == nil {
+		err = yaml.Unmarshal(text, &crd)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"]
+}
+
+func TestTableAgreesWithRouteSchemas(t *testing.T) {
+	for route, resource := range map[Routes]string{HTTPRoute: "httproutes", GRPCRoute: "grpcroutes"} {
+		rule := specSchema(t, "gateway.networking.k8s.io_"+resource+".yaml").Properties["rules"].Items
+		for place, holder := range map[Places]*schema{Rule: rule, BackendRef: rule.Properties["backendRefs"].Items} {
+			want, got := []string{}, []string{string(gatewayv1.HTTPRouteFilterExtensionRef)}
+			for _, name := range holder.Properties["filters"].Items.Properties["type"].Enum {
+				want = append(want, name.(string))
+			}
+			for _, k := range table {
+				if k.Source == GatewayAPI && k.Allowed(route, place) == nil {
+					got = append(got, k.Name)
+				}
+			}
+			slices.Sort(want)
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
+				t.Errorf("%s, place %d: the table allows %v, and the schema %v", resource, place, got, want)
+			}
+		}
+	}
+}
+
+func TestEveryMemberOfRouteFilterHasARow(t *testing.T) {
+	members := specSchema(t, "fleetgate.io_routefilters.yaml").Properties
+	if n := reflect.TypeFor[v1alpha1.RouteFilterSpec]().NumField(); n != len(members) {
+		t.Errorf("the type has %d members, and the CRD %d: run make generate", n, len(members))
+	}
+	for name := range members {
+		s := Spec{HTTPRouteFilter: extensionRef(v1alpha1.KindRouteFilter)}
+		if err := json.Unmarshal([]byte(`{"`+name+`": {}}`), &s.RouteFilter); err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Kind().Name; got != name {
+			t.Errorf("%s has the row %q: give it its own", name, got)
+		}
+	}
+}
+
+func extensionRef(kind gatewayv1.Kind) *gatewayv1.HTTPRouteFilter {
+	return &gatewayv1.HTTPRouteFilter{Type: gatewayv1.HTTPRouteFilterExtensionRef,
+		ExtensionRef: &gatewayv1.LocalObjectReference{Group: v1alpha1.Group, Kind: kind, Name: "f"}}
+}
+
+func TestUnknownFiltersFailClosed(t *testing.T) {
+	slot, err := envoy.InSlot(&routerv3.Router{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := extensionRef(v1alpha1.KindRouteFilter)
+	for name, k := range map[string]Kind{
+		"a new type":             Spec{HTTPRouteFilter: &gatewayv1.HTTPRouteFilter{Type: "New"}}.Kind(),
+		"a member as a type":     Spec{HTTPRouteFilter: &gatewayv1.HTTPRouteFilter{Type: "cors"}}.Kind(),
+		"another kind of object": Spec{HTTPRouteFilter: extensionRef("Other")}.Kind(),
+		"a missing RouteFilter":  Spec{HTTPRouteFilter: own}.Kind(),
+		"a new member":           Spec{own, &v1alpha1.RouteFilterSpec{}}.Kind(),
+		"a new filter in a slot": InSlot(slot),
+	} {
+		if k.Known() || !k.MayRestrict() || k.Allowed(HTTPRoute, Rule) == nil {
+			t.Errorf("%s has the row %+v", name, k)
+		}
+	}
+	if c := CheckIn(slot); c.Opaque || c.Sets != nil {
+		t.Errorf("an unknown filter vouches for headers: %+v", c)
+	}
+}
