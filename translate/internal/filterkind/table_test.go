@@ -4,14 +4,13 @@ import (
 	"encoding/json"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	routerv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/filters/http/router/v3"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
-	"github.com/fleetgate/fleetgate/deploy"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 )
 
@@ -50,60 +49,36 @@ func TestRowsAnswerEveryQuestion(t *testing.T) {
 	}
 }
 
-type schema struct {
-	Properties map[string]*schema
-	Items      *schema
-	Enum       []any
-}
-
-// specSchema returns the schema of the spec in a CRD.
-func specSchema(t *testing.T, file string) *schema {
-	t.Helper()
-	var crd struct {
-		Spec struct {
-			Versions []struct {
-				Schema struct{ OpenAPIV3Schema *schema }
+// TestTableAgreesWithRouteTypes reads the Go types, which have the experimental filters too. Each filter has a field
+// with its name, and a rule and a backendRef have the same type of filter.
+func TestTableAgreesWithRouteTypes(t *testing.T) {
+	for route, filter := range map[Routes]reflect.Type{HTTPRoute: reflect.TypeFor[gatewayv1.HTTPRouteFilter](),
+		GRPCRoute: reflect.TypeFor[gatewayv1.GRPCRouteFilter]()} {
+		var want []string
+		for field := range filter.Fields() {
+			if field.Name != "Type" && field.Name != "ExtensionRef" {
+				want = append(want, field.Name)
 			}
 		}
-	}
-	text, err := deploy.CRDs.ReadFile("crds/" + file)
-	if err == nil {
-		err = yaml.Unmarshal(text, &crd)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"]
-}
-
-func TestTableAgreesWithRouteSchemas(t *testing.T) {
-	for route, resource := range map[Routes]string{HTTPRoute: "httproutes", GRPCRoute: "grpcroutes"} {
-		rule := specSchema(t, "gateway.networking.k8s.io_"+resource+".yaml").Properties["rules"].Items
-		for place, holder := range map[Places]*schema{Rule: rule, BackendRef: rule.Properties["backendRefs"].Items} {
-			want, got := []string{}, []string{string(gatewayv1.HTTPRouteFilterExtensionRef)}
-			for _, name := range holder.Properties["filters"].Items.Properties["type"].Enum {
-				want = append(want, name.(string))
-			}
+		slices.Sort(want)
+		for _, place := range []Places{Rule, BackendRef} {
+			var got []string
 			for _, k := range table {
 				if k.Source == GatewayAPI && k.Allowed(route, place) == nil {
 					got = append(got, k.Name)
 				}
 			}
-			slices.Sort(want)
 			slices.Sort(got)
 			if !slices.Equal(got, want) {
-				t.Errorf("%s, place %d: the table allows %v, and the schema %v", resource, place, got, want)
+				t.Errorf("%s has %v, but in place %d the table allows %v", filter, want, place, got)
 			}
 		}
 	}
 }
 
 func TestEveryMemberOfRouteFilterHasARow(t *testing.T) {
-	members := specSchema(t, "fleetgate.io_routefilters.yaml").Properties
-	if n := reflect.TypeFor[v1alpha1.RouteFilterSpec]().NumField(); n != len(members) {
-		t.Errorf("the type has %d members, and the CRD %d: run make generate", n, len(members))
-	}
-	for name := range members {
+	for field := range reflect.TypeFor[v1alpha1.RouteFilterSpec]().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		s := Spec{HTTPRouteFilter: extensionRef(v1alpha1.KindRouteFilter)}
 		if err := json.Unmarshal([]byte(`{"`+name+`": {}}`), &s.RouteFilter); err != nil {
 			t.Fatal(err)
