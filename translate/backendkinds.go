@@ -22,12 +22,15 @@ type backendKind struct {
 	// kept is like endpoints for a backend that is kept, given its committed endpoints. If ok is false, the result of
 	// endpoints counts.
 	kept func(v *view, k record.Key, stored record.Endpoints) (_ compiled, ok bool)
+	// status compiles the policy record of an object, nil = the kind has no status.
+	status func(v *view, namespace, name string) record.Policy
 }
 
 var backendKinds = map[string]backendKind{
-	backendref.Service.Name:       {checkService, compileService, compileServiceEndpoints, keptServiceEndpoints},
-	backendref.XBackend.Name:      {checkXBackend, compileXBackend, compileXEndpoints, keptXEndpoints},
-	backendref.ServiceImport.Name: {checkImport, compileImport, compileImportEndpoints, keptImportEndpoints},
+	backendref.Service.Name: {checkService, compileService, compileServiceEndpoints, keptServiceEndpoints, nil},
+	backendref.XBackend.Name: {checkXBackend, compileXBackend, compileXEndpoints, keptXEndpoints,
+		compileXBackendPolicy},
+	backendref.ServiceImport.Name: {checkImport, compileImport, compileImportEndpoints, keptImportEndpoints, nil},
 }
 
 // codeOfBackend returns the code for the kind of a backend. A kind that only a later release knows is compiled as a

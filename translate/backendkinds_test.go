@@ -23,6 +23,9 @@ func TestEveryKindOfBackendHasCode(t *testing.T) {
 		if code.check == nil || code.cluster == nil || code.endpoints == nil || code.kept == nil {
 			t.Errorf("%s lacks a function in backendKinds", k.Name)
 		}
+		if has := code.status != nil; has != (k.HasStatus == backendref.Yes) {
+			t.Errorf("%s: has a function for its status = %v, which disagrees with HasStatus", k.Name, has)
+		}
 		if !strings.Contains(unsupported.Message, k.Name) {
 			t.Errorf("%q does not offer %s", unsupported.Message, k.Name)
 		}

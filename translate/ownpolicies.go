@@ -106,7 +106,7 @@ func refuseTrafficTarget(v *view, p *attach.Policy, t attach.Target) *record.Pro
 	if t.Kind == "Service" && t.Group != "" {
 		return attach.NotFound(`target %s has the group %s: write group: ""`, t, t.Group)
 	}
-	if backendOfTarget(t) == "" && (t.Group != gatewayv1.GroupName || !http) {
+	if !mayTarget(kindTrafficPolicy, t) && (t.Group != gatewayv1.GroupName || !http) {
 		return attach.NotFound("target %s is no Gateway, ListenerSet, HTTPRoute, GRPCRoute, Service or XBackend: "+
 			"name one of these", t)
 	}

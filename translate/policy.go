@@ -86,8 +86,8 @@ func (v *view) candidates(kind, namespace string, t attach.Target) attach.Candid
 // compilePolicy compiles the record of a policy.
 func compilePolicy(v *view, k record.Key) compiled {
 	kind, name := splitRoute(k.Name)
-	if kind == kindXBackend {
-		return compiled{value: compileXBackendPolicy(v, k.Namespace, name)}
+	if status := backendKinds[kind].status; status != nil {
+		return compiled{value: status(v, k.Namespace, name)}
 	}
 	p, rules := fact[attach.Policy](v, kind, k.Namespace, name), policyKinds[kind]
 	outcomes := attach.Judge(p, func(t attach.Target) *record.Problem { return rules.refuse(v, p, t) },
