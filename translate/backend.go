@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	policyv1 "github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
 	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/address"
 	"github.com/fleetgate/fleetgate/translate/envoy"
@@ -180,7 +181,8 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 		}
 	}
 	if p := sendToPolicy(v, k, port); p != nil {
-		sendToField.list(&out, p, backendSpec(p).SendTo)
+		to := backendSpec(p).SendTo
+		listSetting(&out, p, v.switchSetting(sendToField.name, to, to == policyv1.SendToClusterIP))
 	}
 	refuse := func(why string) compiled {
 		p := unresolved(string(gatewayv1.RouteReasonUnsupportedProtocol),

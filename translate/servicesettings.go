@@ -45,11 +45,11 @@ func (f serviceField) policyOf(v *view, k record.Key, port servicePort) *attach.
 	return nil
 }
 
-// list adds the field to the most specific entry that a backend has for a policy.
-func (f serviceField) list(b *record.Backend, p *attach.Policy, value string) {
+// listSetting adds a setting to the most specific entry that a backend has for a policy.
+func listSetting(b *record.Backend, p *attach.Policy, s record.Setting) {
 	for i, a := range slices.Backward(b.Policies) {
 		if a.Policy == p.Object {
-			b.Policies[i].Settings = append(a.Settings, record.Setting{Field: f.name, Value: value})
+			b.Policies[i].Settings = append(a.Settings, s)
 			return
 		}
 	}

@@ -44,7 +44,8 @@ func setUnverifiedTLS(v *view, k record.Key, port servicePort, out *record.Backe
 	name, why := backendSpec(p).UnverifiedTLS.ServerName, untilFinished
 	if v.c.cfg.Allows(format.UnverifiedTLS) {
 		out.TLS, why = &record.BackendTLS{ServerName: name, Unverified: true}, checkServerName(name)
-		unverifiedField.list(out, p, "any certificate, server name "+cmp.Or(name, "none"))
+		listSetting(out, p, record.Setting{Field: unverifiedField.name,
+			Value: "any certificate, server name " + cmp.Or(name, "none")})
 	}
 	if k.Role() != "" {
 		why = "it cannot be used for an authorization server: create a BackendTLSPolicy, or use another port"

@@ -157,7 +157,7 @@ var (
 	// conversions return much the same text that they get.
 	conversions   = []string{"string", "ToLower", "ToUpper", "TrimSpace"}
 	messageFields = []string{"Message", "message", "Detail", "What", "Why", "Remedy", "Problem", "Trouble", "Serves",
-		"Text", "Idle", "Label", "Description", "Summary", "Title"}
+		"Text", "Label", "Description", "Summary", "Title"}
 )
 
 // parsedMessages returns the places below a node that match a message, or compare it with a literal. A reason may be
