@@ -35,7 +35,7 @@ var textReaders = map[string]string{
 	"cmd/internal/convert.causeOf": "it finds findings that read alike, whatever their words are",
 }
 
-// TestMessagesAreNotParsed keeps display texts free to be reworded: code reads a code, a field or a typed error instead.
+// TestMessagesAreNotParsed keeps messages and display texts free to be reworded: code reads a code or a field.
 func TestMessagesAreNotParsed(t *testing.T) {
 	used := map[string]bool{}
 	eachGoFile(t, func(name string, set *token.FileSet, f *ast.File) {
