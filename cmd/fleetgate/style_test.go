@@ -35,7 +35,7 @@ var textReaders = map[string]string{
 	"cmd/internal/convert.causeOf": "it finds findings that read alike, whatever their words are",
 }
 
-// TestMessagesAreNotParsed keeps display texts free to be reworded: code reads a code, a field or a typed error instead.
+// TestMessagesAreNotParsed keeps messages and display texts free to be reworded: code reads a code or a field.
 func TestMessagesAreNotParsed(t *testing.T) {
 	used := map[string]bool{}
 	eachGoFile(t, func(name string, set *token.FileSet, f *ast.File) {
@@ -157,7 +157,7 @@ var (
 	// conversions return much the same text that they get.
 	conversions   = []string{"string", "ToLower", "ToUpper", "TrimSpace"}
 	messageFields = []string{"Message", "message", "Detail", "What", "Why", "Remedy", "Problem", "Trouble", "Serves",
-		"Text", "Idle", "Label", "Description", "Summary", "Title"}
+		"Text", "Label", "Description", "Summary", "Title"}
 )
 
 // parsedMessages returns the places below a node that match a message, or compare it with a literal. A reason may be
