@@ -118,7 +118,7 @@ generate: $(GO) $(GEN) ## Generate the CRDs and deep copies of the group fleetga
 	$(GEN) crd paths=./cluster/policy/... paths=./cluster/fleet/v1alpha1/internal/crd output:crd:dir=deploy/crds
 
 fmt: $(GO) ## Format the Go code and the console
-	$(dir $(GO))gofmt -w cluster cmd internal loadtest shard translate xds
+	$(dir $(GO))gofmt -w cluster cmd loadtest shard translate xds
 	.ci/lint-console --write
 
 clean: ## Remove what was built and what dev keeps; .cache (toolchain, Envoy, linter) stays

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -620,7 +620,7 @@ func lostWithCRD(records []store.Key) string {
 		len(objectNames(records)))
 }
 
-var endpointKinds = backendref.EndpointKinds()
+var endpointKinds = append(kinds.Names(kinds.OwnEndpoints), "EndpointSlice")
 
 // batch returns the next operations. Their order ensures that no record ever refers to a missing one: a record is
 // written before the records that refer to it, and deleted after them. It leaves out those that wait for a watermark,

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -41,7 +41,7 @@ type imported struct {
 // importOf returns the Service that a backend imports, and false if the record is no such backend.
 func importOf(k store.Key) (service, bool) {
 	kind, name := k.BackendObject()
-	return service{k.Namespace, name}, backendref.Named(kind).IsImport() && k.Kind == record.KindBackend
+	return service{k.Namespace, name}, kinds.Named(kind).Is(kinds.Imported) && k.Kind == record.KindBackend
 }
 
 // newPart returns the part as of an index, and calls each for every record in it.

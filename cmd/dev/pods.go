@@ -27,7 +27,7 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/fleet/v1alpha1"
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cluster/member/directory"
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // pod is a simulated pod.
@@ -283,7 +283,7 @@ func (p *pods) decode(name, stamp string) bool {
 	if err != nil {
 		return false
 	}
-	wanted := append(backendref.Names((*backendref.Kind).HasOwnEndpoints), "Deployment")
+	wanted := append(kinds.Names(kinds.OwnEndpoints), "Deployment")
 	objects, problems := directory.Decode(map[string][]byte{name: b}, wanted...)
 	if len(problems) > 0 {
 		objects = p.files[name].objects

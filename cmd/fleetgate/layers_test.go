@@ -27,9 +27,9 @@ var ranks = []struct {
 	{"leaves", []string{"cluster/atomicfile", "cluster/contain", "cluster/fleet/v1alpha1", "cluster/handshake",
 		"cluster/policy/v1alpha1", "cluster/retry", "cluster/scope", "cluster/suggest", "cluster/workqueue",
 		"cmd/internal/escape", "cmd/internal/rootcause", "cmd/loopback", "cmd/supervisor", "cmd/table", "deploy",
-		"internal/backendref",
-		"translate/address", "translate/credential", "translate/event", "translate/format", "translate/jwks", "translate/kinds",
-		"translate/login", "translate/parallel", "translate/record", "translate/smallset", "xds/resource"}},
+		"translate/address", "translate/credential", "translate/event", "translate/format", "translate/jwks",
+		"translate/internal/backendref", "translate/kinds", "translate/login",
+		"translate/parallel", "translate/record", "translate/smallset", "xds/resource"}},
 	{"the compiler", []string{"translate/..."}},
 	{"storage and transport", []string{"cluster/...", "shard/...", "xds/..."}},
 	{"the admin API", []string{"cmd/api", "cmd/client"}},
@@ -92,9 +92,7 @@ var forbidden = []struct{ pkg, dependency, why string }{
 var impure = []string{"context", "log", "log/slog", "os", "net/http", "math/rand", "math/rand/v2", "crypto/rand"}
 
 // isPure reports whether a package must give the same result on every replica and at any time.
-func isPure(name string) bool {
-	return within(name, "translate") || name == "xds/resource" || name == "internal/backendref"
-}
+func isPure(name string) bool { return within(name, "translate") || name == "xds/resource" }
 
 var badNames = []string{"util", "utils", "common", "helpers", "types", "models"}
 
@@ -286,7 +284,7 @@ func TestFilesAreReplacedByOneFunction(t *testing.T) {
 	other := regexp.MustCompile(`\bos\.(WriteFile|Rename|Create|Link|Symlink)\(`)
 	// synced when it is complete, and removed by each start
 	allowed := map[string]string{"../../cluster/group/snapshots.go": `os.Create(a.s.dir.file("snapshot.incoming"))`}
-	for _, root := range []string{"cmd", "cluster", "internal", "shard", "translate", "xds"} {
+	for _, root := range []string{"cmd", "cluster", "shard", "translate", "xds"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", root), func(file string, _ os.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") ||
 				strings.Contains(file, "/atomicfile/") || strings.Contains(file, "/replicatest/") { // it is only for tests

@@ -13,7 +13,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // inputs holds the objects of the manifests, and what is known about those that they refer to.
@@ -73,7 +73,7 @@ func (in *inputs) origin(ref member.Ref) string {
 func assumption(ref member.Ref) string { return ref.Kind + "/" + ref.Namespace + "/" + ref.Name }
 
 // assumable lists the kinds that Config.Assume may name.
-var assumable = append(backendref.Names(hasStandIn), "Secret", "ConfigMap", "Gateway", "ListenerSet")
+var assumable = append(kinds.Names(kinds.Assumable), "Secret", "ConfigMap", "Gateway", "ListenerSet")
 
 // Validate returns an error that lists all invalid settings by the names of their flags.
 func (c Config) Validate() error {

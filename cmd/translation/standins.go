@@ -19,7 +19,7 @@ import (
 	mcsv1beta1 "sigs.k8s.io/mcs-api/pkg/apis/v1beta1"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // A stand-in takes the place of an object that exists only in the cluster, such as the Service of a chart. It has
@@ -28,13 +28,11 @@ import (
 // standInGroups maps the kinds that may get stand-ins to their groups.
 var standInGroups = func() map[string]string {
 	out := map[string]string{"Secret": "", "ConfigMap": ""}
-	for _, name := range backendref.Names(hasStandIn) {
-		out[name] = backendref.Named(name).Group
+	for _, name := range kinds.Names(kinds.Assumable) {
+		out[name] = kinds.Named(name).Group
 	}
 	return out
 }()
-
-func hasStandIn(k *backendref.Kind) bool { return k.StandIn == backendref.Yes }
 
 // addStandIns adds a stand-in for each missing object whose origin is known, and the classes of Config.
 func (in *inputs) addStandIns() error {

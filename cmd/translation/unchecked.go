@@ -13,8 +13,8 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/suggest"
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/gitops"
-	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -227,7 +227,7 @@ func (a *auditor) auditPolicies() {
 	for _, o := range a.Objects {
 		switch ref := refOf(o); {
 		case a.checked[ref.String()]:
-		case !strings.HasSuffix(ref.Kind, "Policy") && backendref.Named(ref.Kind).HasStatus != backendref.Yes:
+		case !strings.HasSuffix(ref.Kind, "Policy") && !kinds.Named(ref.Kind).Is(kinds.Backend|kinds.Status):
 		case a.concernsOthers(a.references[ref]):
 			a.add(ref.String(), "", forOthers)
 		default:

@@ -117,8 +117,8 @@ var table = []*Kind{
 // row returns a kind that is named after the Go type of its objects.
 func row[Object, List any](group, resource string, traits Trait, versions ...string) *Kind {
 	object := reflect.TypeFor[Object]()
-	return &Kind{Name: object.Name(), Group: group, Resource: resource, Versions: versions, traits: traits,
-		object: object, list: reflect.TypeFor[List]()}
+	return &Kind{Name: object.Name(), Group: group, Resource: resource, Versions: versions,
+		traits: traits | backendTraits(group, object.Name()), object: object, list: reflect.TypeFor[List]()}
 }
 
 func policy[Object, List any](group, resource string, traits Trait, versions ...string) *Kind {

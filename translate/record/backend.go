@@ -1,6 +1,6 @@
 package record
 
-import "github.com/fleetgate/fleetgate/internal/backendref"
+import "github.com/fleetgate/fleetgate/translate/internal/backendref"
 
 // The backend fields of a TrafficPolicy.
 const (
@@ -44,4 +44,12 @@ func (k Key) Takes(field string) bool {
 	default:
 		return name.Consumer != backendref.ConsumerTCP || field != FieldIdleTimeout
 	}
+}
+
+// BackendLabels cuts a result of ClusterName into the labels of metrics. variant is all that follows the port, and is
+// empty for an Envoy cluster that is no backend.
+func BackendLabels(cluster string) (namespace, kind, name, port, variant string) {
+	_, namespace, text, _ := backendref.CutCluster(cluster)
+	kind, name, port, variant = backendref.Labels(text)
+	return namespace, kind, name, port, variant
 }

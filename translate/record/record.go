@@ -15,7 +15,7 @@ import (
 	"time"
 	"unique"
 
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 )
 
 // Kind names a kind of record. The values are stored: never change or reuse one.

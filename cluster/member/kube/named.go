@@ -10,7 +10,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	table "github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // The events of one watch are ordered, but those of different watches are not. A route may therefore arrive before a
@@ -46,7 +46,7 @@ func backends(o member.Object) map[backendID]bool {
 		if b.Namespace != nil {
 			id.at.namespace = string(*b.Namespace)
 		}
-		if kind, _ := backendref.Find(group, id.kind); kind.NeedsObject == backendref.Yes {
+		if kind := table.Named(id.kind); kind.Is(table.MustExist) && kind.Group == group {
 			out[id] = true
 		}
 	})

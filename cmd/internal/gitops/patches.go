@@ -11,7 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // patch is a patch of a kustomization, as far as needed to tell which objects it may change.
@@ -60,7 +60,7 @@ func (l *layout) isPatched(ref member.Ref, dirs []string) bool {
 // routingKinds finds the kinds that decide where a request goes, in a text that is not parsed.
 var routingKinds = regexp.MustCompile(`kind"?:.*\b((HTTP|GRPC|TLS|TCP|UDP)Route|Gateway|GatewayClass|ListenerSet|` +
 	`ReferenceGrant|BackendTLSPolicy|XBackendTrafficPolicy|EnvoyFleet|` +
-	strings.Join(backendref.Names((*backendref.Kind).HasOwnEndpoints), "|") + `)\b`)
+	strings.Join(kinds.Names(kinds.OwnEndpoints), "|") + `)\b`)
 
 // changes returns the fields with which the kustomization of a directory may change where requests go.
 func (l *layout) changes(dir string) (fields []string) {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // A Key names something whose requests Envoy counts. Replicas send keys to agents of other releases, so their form
@@ -21,7 +21,7 @@ func PortKey(protocol, number string) Key { return Key("port " + protocol + " " 
 
 // BackendKey returns the key of all variants of a backend. It has no port if a route need not name one.
 func BackendKey(kind, namespace, name, port string) Key {
-	if backendref.Named(kind).NeedsPort == backendref.No {
+	if kinds.Named(kind).Is(kinds.OwnPort) {
 		port = ""
 	}
 	return Key("backend " + kind + " " + namespace + " " + name + " " + port)

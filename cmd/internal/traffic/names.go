@@ -5,7 +5,7 @@ package traffic
 import (
 	"strings"
 
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // port identifies the HTTP or HTTPS listeners of one port, which share their statistics.
@@ -26,9 +26,8 @@ func (b backend) labels() []string { return []string{b.namespace, b.kind, b.name
 // backendOf parses the result of record.ClusterName. Of any other cluster, it returns only the name.
 func backendOf(cluster string) backend {
 	// Envoy replaces ":" with "_" in the names of statistics. No name of a Kubernetes object contains either.
-	_, namespace, name, _ := backendref.CutCluster(strings.ReplaceAll(cluster, "_", ":"))
-	b := backend{namespace: namespace}
-	b.kind, b.name, b.port, b.variant = backendref.Labels(name)
+	var b backend
+	b.namespace, b.kind, b.name, b.port, b.variant = record.BackendLabels(strings.ReplaceAll(cluster, "_", ":"))
 	if b.variant == "" {
 		return backend{name: cluster}
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 )
 
 // Totals holds the counters that show how far the drain of a member cluster has come.
@@ -67,7 +67,7 @@ func readSent(ctx context.Context, client *http.Client, admin, member string) (m
 	imports := map[string]map[string]importedEndpoint{} // by Envoy cluster and address
 	err := readLines(ctx, client, admin+"/clusters?filter=ServiceImport", func(line string) (err error) {
 		cluster, rest, _ := strings.Cut(line, "::")
-		if !backendref.Named(backendOf(cluster).kind).IsImport() {
+		if !kinds.Named(backendOf(cluster).kind).Is(kinds.Imported) {
 			return nil
 		}
 		if imports[cluster] == nil {

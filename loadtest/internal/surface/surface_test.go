@@ -165,8 +165,7 @@ func TestMeasureRemovalsAreFound(t *testing.T) {
 		t.Skip("compiles a changed copy of the tree: make measure does")
 	}
 	dir := t.TempDir()
-	cp := exec.Command("cp", "-R", "cluster", "cmd", "deploy", "internal", "loadtest", "shard", "translate", "xds",
-		"go.mod",
+	cp := exec.Command("cp", "-R", "cluster", "cmd", "deploy", "loadtest", "shard", "translate", "xds", "go.mod",
 		"go.sum", dir)
 	cp.Dir = root
 	if out, err := cp.CombinedOutput(); err != nil {

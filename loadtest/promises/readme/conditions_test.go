@@ -58,7 +58,7 @@ func productSources(t *testing.T) map[string][]*ast.File {
 		byDir[dir] = append(byDir[dir], file)
 		return err
 	}
-	for _, top := range []string{"cluster", "cmd", "internal", "shard", "translate", "xds"} {
+	for _, top := range []string{"cluster", "cmd", "shard", "translate", "xds"} {
 		if err := filepath.WalkDir(filepath.Join(root, top), parse); err != nil {
 			t.Fatal(err)
 		}

@@ -93,7 +93,7 @@ func testFunctions(t *testing.T) []functions {
 		}
 		return nil
 	}
-	for _, top := range []string{"cluster", "cmd", "deploy", "internal", "loadtest", "shard", "translate", "xds"} {
+	for _, top := range []string{"cluster", "cmd", "deploy", "loadtest", "shard", "translate", "xds"} {
 		if err := filepath.WalkDir(filepath.Join(root, top), parse); err != nil {
 			t.Fatal(err)
 		}

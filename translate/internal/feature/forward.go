@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 )
 
 // usualRequestHeaders are those that every server gets, besides Authorization.

@@ -3,7 +3,7 @@ package coming
 import (
 	"slices"
 
-	"github.com/fleetgate/fleetgate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -11,6 +11,6 @@ import (
 func importsService(all stored, k record.Key, _ any) bool {
 	return slices.ContainsFunc(all.assembled.BackendsOf(k), func(backend record.Key) bool {
 		kind, _ := backend.BackendObject()
-		return backendref.Named(kind).IsImport()
+		return kinds.Named(kind).Is(kinds.Imported)
 	})
 }

@@ -7,7 +7,6 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/kinds"
@@ -59,7 +58,7 @@ func (c *change) newReach() *reach {
 }
 
 // granted lists the kinds that matter to another namespace only if a ReferenceGrant names it.
-var granted = append(backendref.Names(func(k *backendref.Kind) bool { return k.NeedsObject == backendref.Yes }),
+var granted = append(kinds.Names(kinds.MustExist),
 	"TrafficPolicy", "ReferenceGrant")
 
 func isRoute(kind string) bool { return kinds.Named(kind).Record == record.KindRoute }

@@ -16,9 +16,9 @@ import (
 	"github.com/fleetgate/fleetgate/cluster/status"
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/api"
-	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -85,7 +85,7 @@ func (r *Registry) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]
 		kind, namespace, name := translate.ObjectOf(ref)
 		what, by := kind+" "+namespace+"/"+name, exporters[[2]string{namespace, name}]
 		left := slices.DeleteFunc(slices.Clone(by), func(cluster string) bool { return w.drops(cluster, namespace) })
-		imported := backendref.Named(kind).IsImport() && len(left) < len(by)
+		imported := kinds.Named(kind).Is(kinds.Imported) && len(left) < len(by)
 		if w.drops(ref.Cluster, ref.Namespace) || imported && len(left) == 0 {
 			lost[what] = true
 		} else if imported {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
-	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -28,7 +28,7 @@ type service struct{ namespace, name string }
 func sharedBy(k store.Key) (_ service, ok bool) {
 	if k.Kind == record.KindBackend {
 		kind, name := k.BackendObject()
-		return service{k.Namespace, name}, backendref.Named(kind).IsImport()
+		return service{k.Namespace, name}, kinds.Named(kind).Is(kinds.Imported)
 	}
 	return service{k.Namespace, k.Name}, k.Kind == record.KindExport
 }

@@ -10,16 +10,16 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/loop"
-	"github.com/fleetgate/fleetgate/internal/backendref"
 	"github.com/fleetgate/fleetgate/shard"
 	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 // EndpointKinds are the kinds of objects from which endpoints are compiled.
-var EndpointKinds = backendref.EndpointKinds()
+var EndpointKinds = append(kinds.Names(kinds.OwnEndpoints), "EndpointSlice")
 
 // OwnEndpoints keeps the endpoints of an edge replica's cluster up to date, whether or not the group can be reached. It
 // compiles the endpoints that the store contains from the current objects of the cluster, and serves the result instead

@@ -145,11 +145,6 @@ func Names(where func(*Kind) bool) (out []string) {
 	return out
 }
 
-// EndpointKinds returns the kinds of objects from which a cluster's own endpoints are compiled.
-func EndpointKinds() []string {
-	return append(Names((*Kind).HasOwnEndpoints), "EndpointSlice")
-}
-
 // HasOwnEndpoints reports whether the endpoints are compiled from objects of the backend's own cluster.
 func (k *Kind) HasOwnEndpoints() bool {
 	return k.Endpoints == FromSlices || k.Endpoints == FromSelector

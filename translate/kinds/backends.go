@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kinds
+
+import "github.com/fleetgate/fleetgate/translate/internal/backendref"
+
+// The traits of the kinds that a backendRef may name. They come from the table in package backendref.
+const (
+	// Backend means that a backendRef may name an object of the kind.
+	Backend Trait = 1 << (iota + 16)
+	// Imported means that the endpoints come from the exports of member clusters.
+	Imported
+	// OwnEndpoints means that the endpoints are compiled from objects of the backend's own cluster.
+	OwnEndpoints
+	// OwnPort means that the object has one port, so a reference names none.
+	OwnPort
+	// MustExist means that a reference is valid only while the object exists in the same cluster.
+	MustExist
+	// Assumable means that `fleetgate translate` may assume an object that the manifests lack.
+	Assumable
+)
+
+// backendTraits returns the traits that follow from a kind's row in the table of backends.
+func backendTraits(group, name string) (traits Trait) {
+	b, isBackend := backendref.Find(group, name)
+	for trait, has := range map[Trait]bool{
+		Backend: isBackend, Imported: b.IsImport(), OwnEndpoints: b.HasOwnEndpoints(),
+		OwnPort: b.NeedsPort == backendref.No, MustExist: b.NeedsObject == backendref.Yes,
+		Assumable: b.StandIn == backendref.Yes,
+	} {
+		if has {
+			traits |= trait
+		}
+	}
+	return traits
+}
+
+// Names returns the names of the kinds that have all the given traits, in the order of All.
+func Names(traits Trait) (out []string) {
+	for _, k := range table {
+		if k.Is(traits) {
+			out = append(out, k.Name)
+		}
+	}
+	return out
+}
