@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
 	"strings"
 	"time"
 
@@ -18,15 +19,16 @@ import (
 // screen shows the state of an installation. In a terminal it redraws one block in place. Elsewhere it prints the block
 // once, and then a line for each change.
 type screen struct {
-	out   io.Writer
-	now   func() time.Time
-	live  bool // redraw in place
-	width int
-	lines int // height of the block on the screen
-	shown string
-	last  *api.View
-	notes []string // newest last
-	fixed []string // lines about files and commands
+	out      io.Writer
+	now      func() time.Time
+	live     bool // redraw in place
+	width    int
+	lines    int // height of the block on the screen
+	shown    string
+	last     *api.View
+	findings []string // the lines about the findings of last
+	notes    []string // newest last
+	fixed    []string // lines about files and commands
 }
 
 const keptNotes = 5
@@ -63,12 +65,17 @@ func (s *screen) note(text string) {
 
 // show displays a newer view.
 func (s *screen) show(v api.View) {
+	// This takes no time if the client has returned its last view again, because the two share their lists.
+	changed := s.last == nil || !reflect.DeepEqual(*s.last, v)
+	if changed && (s.live || s.last == nil) {
+		s.findings = trouble(v)
+	}
 	switch {
 	case s.live:
 		s.draw(v)
 	case s.last == nil:
 		_, _ = fmt.Fprint(s.out, "\n", s.block(v), "\n")
-	default:
+	case changed:
 		for _, line := range changes(*s.last, v) {
 			s.note(line)
 		}
@@ -109,7 +116,7 @@ func (s *screen) block(v api.View) string {
 			b.WriteString("\n")
 		}
 	}
-	for _, line := range trouble(v) {
+	for _, line := range s.findings {
 		b.WriteString(line + "\n")
 	}
 	for _, n := range s.notes {

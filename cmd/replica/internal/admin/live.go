@@ -17,6 +17,7 @@ type RouteViews struct {
 	parents map[record.Key]int       // number of parents of each live route
 	live    int                      // sum of parents
 	others  map[record.Key]api.Route // routes that are not live
+	count   *api.Count               // of all routes, nil = not counted since the last change
 
 	mu      sync.Mutex
 	touched map[record.Key]bool // nil = all
@@ -58,8 +59,11 @@ func (v *RouteViews) Count(basis string, all func() []record.Key, view func(reco
 	v.reading.Lock()
 	defer v.reading.Unlock()
 	v.update(basis, all, view)
-	others := slices.AppendSeq(make([]api.Route, 0, len(v.others)), maps.Values(v.others))
-	return api.View{LiveRoutes: v.live, Routes: others}.Totals().Routes
+	if v.count == nil {
+		others := slices.AppendSeq(make([]api.Route, 0, len(v.others)), maps.Values(v.others))
+		v.count = new(api.View{LiveRoutes: v.live, Routes: others}.Totals().Routes)
+	}
+	return *v.count
 }
 
 // update examines the routes that were touched. The caller holds v.reading.
@@ -71,9 +75,10 @@ func (v *RouteViews) update(basis string, all func() []record.Key, view func(rec
 	keys := maps.Keys(touched)
 	if touched == nil || v.from != basis {
 		v.from, v.live, v.parents, v.others = basis, 0, map[record.Key]int{}, map[record.Key]api.Route{}
-		keys = slices.Values(all())
+		keys, v.count = slices.Values(all()), nil
 	}
 	for k := range keys {
+		v.count = nil
 		v.live -= v.parents[k]
 		delete(v.parents, k)
 		delete(v.others, k)

@@ -24,7 +24,7 @@ func annotates(q api.Query) bool {
 }
 
 // Annotate adds to the objects of a view what their conditions do not show: their certificates, and what their requests
-// get. Its cost depends only on the number of these objects, and for policies on that of the failures.
+// get. Its cost depends only on the number of these objects.
 func (s *Survey) Annotate(v *api.View, q api.Query) {
 	if !annotates(q) {
 		return
@@ -45,7 +45,7 @@ func (s *Survey) Annotate(v *api.View, q api.Query) {
 		s.annotateRoute(&v.Routes[i], now)
 	}
 	if len(v.Policies) > 0 {
-		failures := s.policyFailures()
+		failures := s.policyFailure.get(s.revision, s.policyFailures)
 		for i, p := range v.Policies {
 			v.Policies[i].Failure = failures[api.Ref{Cluster: p.Cluster, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}]
 		}

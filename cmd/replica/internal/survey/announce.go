@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/member"
@@ -27,16 +28,43 @@ type news struct {
 // announcer sends Kubernetes events for the failures that no condition shows. The status writer sends the others.
 type announcer struct {
 	seen, sent map[news]member.Notice
+	done       bool            // the last round left nothing to send
+	revision   uint64          // Survey.revision in the last round
+	writes     map[string]bool // by the cluster of each notice in the last round: this replica sent its events
+}
+
+// isIdle reports whether a round would find the same as the last one, and send nothing.
+func (s *Survey) isIdle(a *announcer) bool {
+	for cluster, writes := range a.writes {
+		if writes != (s.Cluster(cluster) != nil) {
+			return false
+		}
+	}
+	s.examining.Lock()
+	defer s.examining.Unlock()
+	s.examine()
+	s.update(time.Now())
+	return a.done && a.revision == s.revision
 }
 
 // announce runs one round of events. A replica that writes nothing forgets what it has sent.
-func (s *Survey) announce(a *announcer, now time.Time) {
+func (s *Survey) announce(a *announcer) {
 	if !s.Writes() {
 		*a = announcer{}
 		return
 	}
-	current, left := s.notices(now), maxEvents
-	maps.DeleteFunc(current, func(id news, _ member.Notice) bool { return s.Cluster(id.to.Cluster) == nil })
+	if s.isIdle(a) {
+		return
+	}
+	current, revision := s.notices()
+	left := maxEvents
+	a.revision, a.writes = revision, map[string]bool{}
+	maps.DeleteFunc(current, func(id news, _ member.Notice) bool {
+		if _, known := a.writes[id.to.Cluster]; !known {
+			a.writes[id.to.Cluster] = s.Cluster(id.to.Cluster) != nil
+		}
+		return !a.writes[id.to.Cluster]
+	})
 	send := func(id news, n member.Notice) bool {
 		left--
 		if left >= 0 {
@@ -68,17 +96,18 @@ func (s *Survey) announce(a *announcer, now time.Time) {
 		n.Warning, n.Reason, n.Text = false, "Resolved", id.reason+" no longer applies"
 		return send(id, n)
 	})
-	a.seen = current
+	a.seen, a.done = current, left >= 0 && len(a.sent) == len(current)
 }
 
 // notices returns the events that the present failures deserve. The finding about a certificate goes to each Gateway
 // and ListenerSet that serves it, and that about a backend to its first route.
-func (s *Survey) notices(now time.Time) map[news]member.Notice {
+func (s *Survey) notices() (out map[news]member.Notice, revision uint64) {
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	s.examine()
-	s.passTime(now)
-	out := map[news]member.Notice{}
+	now := time.Now()
+	s.update(now)
+	out = map[news]member.Notice{}
 	add := func(to record.Key, f api.Finding) {
 		served, _ := s.state.InEffect("", to)
 		var o record.Object
@@ -94,26 +123,26 @@ func (s *Survey) notices(now time.Time) map[news]member.Notice {
 			UID: o.UID, Warning: true, Reason: f.Reason, Text: f.String()}
 	}
 	for k := range s.suspect {
-		for _, f := range s.listening[k].findings(s.omitted.of(k), now) {
+		for _, f := range s.findingsOf(k, now) {
 			add(k, f)
 		}
 	}
 	for _, t := range s.failingRules() {
 		add(t.key, t.Finding)
 	}
-	for k := range s.empty {
-		if t := s.emptyBackend(k); t != nil {
+	for _, t := range s.backends.troubles {
+		if t.Graph != nil { // An internal error has no route.
 			add(keyOf(*t.Graph), t.Finding)
 		}
 	}
-	return out
+	return out, s.revision
 }
 
 // Count calls add for each finding about an object, without the state of its proxies. It is for metrics.
 func (s *Survey) Count(add func(cluster, severity, reason string)) {
 	troubles, _ := s.current()
 	s.examining.Lock()
-	troubles = append(troubles, s.invalidGateways()...)
+	troubles = slices.Concat(troubles, s.invalidGateways())
 	s.examining.Unlock()
 	for _, t := range once(troubles) {
 		add(t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown"))

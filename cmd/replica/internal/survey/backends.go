@@ -3,31 +3,112 @@
 package survey
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/problems"
 	"github.com/fleetgate/fleetgate/translate/record"
+	"github.com/fleetgate/fleetgate/translate/smallset"
 )
 
 // maxBlamed is the number of the routes of a backend whose Gateways count its trouble.
 const maxBlamed = 200
 
-// emptyBackends returns the troubles of the backends without a ready endpoint. A Service has a record for each of its
-// ports and uses, but only one trouble. The caller holds s.examining.
-func (s *Survey) emptyBackends() (out []*trouble) {
-	records := map[api.Ref][]record.Key{}
-	for k := range s.empty {
-		backend := problems.BackendRef(k)
-		records[backend] = append(records[backend], k)
+// emptyBackends keeps the troubles of the backends without a ready endpoint. A Service has a record for each of its
+// ports and uses, but only one trouble. A change only marks a trouble as stale, and the next reader computes it.
+type emptyBackends struct {
+	records  smallset.Index[api.Ref, record.Key] // Survey.empty, by backend
+	troubles map[api.Ref]*trouble                // lacks the backends that nothing needs
+	stale    map[api.Ref]struct{}                // has only backends that are in records
+	ofRoute  smallset.Index[record.Key, api.Ref] // the backends whose troubles were computed from a route
+}
+
+func newEmptyBackends() emptyBackends {
+	return emptyBackends{records: smallset.Index[api.Ref, record.Key]{}, troubles: map[api.Ref]*trouble{},
+		stale: map[api.Ref]struct{}{}, ofRoute: smallset.Index[record.Key, api.Ref]{}}
+}
+
+// set notes whether a record of a backend is empty.
+func (b *emptyBackends) set(k record.Key, empty bool) {
+	backend := problems.BackendRef(k)
+	if empty {
+		b.records.Add(backend, k)
+	} else {
+		b.records.Remove(backend, k)
 	}
-	for _, keys := range records {
-		slices.SortFunc(keys, record.Key.Compare)
-		if t := s.guarded(keys[0], func() *trouble { return s.emptyBackend(keys...) }); t != nil {
-			out = append(out, t)
+	delete(b.stale, backend)
+	b.invalidate(backend)
+	if b.records[backend].Len() == 0 {
+		delete(b.troubles, backend)
+	}
+}
+
+// invalidate marks the trouble of a backend as stale, if the backend is empty.
+func (b *emptyBackends) invalidate(backend api.Ref) {
+	if b.records[backend].Len() > 0 {
+		b.stale[backend] = struct{}{}
+	}
+}
+
+// invalidateBackendsOf marks the troubles of the backends that a route refers to, or referred to, as stale. The caller
+// holds s.examining.
+func (s *Survey) invalidateBackendsOf(route record.Key) {
+	if route.Kind != record.KindRoute {
+		return
+	}
+	b := &s.backends
+	for backend := range b.ofRoute[route].All() {
+		b.invalidate(backend)
+	}
+	delete(b.ofRoute, route)
+	if len(b.stale) == len(b.records) { // There is no trouble left to mark.
+		return
+	}
+	for _, k := range s.refsOf(route) {
+		if _, empty := s.empty[k]; empty {
+			b.invalidate(problems.BackendRef(k))
 		}
 	}
-	return out
+}
+
+// refsOf returns the records that any version of a route refers to, since State.AllRoutesTo counts all versions. The
+// state tells only the backends of the served version.
+func (s *Survey) refsOf(route record.Key) []record.Key {
+	refs := s.state.BackendsOf(route)
+	stored, err := s.Record(route)
+	if err != nil || stored == nil {
+		return refs
+	}
+	refs = slices.Concat(refs, stored.Cur.Refs)
+	if stored.Prev != nil {
+		refs = append(refs, stored.Prev.Refs...)
+	}
+	if stored.Rollback != nil {
+		refs = append(refs, stored.Rollback.Content.Refs...)
+	}
+	return refs
+}
+
+// updateBackends computes the stale troubles of backends. The caller holds s.examining.
+func (s *Survey) updateBackends() {
+	b := &s.backends
+	if len(b.stale) == 0 {
+		return
+	}
+	for backend := range b.stale {
+		keys := slices.SortedFunc(b.records[backend].All(), record.Key.Compare)
+		t := s.guarded(keys[0], func() *trouble { return s.emptyBackend(keys...) })
+		if reflect.DeepEqual(t, b.troubles[backend]) {
+			continue
+		}
+		s.revision++
+		b.troubles[backend] = t
+		if t == nil {
+			delete(b.troubles, backend)
+		}
+	}
+	b.stale = map[api.Ref]struct{}{} // A map keeps its size.
 }
 
 // emptyBackend returns the trouble of some records of a backend without a ready endpoint, nil = nothing needs them. Its

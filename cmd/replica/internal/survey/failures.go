@@ -79,26 +79,36 @@ func (s *Survey) examineListeners(k record.Key) {
 func (s *Survey) classify(k record.Key, now time.Time) {
 	l := s.listening[k]
 	if len(s.omitted[k]) > 0 || len(l.findings(nil, now)) > 0 {
-		s.suspect[k] = struct{}{}
+		s.suspect[k] = nil
 	}
 	for _, each := range l.listeners {
 		for _, c := range each.Certificates {
 			for _, t := range []time.Time{c.From, c.Due(), c.Until} {
 				if !t.Before(now) && (s.due.IsZero() || t.Before(s.due)) {
 					s.due = t
+				} else if t.Before(now) && t.After(s.since) {
+					s.since = t
 				}
 			}
 		}
 	}
 }
 
-// passTime classifies all listeners anew if the finding about any certificate has changed with the time. The caller
-// holds s.examining.
+// findingsOf returns the findings about an entry of s.suspect. The caller holds s.examining, and has called passTime.
+func (s *Survey) findingsOf(k record.Key, now time.Time) []api.Finding {
+	if s.suspect[k] == nil {
+		s.suspect[k] = s.listening[k].findings(s.omitted.of(k), now)
+	}
+	return s.suspect[k]
+}
+
+// passTime classifies all listeners anew if the finding about any certificate has changed with the time, which includes
+// a clock that was set back. The caller holds s.examining.
 func (s *Survey) passTime(now time.Time) {
-	if s.due.IsZero() || !now.After(s.due) {
+	if (s.due.IsZero() || !now.After(s.due)) && !now.Before(s.since) {
 		return
 	}
-	s.due = time.Time{}
+	s.due, s.since = time.Time{}, time.Time{}
 	s.revision++
 	clear(s.suspect)
 	for k := range s.listening {
@@ -106,14 +116,22 @@ func (s *Survey) passTime(now time.Time) {
 	}
 }
 
-// failures returns the troubles that no condition shows, in no order. A Secret that several listeners share has one.
-// Its cost depends only on their number. The caller holds s.examining.
-func (s *Survey) failures(now time.Time) (all []*trouble) {
-	s.passTime(now)
+// failures returns the troubles that no condition shows, in no order. The caller holds s.examining, and must not modify
+// the list.
+func (s *Survey) failures(now time.Time) []*trouble {
+	s.update(now)
+	return s.failureList.get(s.revision, func() []*trouble {
+		return append(slices.AppendSeq(s.listenerFailures(now), maps.Values(s.backends.troubles)), s.failingRules()...)
+	})
+}
+
+// listenerFailures returns the troubles of s.suspect. A Secret that several listeners share has one. The caller holds
+// s.examining.
+func (s *Survey) listenerFailures(now time.Time) (all []*trouble) {
 	known := map[api.Ref]*trouble{}                                                 // by Secret
 	for _, k := range slices.SortedFunc(maps.Keys(s.suspect), record.Key.Compare) { // so that equal results are equal
 		l := s.listening[k]
-		for _, f := range l.findings(s.omitted.of(k), now) {
+		for _, f := range s.findingsOf(k, now) {
 			if t := known[f.Subject]; t != nil {
 				t.gateways = appendNew(t.gateways, []record.Key{l.gateway}, maxGateways)
 				t.Graph = new(refOf(slices.MinFunc(t.gateways, record.Key.Compare)))
@@ -132,7 +150,7 @@ func (s *Survey) failures(now time.Time) (all []*trouble) {
 			}
 		}
 	}
-	return slices.Concat(all, s.emptyBackends(), s.failingRules())
+	return all
 }
 
 // batchesPerView bounds the work that a view does for the survey. Run does the rest.
@@ -146,9 +164,9 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	}
 	s.examining.Lock()
 	defer s.examining.Unlock()
-	now, left := time.Now(), s.examine()
+	left := s.examine()
 	if !whole {
-		s.passTime(now)
+		s.passTime(time.Now())
 		v.FailuresRevision, v.Failures = s.revision, s.orphans(q)
 		return
 	}
@@ -159,20 +177,30 @@ func (s *Survey) AddFailures(v *api.View, q api.Query) {
 	if !s.complete {
 		v.Unexamined = left // a later backlog is only a short delay
 	}
-	all := s.failures(now)
-	if v.Edge != nil {
-		all = append(all, s.errorsOfConditions()...)
+	now, edge := time.Now(), v.Edge != nil
+	version := s.update(now)
+	if !edge { // Only the view of an edge replica has the errors of conditions.
+		version = s.revision
 	}
-	if v.Edge != nil || len(all) > maxFindings { // otherwise Summarize folds them, together with the conditions
+	p := s.viewFailures.get(version, edge, func() page { return s.pageOfFailures(edge, now) })
+	v.Failures, v.MoreFailures = slices.Clone(p.findings), p.more
+}
+
+// pageOfFailures returns the failures that a view lists, and counts the other errors. The caller holds s.examining.
+func (s *Survey) pageOfFailures(edge bool, now time.Time) (p page) {
+	all := s.failures(now)
+	if edge {
+		all = slices.Concat(all, s.errorsOfConditions())
+	}
+	if edge || len(all) > maxFindings { // otherwise Summarize folds them, together with the conditions
 		all = once(all)
 	}
-	v.Failures = mostUrgent(all)
 	for _, t := range all {
-		if t.Severity == api.SeverityError {
-			v.MoreFailures++
-		}
+		p.tally.Add(t.Severity)
 	}
-	v.MoreFailures = max(0, v.MoreFailures-len(v.Failures))
+	p.findings = mostUrgent(all)
+	p.more = max(0, p.tally.Errors-len(p.findings))
+	return p
 }
 
 // errorsOfConditions returns the errors that the statuses of objects would show, for a replica that knows none. The

@@ -240,7 +240,7 @@ func TestALastingFailureGetsOneEvent(t *testing.T) {
 		t.Helper()
 		box.events = nil
 		for range n {
-			w.announce(events, time.Now())
+			w.announce(events)
 		}
 		if !slices.Equal(box.events, want) {
 			t.Errorf("%s: events %q, want %q", when, box.events, want)

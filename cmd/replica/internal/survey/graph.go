@@ -53,8 +53,7 @@ func (s *Survey) Graph(ctx context.Context, q api.GraphQuery) (api.Graph, error)
 	}
 	k := keyOf(d.Subject)
 	if k.Kind == record.KindGateway {
-		troubles, _ := s.current()
-		d.drawGateway(k, troubles)
+		d.drawGateway(k, s.outlineOf(k))
 		s.annotateGraph(&d.Graph)
 		return d.Graph, nil
 	}
@@ -97,23 +96,37 @@ func (d *drawing) drawRoute(k record.Key, route api.Route) {
 	}
 }
 
+// An outline is the part of a Gateway that its graph shows. Objects with a finding come first.
+type outline struct {
+	routes, sets []record.Key
+	routeCount   int // of all routes of the Gateway
+}
+
+func (s *Survey) outlineOf(gateway record.Key) outline {
+	troubles, version := s.current()
+	return s.outlines.get(version, gateway, func() outline {
+		state, others := s.State(), first[record.Key]{n: maxRoutes, compare: record.Key.Compare}
+		for route := range state.EachRouteOf(gateway) {
+			others.add(route)
+		}
+		routes, sets := troubled(gateway, troubles)
+		return outline{routes: appendNew(routes, others.values, maxRoutes),
+			sets: appendNew(sets, state.ListenerSetsOf(gateway), maxSets), routeCount: len(others.values) + others.more}
+	})
+}
+
 // drawGateway draws a Gateway with its first routes and ListenerSets.
-func (d *drawing) drawGateway(k record.Key, troubles []*trouble) {
-	routes, sets := troubled(k, troubles)
-	others := first[record.Key]{n: maxRoutes, compare: record.Key.Compare}
-	for route := range d.state.EachRouteOf(k) {
-		others.add(route)
-	}
-	for _, route := range appendNew(routes, others.values, maxRoutes) {
+func (d *drawing) drawGateway(k record.Key, o outline) {
+	for _, route := range o.routes {
 		if s, ok := d.state.RouteStatus(route); ok {
 			here := slices.DeleteFunc(d.state.Bindings(route), func(b assemble.Binding) bool { return b.Gateway != k })
 			d.bindings = append(d.bindings, here...)
 			d.addRoute(route, d.routeOf(route, s), k, here)
 		}
 	}
-	d.MoreRoutes = max(0, len(others.values)+others.more-len(d.Routes))
+	d.MoreRoutes = max(0, o.routeCount-len(d.Routes))
 	const newest = ^uint64(0)
-	if g, ok := d.gateway(k, newest, appendNew(sets, d.state.ListenerSetsOf(k), maxSets)); ok {
+	if g, ok := d.gateway(k, newest, slices.Clone(o.sets)); ok {
 		d.Found, d.Gateways = true, append(d.Gateways, g)
 	}
 }

@@ -58,6 +58,7 @@ func (s *Survey) countHost(h problems.Host, n int) {
 	s.hosts.add(h, n)
 	if s.listening[h.Owner].omits(h) {
 		s.omitted.add(h, n)
+		s.revision++
 		delete(s.suspect, h.Owner)
 		s.classify(h.Owner, time.Now())
 	}

@@ -74,12 +74,16 @@ type idleOf struct {
 }
 
 // inNeed returns the routes that refer to a backend, from the first whose answers depend on it. Only those up to that
-// one are read. The caller holds s.examining.
+// one are read. It notes that the trouble of the backend depends on all of the routes. The caller holds s.examining.
 func (s *Survey) inNeed(backend record.Key) []record.Key {
 	if _, n := s.state.RoutesTo(backend); n == 0 { // no Gateway serves it
 		return nil
 	}
 	all := s.state.AllRoutesTo(backend)
+	ref := problems.BackendRef(backend)
+	for _, route := range all {
+		s.backends.ofRoute.Add(route, ref)
+	}
 	for i, route := range all {
 		if s.needs(route, backend) {
 			return all[i:]

@@ -25,9 +25,9 @@ type ranking struct {
 
 // rankingInput is all that a ranking follows from.
 type rankingInput struct {
-	conditions uint64     // Survey.conditions
-	others     []*trouble // those that no condition shows, and those of the view
-	problems   []api.Problem
+	version  uint64 // of the findings of the Survey
+	ofView   []*trouble
+	problems []api.Problem
 }
 
 // A page has the most urgent findings of some clusters, and counts all of them.
@@ -44,21 +44,18 @@ func (s *Survey) rank(v api.View, cluster string) (r *ranking, p page, unchecked
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	unchecked = s.examine()
-	failures := s.failures(time.Now())
-	slices.SortFunc(failures, func(a, b *trouble) int { // they come in no order
-		return cmp.Or(a.key.Compare(b.key), strings.Compare(a.Message, b.Message))
-	})
-	from := rankingInput{conditions: s.conditions, others: slices.Concat(failures, ofView), problems: v.Problems}
+	now := time.Now()
+	from := rankingInput{version: s.update(now), ofView: ofView, problems: v.Problems}
 	if s.ranking == nil || !reflect.DeepEqual(s.ranking.from, from) {
-		own := slices.AppendSeq(failures, maps.Values(s.troubles))
+		own := slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.troubles))
 		own = slices.DeleteFunc(own, func(t *trouble) bool { return v.Repeats(t.Finding) })
-		s.ranking = newRanking(from, own, ofView)
+		s.ranking = newRanking(from, own)
 	}
 	return s.ranking, s.ranking.page(cluster), unchecked
 }
 
-func newRanking(from rankingInput, own, ofView []*trouble) *ranking {
-	r := &ranking{from: from, troubles: once(slices.Concat(own, ofView)), clusters: map[string]api.Tally{},
+func newRanking(from rankingInput, own []*trouble) *ranking {
+	r := &ranking{from: from, troubles: once(slices.Concat(own, from.ofView)), clusters: map[string]api.Tally{},
 		gateways: map[record.Key]api.Tally{}, pages: map[string]page{}}
 	for _, t := range own {
 		if t.key.Kind == record.KindRoute {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/explain"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -39,9 +40,8 @@ func compareHits(a, b hit) int {
 		a.key.Compare(b.key))
 }
 
-// troubledRoutes returns the routes that the current findings lead to.
-func (s *Survey) troubledRoutes() map[record.Key]bool {
-	troubles, _ := s.current()
+// troubledRoutes returns the routes that some troubles lead to.
+func troubledRoutes(troubles []*trouble) map[record.Key]bool {
 	out := map[record.Key]bool{}
 	for _, t := range troubles {
 		if t.Graph != nil && t.Graph.Kind != "Gateway" {
@@ -76,9 +76,9 @@ func matcher(text string) func(k record.Key, hostname string) match {
 	}
 }
 
-// Search returns the routes and Gateways of all member clusters that have a hostname, or a name, that matches.
-func (s *Survey) Search(ctx context.Context, q api.SearchQuery) (api.SearchResult, error) {
-	state, matches, troubled := s.State(), matcher(q.Text), s.troubledRoutes()
+// bestHits returns the objects that match a text best.
+func bestHits(state *assemble.State, text string, troubles []*trouble) first[hit] {
+	matches, troubled := matcher(text), troubledRoutes(troubles)
 	found := first[hit]{n: maxHits, compare: compareHits}
 	best := hit{match: none} // of one object, whose hostnames follow each other
 	flush := func(next record.Key) {
@@ -99,6 +99,14 @@ func (s *Survey) Search(ctx context.Context, q api.SearchQuery) (api.SearchResul
 		}
 	}
 	flush(record.Key{})
+	return found
+}
+
+// Search returns the routes and Gateways of all member clusters that have a hostname, or a name, that matches.
+func (s *Survey) Search(ctx context.Context, q api.SearchQuery) (api.SearchResult, error) {
+	troubles, version := s.current()
+	state := s.State() // It is at least as new as the version.
+	found := s.hits.get(version, q.Text, func() first[hit] { return bestHits(state, q.Text, troubles) })
 	out := api.SearchResult{Hits: []api.Hit{}, More: found.more}
 	for _, h := range found.values {
 		next := api.Hit{Ref: refOf(h.key), Hostname: h.hostname, Match: matchNames[h.match]}

@@ -14,7 +14,9 @@ import (
 
 // examineServers brings s.servers and s.asking up to date for an object. The caller holds s.examining.
 func (s *Survey) examineServers(owner record.Key) {
-	for _, server := range s.servers[owner] {
+	before := s.servers[owner]
+	for _, server := range before {
+		s.backends.invalidate(problems.BackendRef(server.Backend))
 		delete(s.asking[server.Backend], owner)
 		if len(s.asking[server.Backend]) == 0 {
 			delete(s.asking, server.Backend)
@@ -26,6 +28,10 @@ func (s *Survey) examineServers(owner record.Key) {
 			s.asking[server.Backend] = map[record.Key]struct{}{}
 		}
 		s.asking[server.Backend][owner], s.servers[owner] = struct{}{}, append(s.servers[owner], server)
+		s.backends.invalidate(problems.BackendRef(server.Backend))
+	}
+	if !slices.Equal(before, s.servers[owner]) {
+		s.revision++
 	}
 }
 
@@ -76,11 +82,14 @@ func (s *Survey) serverFailure(servers []problems.Server) *api.Finding {
 	return nil
 }
 
-// policyFailures returns why AccessPolicies admit nobody, although their conditions are fine. Its cost depends only on
-// the failures. The caller holds s.examining.
+// policyFailures returns why AccessPolicies admit nobody, although their conditions are fine. The caller holds
+// s.examining.
 func (s *Survey) policyFailures() map[api.Ref]*api.Finding {
 	out := map[api.Ref]*api.Finding{}
-	for k := range s.empty {
+	for k := range s.asking {
+		if _, empty := s.empty[k]; !empty {
+			continue
+		}
 		uses, _ := s.usesOf(k)
 		for _, server := range uses {
 			out[server.Asker] = server.Empty(0)

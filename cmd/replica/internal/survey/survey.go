@@ -1,8 +1,9 @@
 // Package survey answers the questions of the console: what is wrong in the fleet, who serves a hostname, and how a
 // Gateway or a route leads to pods. Every answer has a bounded size.
 //
-// Each replica keeps the findings about the objects that it serves, and examines only those that change. So the
-// overview costs the same with a thousand routes as with a hundred thousand, and needs no leader.
+// Each replica keeps the findings about the objects that it serves, and computes only the findings that a change
+// reaches. What readers derive from all findings is kept until a finding changes. So the overview costs the same with a
+// thousand routes as with a hundred thousand, and needs no leader.
 package survey
 
 import (
@@ -56,17 +57,30 @@ type Survey struct {
 	empty     map[record.Key]struct{} // backends without a ready endpoint
 	idle      map[record.Key]idleOf   // by route; only for those with a backend that fails
 	listening map[record.Key]listening
-	suspect   map[record.Key]struct{}        // the entries of listening that have a finding which no condition shows
+	suspect   map[record.Key][]api.Finding   // the findings of listening that no condition shows, nil = not worded yet
 	invalid   map[record.Key]struct{}        // the Gateways in listening whose conditions show an error
 	hostsOf   map[record.Key][]problems.Host // by route
 	hosts     hostCounts                     // of all routes
 	omitted   hostCounts                     // the hosts that the certificates in listening leave out
 	due       time.Time                      // when the finding about a certificate changes next, zero = never
+	since     time.Time                      // when the finding about a certificate changed last
 	revision  uint64                         // counts the changes of the findings that no condition shows
 	complete  bool                           // a view of the leader or of an edge replica had nothing left to examine
 
-	conditions uint64   // counts the changes of troubles
-	ranking    *ranking // of the last overview, nil = there was none
+	conditions uint64 // counts the changes of troubles
+	examined   uint64 // counts the examined records and the rebuilt states
+
+	backends emptyBackends
+
+	// These fields keep what readers derive from the findings.
+	ranking       *ranking // of the last overview, nil = there was none
+	failureList   singleMemo[[]*trouble]
+	troubleList   singleMemo[[]*trouble]
+	viewFailures  memo[bool, page] // by whether the view is that of an edge replica
+	policyFailure singleMemo[map[api.Ref]*api.Finding]
+	// A memo has its own lock, so the next two are used without examining. Their values take long to compute.
+	outlines memo[record.Key, outline] // by Gateway
+	hits     memo[string, first[hit]]  // by the text of a search
 
 	failing map[record.Key]*trouble                // by route: a rule that fails, although no condition says so
 	servers map[record.Key][]problems.Server       // those that the policies and filters of an object ask
@@ -122,7 +136,7 @@ func (s *Survey) Run(ctx context.Context) error {
 			pause = min(pause, 4*time.Since(began))
 		} else if began.Sub(announced) >= announceEvery {
 			announced = began
-			s.announce(events, began)
+			s.announce(events)
 		}
 	}
 	return nil
@@ -132,6 +146,14 @@ func (s *Survey) examineBatch() (left int) {
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	return s.examine()
+}
+
+// update applies the time and the examined records to the findings. It returns a version that changes whenever a
+// finding does. The caller holds s.examining, and has read now after its last call of examine.
+func (s *Survey) update(now time.Time) (version uint64) {
+	s.passTime(now)
+	s.updateBackends()
+	return s.revision + s.conditions
 }
 
 // guarded returns what find returns for a record. If find panics, that is the trouble of its object.

@@ -52,6 +52,9 @@ func (w *world) view(_ context.Context, q api.Query) (api.View, error) {
 				Programmed: "True", Listeners: api.Listeners(s.Listeners, s.Facts, nil)})
 		}
 	}
+	if q.Only == api.Gateways {
+		return v, nil
+	}
 	for _, k := range w.served.Routes() {
 		if r := refOf(k); q.Selects(api.Routes, r.Cluster, r.Namespace, r.Name) {
 			v.Routes = append(v.Routes, api.Route{Cluster: r.Cluster, Kind: r.Kind, Namespace: r.Namespace,

@@ -57,14 +57,17 @@ func (s *Survey) examine() (left int) {
 		s.idle, s.failing = map[record.Key]idleOf{}, map[record.Key]*trouble{}
 		s.servers, s.asking = map[record.Key][]problems.Server{}, map[record.Key]map[record.Key]struct{}{}
 		s.hostsOf, s.hosts, s.omitted = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
-		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key]struct{}{},
+		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key][]api.Finding{},
 			map[record.Key]struct{}{}
+		s.backends = newEmptyBackends()
 	}
 	if state != s.state { // a rebuilt state does not report what it lacks
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.listening)), maps.Keys(s.hostsOf))
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.failing)), maps.Keys(s.servers))
 		s.state = state
+		s.examined++
+		clear(s.backends.ofRoute) // All empty backends are among the keys.
 	}
 	for _, k := range keys {
 		s.examineOne(k)
@@ -74,7 +77,8 @@ func (s *Survey) examine() (left int) {
 
 // examineOne brings the findings about a record up to date. The caller holds s.examining.
 func (s *Survey) examineOne(k record.Key) {
-	before := s.troubles[k]
+	s.examined++
+	before, panicked := s.troubles[k], true
 	_, wasEmpty := s.empty[k]
 	delete(s.troubles, k)
 	delete(s.empty, k)
@@ -87,7 +91,10 @@ func (s *Survey) examineOne(k record.Key) {
 		s.examineHosts(k)
 		s.examineRules(k)
 		s.examineServers(k)
-		return troubleOf(s.state, k)
+		s.invalidateBackendsOf(k)
+		found := troubleOf(s.state, k)
+		panicked = false
+		return found
 	})
 	if t != nil {
 		s.troubles[k] = t
@@ -95,7 +102,11 @@ func (s *Survey) examineOne(k record.Key) {
 	if !reflect.DeepEqual(before, t) {
 		s.conditions++
 	}
-	if _, empty := s.empty[k]; empty != wasEmpty {
+	_, empty := s.empty[k]
+	if empty || wasEmpty {
+		s.backends.set(k, empty)
+	}
+	if empty != wasEmpty || panicked { // A panic may have removed findings without counting that.
 		s.revision++
 	}
 }
@@ -116,12 +127,17 @@ func (s *Survey) refresh(k record.Key) {
 	s.examineOne(k)
 }
 
-// current returns the troubles of all objects in no order, and the number of records that have not been examined yet.
-func (s *Survey) current() (all []*trouble, unchecked int) {
+// current returns the troubles of all objects in no order, which the caller must not modify. The version changes
+// whenever a trouble or an object does.
+func (s *Survey) current() (all []*trouble, version uint64) {
 	s.examining.Lock()
 	defer s.examining.Unlock()
-	unchecked = s.examine()
-	return slices.AppendSeq(s.failures(time.Now()), maps.Values(s.troubles)), unchecked
+	s.examine()
+	now := time.Now()
+	version = s.update(now)
+	return s.troubleList.get(version, func() []*trouble {
+		return slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.troubles))
+	}), version + s.examined
 }
 
 // troubleOf returns what is wrong with the object of a record, nil = nothing. The view has the findings about Gateways.

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import "sync"
+
+// maxMemos bounds the values of a memo, because their keys may come from queries.
+const maxMemos = 32
+
+// A memo keeps computed values for as long as their input has the same version. Readers must not modify the values.
+type memo[K comparable, V any] struct {
+	mu      sync.Mutex
+	version uint64
+	values  map[K]V
+}
+
+// get returns the value of a key, and computes the value only if the memo has none of this version.
+func (m *memo[K, V]) get(version uint64, k K, compute func() V) V {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	v, known := m.values[k]
+	if known && version == m.version {
+		return v
+	}
+	if m.values == nil || version != m.version || len(m.values) == maxMemos {
+		m.version, m.values = version, map[K]V{}
+	}
+	v = compute()
+	m.values[k] = v
+	return v
+}
+
+// A singleMemo is a memo of one value.
+type singleMemo[V any] struct{ memo memo[struct{}, V] }
+
+func (m *singleMemo[V]) get(version uint64, compute func() V) V {
+	return m.memo.get(version, struct{}{}, compute)
+}
