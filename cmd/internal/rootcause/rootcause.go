@@ -25,6 +25,10 @@ type Finding struct {
 	Cause        record.Cause
 }
 
+func (f Finding) causeObject() Object {
+	return Object{f.Subject.Cluster, f.Cause.Kind, f.Cause.Namespace, f.Cause.Name}
+}
+
 // IsClosed reports whether the reason of a condition means that an AccessPolicy cannot be enforced, so that all
 // requests are denied.
 func IsClosed(reason string) bool {
@@ -41,7 +45,7 @@ func IsSecondary(code string) bool {
 // the findings of other objects is replaced by what amend returns for it, for those effects, and for a text to append
 // to its message. That text names the first of the effects.
 func Fold[T any](all []T, read func(T) Finding, amend func(cause T, effects []T, text string) T) (out []T) {
-	l := list{folded: make([]bool, len(all)), effects: map[int][]int{}}
+	l := list{findings: make([]Finding, 0, len(all)), folded: make([]bool, len(all)), effects: map[int][]int{}}
 	for _, item := range all {
 		l.findings = append(l.findings, read(item))
 	}
@@ -77,15 +81,24 @@ func (l *list) fold(effect, cause int) {
 // foldSecondary folds findings into the first finding about their cause. The routes of a closed listener are left out
 // without being counted, because the owner of the listener stands for them.
 func (l *list) foldSecondary() {
+	causes := map[Object]bool{} // Only these are indexed, since a long list may have few secondary findings.
+	for _, f := range l.findings {
+		if IsSecondary(f.Code) {
+			causes[f.causeObject()] = true
+		}
+	}
 	troubled, first := map[Object]bool{}, map[Object]int{}
 	for i, f := range slices.Backward(l.findings) {
+		if !causes[f.Subject] {
+			continue
+		}
 		troubled[f.Subject] = true
 		if !IsClosed(f.Reason) {
 			first[f.Subject] = i
 		}
 	}
 	for i, f := range l.findings {
-		cause := Object{f.Subject.Cluster, f.Cause.Kind, f.Cause.Namespace, f.Cause.Name}
+		cause := f.causeObject()
 		switch at, found := first[cause]; {
 		case !IsSecondary(f.Code) || f.Cause == record.Cause{}:
 		case f.Code == record.CodeListenerClosed:

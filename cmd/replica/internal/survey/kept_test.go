@@ -244,6 +244,7 @@ func BenchmarkReaders(b *testing.B) {
 		n = 1000
 	}
 	p := newPodless(b, n)
+	p.refresh()
 	b.Run("at rest", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
