@@ -5,7 +5,6 @@ package shard
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/format"
@@ -49,7 +48,8 @@ func (l *Leader) Orders(session string) *Orders {
 func IsLarge(members []string) bool {
 	pods := map[string]bool{}
 	for _, id := range members {
-		pods[id[:max(strings.LastIndexByte(id, '-'), 0)]] = true
+		pod, _ := store.PodOf(id)
+		pods[pod] = true
 	}
 	return len(pods) > smallGroup
 }

@@ -94,16 +94,23 @@ func TestAckWaitsForTheAgent(t *testing.T) {
 	})
 }
 
+// routeWithCredentials returns a server whose Envoy has the route "rc", and whose agent has the credentials of users.
+func routeWithCredentials(t *testing.T) (*Server, *peerOf, *peerOf) {
+	t.Helper()
+	s := plainServer(Config{Gate: true})
+	put(s, 5, routeOf("rc", "1"), secretOf(users, "0"))
+	envoy := openWithAgent(t, s)
+	agent := openAgent(t, s, nil)
+	agent.expect(resource.Secret, users)
+	envoy.ask(resource.Route, "rc")
+	envoy.expect(resource.Route, "rc")
+	return s, envoy, agent
+}
+
 // TestRoutesWaitForTheAgent: Envoy never runs a route whose credentials a working agent lacks.
 func TestRoutesWaitForTheAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := plainServer(Config{Gate: true})
-		put(s, 5, routeOf("rc", "1"), secretOf(users, "0"))
-		envoy := openWithAgent(t, s)
-		agent := openAgent(t, s, nil)
-		agent.expect(resource.Secret, users)
-		envoy.ask(resource.Route, "rc")
-		envoy.expect(resource.Route, "rc")
+		s, envoy, agent := routeWithCredentials(t)
 
 		began := time.Now()
 		put(s, 6, routeOf("rc", "2"), secretOf(users, "1"))
@@ -132,13 +139,7 @@ func TestRoutesWaitForTheAgent(t *testing.T) {
 // TestProxyFollowsAnAgentThatCannotReturn: Envoy is sent away once, in place of a route that its agent cannot serve.
 func TestProxyFollowsAnAgentThatCannotReturn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := plainServer(Config{Gate: true})
-		put(s, 5, routeOf("rc", "1"), secretOf(users, "0"))
-		envoy := openWithAgent(t, s)
-		agent := openAgent(t, s, nil)
-		agent.expect(resource.Secret, users)
-		envoy.ask(resource.Route, "rc")
-		envoy.expect(resource.Route, "rc")
+		s, envoy, agent := routeWithCredentials(t)
 		synctest.Wait()
 		agent.cancel()
 		<-agent.ended
@@ -162,13 +163,7 @@ func TestProxyFollowsAnAgentThatCannotReturn(t *testing.T) {
 // TestProxyFollowsAnAgentThatLeavesLate: a dead stream can end long after the change that the agent has missed.
 func TestProxyFollowsAnAgentThatLeavesLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := plainServer(Config{Gate: true})
-		put(s, 5, routeOf("rc", "1"), secretOf(users, "0"))
-		envoy := openWithAgent(t, s)
-		agent := openAgent(t, s, nil)
-		agent.expect(resource.Secret, users)
-		envoy.ask(resource.Route, "rc")
-		envoy.expect(resource.Route, "rc")
+		s, _, agent := routeWithCredentials(t)
 
 		put(s, 6, secretOf(users, "1"))
 		time.Sleep(time.Minute)

@@ -3,7 +3,11 @@
 // refer to.
 package store
 
-import "github.com/fleetgate/fleetgate/translate/record"
+import (
+	"strings"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
 
 // Key names a record. The store does not interpret its fields.
 type Key = record.Key
@@ -87,6 +91,12 @@ type Replica struct {
 	Version   string
 	Compilers []int
 	Drained   bool `cbor:",omitempty"` // it should own no shards, for maintenance; only DrainCommand sets it
+}
+
+// PodOf returns the name of the pod in a Replica.ID. It returns "" and false for an ID without an incarnation.
+func PodOf(id string) (pod string, ok bool) {
+	i := strings.LastIndexByte(id, '-')
+	return id[:max(i, 0)], i >= 0
 }
 
 // Identity is what the state machine assigns to an object of a directory cluster.

@@ -4,9 +4,9 @@ package api
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/fleetgate/fleetgate/cluster/store"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -111,7 +111,10 @@ type Replica struct {
 }
 
 // Pod returns the replica's ID without the part that identifies its disk.
-func (r Replica) Pod() string { return r.ID[:max(0, strings.LastIndexByte(r.ID, '-'))] }
+func (r Replica) Pod() string {
+	pod, _ := store.PodOf(r.ID)
+	return pod
+}
 
 // Gateway is a Gateway with its status and the progress of its proxies.
 type Gateway struct {

@@ -149,7 +149,7 @@ func (a *replicaClient) replicaNamed(ctx context.Context, name string) (string, 
 func replicaIn(v api.View, name string) (string, error) {
 	var known []string
 	for _, r := range v.Replicas {
-		if pod := r.ID[:max(0, strings.LastIndex(r.ID, "-"))]; r.ID == name || pod == name {
+		if r.ID == name || r.Pod() == name {
 			return r.ID, nil
 		}
 		known = append(known, r.ID)

@@ -96,12 +96,10 @@ type GatewayStatus struct {
 	Routability bool
 	Ports       []int32         // served ports, including those of ListenerSets
 	Facts       []ListenerFacts // in the order of Listeners
-	Problems    OwnerProblems
+	// Problems are behind the conditions, which have no fields for a code and a cause. The key is the name of a
+	// listener, or "" for the Gateway itself.
+	Problems map[string][]record.Problem
 }
-
-// OwnerProblems has the problems that the conditions of a Gateway or a ListenerSet report, because a metav1.Condition
-// has no fields for a code and a cause. The key is the name of a listener, or "" for the object itself.
-type OwnerProblems map[string][]record.Problem
 
 // ListenerFacts are the properties of a listener that a view shows beside its status.
 type ListenerFacts struct {
@@ -121,7 +119,8 @@ type ListenerSetStatus struct {
 	Conditions []metav1.Condition
 	Listeners  []gatewayv1.ListenerEntryStatus
 	Facts      []ListenerFacts // in the order of Listeners
-	Problems   OwnerProblems
+	// Problems are keyed as in GatewayStatus.
+	Problems map[string][]record.Problem
 }
 
 // RouteStatus is the status of a route as far as it follows from committed records.

@@ -235,6 +235,8 @@ func (g *gateway) closedForBudgets(k record.Key, bindings []binding) string {
 }
 
 // ExceedsBudgets reports whether a route costs more than its namespace may from format.RequestBudgets on.
+//
+// It serves only the preview of one upgrade. Do not build on it.
 func (s *State) ExceedsBudgets(route record.Key) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -18,13 +18,13 @@ import (
 const conditionRouteProgrammed = "fleetgate.io/Programmed"
 
 // ownerProblems returns the problems of a Gateway or a ListenerSet, given its own and its listeners.
-func ownerProblems(own []record.Problem, listeners []*listener) (out OwnerProblems) {
+func ownerProblems(own []record.Problem, listeners []*listener) (out map[string][]record.Problem) {
 	add := func(name string, problems []record.Problem) {
 		if len(problems) == 0 {
 			return
 		}
 		if out == nil {
-			out = OwnerProblems{}
+			out = map[string][]record.Problem{}
 		}
 		out[name] = problems
 	}

@@ -47,13 +47,7 @@ func (d *decoded) listeners() []record.Listener {
 	if d == nil {
 		return nil
 	}
-	switch r := d.value.(type) {
-	case *record.Gateway:
-		return r.Listeners
-	case *record.ListenerSet:
-		return r.Listeners
-	}
-	return nil
+	return record.AsGateway(d.value).Listeners
 }
 
 // validation returns what the content of a Gateway says about the clients of a port, nil = nothing.

@@ -191,15 +191,13 @@ func whyUnlisted(u use, l live, policy record.Object, entries []record.Attached)
 				allRulesGuarded(r) {
 				return &lapse{reason: "Overridden", message: "each of its rules has an AccessPolicy of its own", idle: true}
 			}
-		case *record.Gateway:
-			problems = r.Problems
-		case *record.ListenerSet:
-			problems = r.Problems
 		case *record.Backend:
 			if !slices.ContainsFunc(entries, func(a record.Attached) bool { return a.Policy != policy }) {
 				return &lapse{reason: ReasonNotServed, idle: true,
 					message: "no setting of the policy applies to a port that this Gateway uses"}
 			}
+		default:
+			problems = record.AsGateway(r).Problems
 		}
 	}
 	for _, p := range problems {

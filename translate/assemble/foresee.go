@@ -15,6 +15,8 @@ type Foreseen struct {
 }
 
 // Foresee returns what format level 6 would change for a Gateway, a ListenerSet or a route.
+//
+// It serves only the preview of one upgrade, and stays because a release has exported it. Do not build on it.
 func (s *State) Foresee(k record.Key) (out Foreseen) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -52,6 +54,8 @@ func (a *attachment) foresee(k record.Key, state *routeState, out *Foreseen) {
 }
 
 // Limits reports whether a record is a route on which another setting limits a field, such as loadBalancing.
+//
+// It serves only the preview of one upgrade, and stays because a release has exported it. Do not build on it.
 func (s *State) Limits(k record.Key, field string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

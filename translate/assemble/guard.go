@@ -137,15 +137,11 @@ func protectionOf(d *decoded) (access string, policies []record.Attached) {
 	if d == nil {
 		return "", nil
 	}
-	switch r := d.value.(type) {
-	case *record.Route:
-		return record.AccessOf(r.Access, r.Problems), r.Policies
-	case *record.Gateway:
-		return record.AccessOf(r.Access, r.Problems), r.Policies
-	case *record.ListenerSet:
+	if r, ok := d.value.(*record.Route); ok {
 		return record.AccessOf(r.Access, r.Problems), r.Policies
 	}
-	return "", nil
+	owner := record.AsGateway(d.value)
+	return record.AccessOf(owner.Access, owner.Problems), owner.Policies
 }
 
 // weaker reports whether an earlier content may admit requests that the newest one does not.

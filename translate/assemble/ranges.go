@@ -142,6 +142,8 @@ func (g *gateway) closedForRanges(bindings []binding) string {
 
 // ExceedsRanges reports whether a route has more address ranges on a shared port than its namespace may have from
 // format.SharedPorts on.
+//
+// It serves only the preview of one upgrade, and stays because a release has exported it. Do not build on it.
 func (s *State) ExceedsRanges(route record.Key) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

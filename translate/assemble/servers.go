@@ -103,6 +103,8 @@ func (s *State) withheldSettings(f *fleet, policy record.Object, uses []use) (ou
 
 // WithheldOnceStrict reports whether a record is a policy with a setting that a server loses with
 // record.Backend.Strict.
+//
+// It serves only the preview of one upgrade, and stays because a release has exported it. Do not build on it.
 func (s *State) WithheldOnceStrict(k record.Key) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -16,14 +16,10 @@ func PoliciesIn(value any) []Attached {
 	switch r := value.(type) {
 	case *Route:
 		return r.Policies
-	case *Gateway:
-		return r.Policies
-	case *ListenerSet:
-		return r.Policies
 	case *Backend:
 		return r.Policies
 	}
-	return nil
+	return AsGateway(value).Policies
 }
 
 // Key returns the key of the policy's own record in a member cluster. A RouteFilter has no such record.

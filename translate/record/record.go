@@ -1,8 +1,9 @@
 // Package record defines the compiled records that translate writes, the store keeps as opaque bytes, and assemble
 // reads. It consists of plain data types and a codec.
 //
-// A record contains Envoy messages, which the owner of its namespace marshalled once, and everything that is needed to
-// order, index and explain them. Readers therefore need not unmarshal Envoy messages to make decisions.
+// A record contains Envoy messages, which the owner of its namespace marshalled once, and plain fields by which readers
+// order and index them. Assembly passes most messages on as bytes. It decodes a message to inspect or change what no
+// plain field describes, such as the cost of a match, a redirect, or a setting that a route inherits from its Gateway.
 //
 // Stored records are compared by their hash. A field that is added later must therefore be omitted while it is empty,
 // so that a new version does not rewrite every record.
@@ -269,6 +270,19 @@ type ListenerSet struct {
 	// them (see AccessOf).
 	Policies []Attached `json:",omitempty" level:"4"`
 	Access   string     `json:",omitempty" level:"4"`
+}
+
+// AsGateway lets readers treat a decoded Gateway and a decoded ListenerSet alike. It returns a shallow copy of a
+// Gateway, the fields that a ListenerSet shares with a Gateway, and the zero value for any other record.
+func AsGateway(value any) Gateway {
+	switch r := value.(type) {
+	case *Gateway:
+		return *r
+	case *ListenerSet:
+		return Gateway{Object: r.Object, Listeners: r.Listeners, Problems: r.Problems, Policies: r.Policies,
+			Access: r.Access}
+	}
+	return Gateway{}
 }
 
 // Listener is one listener of a Gateway.

@@ -60,13 +60,7 @@ func namesListener(state *assemble.State, route record.Key, l record.Listener) b
 // Declared returns the listeners in the served version of a Gateway or a ListenerSet.
 func Declared(state *assemble.State, k record.Key) []record.Listener {
 	served, _ := state.InEffect("", k)
-	switch owner := served.Value.(type) {
-	case *record.Gateway:
-		return owner.Listeners
-	case *record.ListenerSet:
-		return owner.Listeners
-	}
-	return nil
+	return record.AsGateway(served.Value).Listeners
 }
 
 // Omits reports whether a host belongs to a listener whose certificates cover other hosts, but not this one. If they

@@ -88,7 +88,7 @@ func OfCertificates(state *assemble.State, owners []record.Key, hosts []Host, re
 }
 
 func listenersOf(state *assemble.State, k record.Key) (kind string, _ []record.Listener, _ []gatewayv1.ListenerStatus,
-	_ assemble.OwnerProblems) {
+	_ map[string][]record.Problem) {
 	served, _ := state.InEffect("", k)
 	switch owner := served.Value.(type) {
 	case *record.Gateway:

@@ -105,17 +105,11 @@ func serversOfRoute(state *assemble.State, k record.Key, route *record.Route) []
 
 // ServersOfFilters returns the servers that the filters of a listener ask.
 func ServersOfFilters(state *assemble.State, at assemble.Binding) []Server {
-	var owner record.Object
-	var listeners []record.Listener
-	switch served, _ := state.InEffect("", *cmp.Or(at.Set, &at.Gateway)); r := served.Value.(type) {
-	case *record.Gateway:
-		owner, listeners = r.Object, r.Listeners
-	case *record.ListenerSet:
-		owner, listeners = r.Object, r.Listeners
-	}
-	for _, l := range listeners {
+	served, _ := state.InEffect("", *cmp.Or(at.Set, &at.Gateway))
+	owner := record.AsGateway(served.Value)
+	for _, l := range owner.Listeners {
 		if l.Name == path.Base(at.Listener) {
-			return serversOfListener(owner, l)
+			return serversOfListener(owner.Object, l)
 		}
 	}
 	return nil

@@ -10,7 +10,6 @@ import (
 
 	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
-	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -23,7 +22,7 @@ func Conditions(in []metav1.Condition, problems []record.Problem) []api.Conditio
 }
 
 // WithCauses adds the codes and the causes to the conditions of listeners, and returns the listeners.
-func WithCauses(listeners []api.Listener, problems assemble.OwnerProblems) []api.Listener {
+func WithCauses(listeners []api.Listener, problems map[string][]record.Problem) []api.Listener {
 	for _, l := range listeners {
 		withCauses(l.Conditions, problems[l.Name])
 	}

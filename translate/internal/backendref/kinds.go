@@ -135,16 +135,6 @@ func Find(group, name string) (*Kind, bool) {
 	return &none, false
 }
 
-// Names returns the names of the kinds for which a function returns true.
-func Names(where func(*Kind) bool) (out []string) {
-	for _, k := range table {
-		if where(k) {
-			out = append(out, k.Name)
-		}
-	}
-	return out
-}
-
 // HasOwnEndpoints reports whether the endpoints are compiled from objects of the backend's own cluster.
 func (k *Kind) HasOwnEndpoints() bool {
 	return k.Endpoints == FromSlices || k.Endpoints == FromSelector

@@ -15,6 +15,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/handshake"
 	"github.com/fleetgate/fleetgate/cluster/pki"
+	"github.com/fleetgate/fleetgate/cluster/store"
 )
 
 // Application protocols (ALPN) of the peer port.
@@ -186,10 +187,10 @@ func Mismatch(cert *x509.Certificate, id string) string {
 	return ""
 }
 
-// PodOf returns a replica ID without its incarnation.
+// PodOf returns a replica ID without its incarnation. It returns an ID that has none unchanged.
 func PodOf(id string) string {
-	if i := strings.LastIndexByte(id, '-'); i >= 0 {
-		return id[:i]
+	if pod, ok := store.PodOf(id); ok {
+		return pod
 	}
 	return id
 }

@@ -37,7 +37,7 @@ func newHostFilter(db *store.Store, host string) (*hostFilter, error) {
 	err := db.Scan(func(r *store.Record) error {
 		value := decodeServer(r.Key.Kind, payloadOf(converge.Served(r)))
 		if value != nil && r.Key.Kind != record.KindRoute {
-			f.listeners[r.Key] = listenersIn(value)
+			f.listeners[r.Key] = record.AsGateway(value).Listeners
 		}
 		if named, unnamed := f.matches(value); named || unnamed {
 			f.named, candidates = f.named || named, append(candidates, server{r.Key, value, slices.Collect(r.Refs())})
@@ -86,7 +86,7 @@ func (f *hostFilter) matches(value any) (named, unnamed bool) {
 	if r, ok := value.(*record.Route); ok {
 		names, unnamed = r.Hostnames, len(r.Hostnames) == 0
 	}
-	for _, l := range listenersIn(value) {
+	for _, l := range record.AsGateway(value).Listeners {
 		names, unnamed = append(names, l.Hostname), unnamed || l.Hostname == ""
 	}
 	return slices.ContainsFunc(names, func(n string) bool { return n != "" && explain.MatchesDomain(n, f.host) }), unnamed
@@ -118,7 +118,7 @@ func (f *hostFilter) takes(l record.Listener) bool {
 // use marks the parents of an object and what it refers to, except for what only the listeners of other hosts have.
 func (f *hostFilter) use(s server) {
 	foreign, sections := map[record.Key]bool{}, map[string]bool{} // by Secret, and by the name of a listener
-	for _, l := range listenersIn(s.value) {
+	for _, l := range record.AsGateway(s.value).Listeners {
 		sections[l.Name] = !f.takes(l)
 		for _, k := range l.SecretKeys {
 			was, seen := foreign[k]
@@ -168,14 +168,4 @@ func decodeServer(kind record.Kind, payload []byte) any {
 		r.Rules, r.Spec = nil, nil
 	}
 	return value
-}
-
-func listenersIn(value any) []record.Listener {
-	switch v := value.(type) {
-	case *record.Gateway:
-		return v.Listeners
-	case *record.ListenerSet:
-		return v.Listeners
-	}
-	return nil
 }

@@ -27,22 +27,18 @@ func namesControlHeader(names []string) bool { return translate.CheckCopiedHeade
 
 // inObject reports whether an object has a filter that passes the test.
 func (test copiedTest) inObject(_ stored, _ record.Key, value any) bool {
-	switch r := value.(type) {
-	case *record.Gateway:
-		return slices.ContainsFunc(r.Listeners, test.inListener)
-	case *record.ListenerSet:
-		return slices.ContainsFunc(r.Listeners, test.inListener)
-	case *record.Route:
-		if r.Spec != nil { // it also shows the filters whose server is missing at the moment
-			return test.inSpec(r.Spec)
-		}
-		return slices.ContainsFunc(r.Rules, func(rule record.Rule) bool {
-			return slices.ContainsFunc(rule.Matches, func(m record.Match) bool {
-				return test.inConfig(m.Bytes, &routev3.Route{})
-			})
-		})
+	r, ok := value.(*record.Route)
+	if !ok {
+		return slices.ContainsFunc(record.AsGateway(value).Listeners, test.inListener)
 	}
-	return false
+	if r.Spec != nil { // it also shows the filters whose server is missing at the moment
+		return test.inSpec(r.Spec)
+	}
+	return slices.ContainsFunc(r.Rules, func(rule record.Rule) bool {
+		return slices.ContainsFunc(rule.Matches, func(m record.Match) bool {
+			return test.inConfig(m.Bytes, &routev3.Route{})
+		})
+	})
 }
 
 func (test copiedTest) inListener(l record.Listener) bool {

@@ -13,20 +13,14 @@ func asksServer(_ stored, _ record.Key, value any) bool {
 
 // backendsIn returns the backends of a record's rules, filters and policies, and the credentials of the latter.
 func backendsIn(value any) (out []record.Key) {
-	var listeners []record.Listener
-	switch r := value.(type) {
-	case *record.Gateway:
-		listeners = r.Listeners
-	case *record.ListenerSet:
-		listeners = r.Listeners
-	case *record.Route:
+	if r, ok := value.(*record.Route); ok {
 		for _, rule := range r.Rules {
 			for _, m := range rule.Matches {
 				out = append(out, m.Backends...)
 			}
 		}
 	}
-	for _, l := range listeners {
+	for _, l := range record.AsGateway(value).Listeners {
 		for i := 0; l.Filters != nil && i < len(l.Filters.Run); i++ {
 			out = append(out, l.Filters.Run[i].Backend)
 		}

@@ -154,7 +154,8 @@ func (r *Registry) HomeOf(cluster string) string {
 			return c.Name == cluster &&
 				c.Home
 		}) {
-			pods = append(pods, id[:strings.LastIndexByte(id, '-')])
+			pod, _ := store.PodOf(id)
+			pods = append(pods, pod)
 		}
 	}
 	if len(pods) == 0 {
