@@ -159,6 +159,17 @@ func (s *State) BackendsOf(route record.Key) []record.Key {
 	return filter(r.live.Refs, func(k record.Key) bool { return k.Kind == record.KindBackend })
 }
 
+// AllBackendsOf is like BackendsOf, but for all contents of a route that AllRoutesTo counts. It may repeat a backend.
+func (s *State) AllBackendsOf(route record.Key) []record.Key {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	e := s.entries[route]
+	if e == nil {
+		return nil
+	}
+	return filter(e.refs(), func(k record.Key) bool { return k.Kind == record.KindBackend })
+}
+
 // Assignment returns the endpoints of a backend as a marshalled ClusterLoadAssignment. It returns nil if the backend is
 // not served, or if its Envoy cluster contains them.
 func (s *State) Assignment(fleet string, backend record.Key) []byte {

@@ -24,7 +24,8 @@ func annotates(q api.Query) bool {
 }
 
 // Annotate adds to the objects of a view what their conditions do not show: their certificates, and what their requests
-// get. Its cost depends only on the number of these objects.
+// get. Its cost follows the number of these objects, except that the first list of policies after a change of the
+// findings walks all authorization servers and failing routes.
 func (s *Survey) Annotate(v *api.View, q api.Query) {
 	if !annotates(q) {
 		return

@@ -33,18 +33,23 @@ type announcer struct {
 	writes     map[string]bool // by the cluster of each notice in the last round: this replica sent its events
 }
 
-// isIdle reports whether a round would find the same as the last one, and send nothing.
-func (s *Survey) isIdle(a *announcer) bool {
+// isIdle reports whether a round at a revision would find the same as the last one, and send nothing.
+func (s *Survey) isIdle(a *announcer, revision uint64) bool {
 	for cluster, writes := range a.writes {
 		if writes != (s.Cluster(cluster) != nil) {
 			return false
 		}
 	}
+	return a.done && a.revision == revision
+}
+
+// catchUp examines a batch of changed records, and returns the revision of the findings.
+func (s *Survey) catchUp() (revision uint64) {
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	s.examine()
 	s.update(time.Now())
-	return a.done && a.revision == s.revision
+	return s.revision
 }
 
 // announce runs one round of events. A replica that writes nothing forgets what it has sent.
@@ -53,7 +58,8 @@ func (s *Survey) announce(a *announcer) {
 		*a = announcer{}
 		return
 	}
-	if s.isIdle(a) {
+	latest := s.catchUp()
+	if s.isIdle(a, latest) {
 		return
 	}
 	current, revision := s.notices()
@@ -100,7 +106,7 @@ func (s *Survey) announce(a *announcer) {
 }
 
 // notices returns the events that the present failures deserve. The finding about a certificate goes to each Gateway
-// and ListenerSet that serves it, and that about a backend to its first route.
+// and ListenerSet that serves it, and that about a backend to the first route of each of its ports and uses.
 func (s *Survey) notices() (out map[news]member.Notice, revision uint64) {
 	s.examining.Lock()
 	defer s.examining.Unlock()
@@ -130,21 +136,38 @@ func (s *Survey) notices() (out map[news]member.Notice, revision uint64) {
 	for _, t := range s.failingRules() {
 		add(t.key, t.Finding)
 	}
-	for _, t := range s.backends.troubles {
-		if t.Graph != nil { // An internal error has no route.
+	for _, troubles := range s.backends.events {
+		for _, t := range troubles {
 			add(keyOf(*t.Graph), t.Finding)
 		}
 	}
 	return out, s.revision
 }
 
+// series has the labels by which the metrics count findings.
+type series struct{ cluster, severity, reason string }
+
 // Count calls add for each finding about an object, without the state of its proxies. It is for metrics.
 func (s *Survey) Count(add func(cluster, severity, reason string)) {
-	troubles, _ := s.current()
-	s.examining.Lock()
-	troubles = slices.Concat(troubles, s.invalidGateways())
-	s.examining.Unlock()
-	for _, t := range once(troubles) {
-		add(t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown"))
+	for labels, n := range s.countFindings() {
+		for range n {
+			add(labels.cluster, labels.severity, labels.reason)
+		}
 	}
+}
+
+// countFindings returns the numbers of findings, which the caller must not modify.
+func (s *Survey) countFindings() map[series]int {
+	s.examining.Lock()
+	defer s.examining.Unlock()
+	s.examine()
+	now := time.Now()
+	version := s.update(now)
+	return s.counts.get(version, func() map[series]int {
+		out := map[series]int{}
+		for _, t := range once(slices.Concat(s.allTroubles(version, now), s.invalidGateways())) {
+			out[series{t.Subject.Cluster, t.Severity, cmp.Or(t.Reason, "Unknown")}]++
+		}
+		return out
+	})
 }

@@ -22,11 +22,13 @@ type emptyBackends struct {
 	troubles map[api.Ref]*trouble                // lacks the backends that nothing needs
 	stale    map[api.Ref]struct{}                // has only backends that are in records
 	ofRoute  smallset.Index[record.Key, api.Ref] // the backends whose troubles were computed from a route
+	// events has the trouble of each record of a backend, because the first route of each record gets an event.
+	events map[api.Ref][]*trouble
 }
 
 func newEmptyBackends() emptyBackends {
 	return emptyBackends{records: smallset.Index[api.Ref, record.Key]{}, troubles: map[api.Ref]*trouble{},
-		stale: map[api.Ref]struct{}{}, ofRoute: smallset.Index[record.Key, api.Ref]{}}
+		stale: map[api.Ref]struct{}{}, ofRoute: smallset.Index[record.Key, api.Ref]{}, events: map[api.Ref][]*trouble{}}
 }
 
 // set notes whether a record of a backend is empty.
@@ -41,6 +43,40 @@ func (b *emptyBackends) set(k record.Key, empty bool) {
 	b.invalidate(backend)
 	if b.records[backend].Len() == 0 {
 		delete(b.troubles, backend)
+		delete(b.events, backend)
+	}
+}
+
+// forgetBackend frees what was kept for a record that is no longer empty. The caller holds s.examining.
+func (s *Survey) forgetBackend(k record.Key) {
+	if len(s.empty) == 0 { // A map keeps its size.
+		s.backends, s.empty, s.idle = newEmptyBackends(), map[record.Key]struct{}{}, map[record.Key]idleOf{}
+		return
+	}
+	backend := problems.BackendRef(k)
+	for _, route := range s.state.AllRoutesTo(k) {
+		// If the backend has other empty records, its trouble is stale, and notes its routes again.
+		s.backends.ofRoute.Remove(route, backend)
+		if s.backends.ofRoute[route].Len() == 0 {
+			delete(s.idle, route)
+		}
+	}
+}
+
+// examineCollector marks the troubles of the old and the new tracing collector of a Gateway as stale, because a
+// backend has a trouble only while a Gateway uses it. The caller holds s.examining.
+func (s *Survey) examineCollector(k record.Key) {
+	if k.Kind != record.KindGateway {
+		return
+	}
+	if before, traced := s.collectors[k]; traced {
+		s.backends.invalidate(before)
+		delete(s.collectors, k)
+	}
+	served, _ := s.state.InEffect(fleetOf(k), k)
+	if tracing := record.AsGateway(served.Value).Tracing; tracing != nil {
+		s.collectors[k] = problems.BackendRef(tracing.Collector)
+		s.backends.invalidate(s.collectors[k])
 	}
 }
 
@@ -65,29 +101,11 @@ func (s *Survey) invalidateBackendsOf(route record.Key) {
 	if len(b.stale) == len(b.records) { // There is no trouble left to mark.
 		return
 	}
-	for _, k := range s.refsOf(route) {
+	for _, k := range s.state.AllBackendsOf(route) {
 		if _, empty := s.empty[k]; empty {
 			b.invalidate(problems.BackendRef(k))
 		}
 	}
-}
-
-// refsOf returns the records that any version of a route refers to, since State.AllRoutesTo counts all versions. The
-// state tells only the backends of the served version.
-func (s *Survey) refsOf(route record.Key) []record.Key {
-	refs := s.state.BackendsOf(route)
-	stored, err := s.Record(route)
-	if err != nil || stored == nil {
-		return refs
-	}
-	refs = slices.Concat(refs, stored.Cur.Refs)
-	if stored.Prev != nil {
-		refs = append(refs, stored.Prev.Refs...)
-	}
-	if stored.Rollback != nil {
-		refs = append(refs, stored.Rollback.Content.Refs...)
-	}
-	return refs
 }
 
 // updateBackends computes the stale troubles of backends. The caller holds s.examining.
@@ -99,16 +117,33 @@ func (s *Survey) updateBackends() {
 	for backend := range b.stale {
 		keys := slices.SortedFunc(b.records[backend].All(), record.Key.Compare)
 		t := s.guarded(keys[0], func() *trouble { return s.emptyBackend(keys...) })
-		if reflect.DeepEqual(t, b.troubles[backend]) {
+		events := s.eventsOf(keys, t)
+		if reflect.DeepEqual(t, b.troubles[backend]) && reflect.DeepEqual(events, b.events[backend]) {
 			continue
 		}
 		s.revision++
-		b.troubles[backend] = t
+		b.troubles[backend], b.events[backend] = t, events
 		if t == nil {
 			delete(b.troubles, backend)
+			delete(b.events, backend)
 		}
 	}
 	b.stale = map[api.Ref]struct{}{} // A map keeps its size.
+}
+
+// eventsOf returns the troubles of the single records of a backend. whole is the trouble of all of its records. The
+// caller holds s.examining.
+func (s *Survey) eventsOf(keys []record.Key, whole *trouble) (out []*trouble) {
+	for _, k := range keys {
+		t := whole
+		if whole != nil && len(keys) > 1 {
+			t = s.guarded(k, func() *trouble { return s.emptyBackend(k) })
+		}
+		if t != nil && t.Graph != nil { // An internal error has no route.
+			out = append(out, t)
+		}
+	}
+	return out
 }
 
 // emptyBackend returns the trouble of some records of a backend without a ready endpoint, nil = nothing needs them. Its

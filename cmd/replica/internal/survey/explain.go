@@ -85,7 +85,7 @@ func (s *Survey) filtersIn(e api.Explanation, u *url.URL) (out []problems.Server
 	if e.RouteRef == nil {
 		return out
 	}
-	if route := s.servedRoute("", keyOf(*e.RouteRef)); e.Rule < len(route.Rules) {
+	if route, _ := s.servedRoute("", keyOf(*e.RouteRef)); e.Rule < len(route.Rules) {
 		out = append(out, problems.ServersAmong(backendsOf(route.Rules[e.Rule]), route.Object)...)
 	}
 	return out

@@ -17,15 +17,16 @@ type filterSpec struct {
 
 // idleBackends returns the backends of a route that no answer depends on: those with the weight 0, and mirrors. It
 // returns none if the record lacks the spec.
-func (s Source) idleBackends(route record.Key) []record.Key {
+func (s Source) idleBackends(route record.Key) ([]record.Key, error) {
 	var spec struct {
 		Rules []struct {
 			BackendRefs []backendRef
 			Filters     []filterSpec
 		}
 	}
-	if json.Unmarshal(s.servedRoute("", route).Spec, &spec) != nil {
-		return nil
+	served, err := s.servedRoute("", route)
+	if known := json.Unmarshal(served.Spec, &spec) == nil; !known {
+		return nil, err
 	}
 	var idle, needed []backendRef
 	for _, rule := range spec.Rules {
@@ -52,7 +53,7 @@ func (s Source) idleBackends(route record.Key) []record.Key {
 				ref.Name == b.Name && cmp.Or(b.Port, ref.Port) == ref.Port
 		}
 		return !slices.ContainsFunc(idle, names) || slices.ContainsFunc(needed, names)
-	})
+	}), nil
 }
 
 // needs reports whether the answers of a route depend on one of its backends. It is asked only about backends without
@@ -61,7 +62,11 @@ func (s *Survey) needs(route, backend record.Key) bool {
 	served, _ := s.state.InEffect("", route)
 	known := s.idle[route]
 	if known.hash != served.Hash {
-		known = idleOf{served.Hash, s.idleBackends(route)}
+		idle, err := s.idleBackends(route)
+		if err != nil { // All of its backends count as needed, until its next examination reads it again.
+			s.mark([]record.Key{route})
+		}
+		known = idleOf{served.Hash, idle}
 		s.idle[route] = known
 	}
 	return !slices.Contains(known.backends, backend) && !problems.IsOverruled(s.state, route)
@@ -76,13 +81,13 @@ type idleOf struct {
 // inNeed returns the routes that refer to a backend, from the first whose answers depend on it. Only those up to that
 // one are read. It notes that the trouble of the backend depends on all of the routes. The caller holds s.examining.
 func (s *Survey) inNeed(backend record.Key) []record.Key {
-	if _, n := s.state.RoutesTo(backend); n == 0 { // no Gateway serves it
-		return nil
-	}
 	all := s.state.AllRoutesTo(backend)
 	ref := problems.BackendRef(backend)
 	for _, route := range all {
 		s.backends.ofRoute.Add(route, ref)
+	}
+	if _, n := s.state.RoutesTo(backend); n == 0 { // No Gateway serves it.
+		return nil
 	}
 	for i, route := range all {
 		if s.needs(route, backend) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/cluster/member"
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -30,6 +31,13 @@ func service(name string, ready bool) string {
 			"endpoints: [{addresses: [10.0.0.1], conditions: {ready: %t}}]}\n", name, ready)
 }
 
+// tracedBy returns the policy that makes a Service the tracing collector of the Gateway gw.
+func tracedBy(service string) string {
+	return object("gateway.networking.x-k8s.io/v1alpha1", "XTelemetryPolicy", "traces",
+		"targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: gw}], "+
+			"tracing: {mode: Enabled, provider: {backendRef: {name: "+service+", port: 80}}}")
+}
+
 // randomObject returns the name of an object, and a random version of its manifests, "" = it is deleted.
 func randomObject(t *testing.T, r *rand.Rand) (name, manifests string) {
 	pick := func(of ...string) string { return of[r.IntN(len(of))] }
@@ -37,7 +45,8 @@ func randomObject(t *testing.T, r *rand.Rand) (name, manifests string) {
 		return fmt.Sprintf("{name: %s, port: %s%s}", pick("shop", "auth"), pick("80", "80", "81"),
 			pick("", "", "", ", weight: 0", ", group: multicluster.x-k8s.io, kind: ServiceImport"))
 	}
-	name = pick("r1", "r2", "r3", "r1", "r2", "r3", "shop", "auth", "export", "secure", "tenant", "tls", "p1", "p2")
+	name = pick("r1", "r2", "r3", "r1", "r2", "r3", "shop", "auth", "export", "secure", "tenant", "tls", "p1", "p2",
+		"traces", "grpc")
 	switch name {
 	case "shop", "auth":
 		manifests = service(name, r.IntN(3) == 0)
@@ -45,13 +54,18 @@ func randomObject(t *testing.T, r *rand.Rand) (name, manifests string) {
 		manifests = object("multicluster.x-k8s.io/v1beta1", "ServiceExport", "shop", "")
 	case "secure":
 		manifests = gateway(pick("envoy", "envoy", "envoy", "envyo"), pick("*.example", "*.example", "a.example"))
+	case "traces":
+		manifests = tracedBy(pick("shop", "auth"))
+	case "grpc":
+		manifests = object(v1, "GRPCRoute", name, fmt.Sprintf("parentRefs: [{name: %s}], hostnames: [g.example], "+
+			"rules: [{backendRefs: [%s]}]", pick("gw", "wg", "wg"), backend()))
 	case "tenant":
 		manifests = set(pick("*.example", "b.example"))
 	case "tls":
 		manifests = certificate(t, pick("a.example", "*.example"), r.IntN(4)-2, 2+r.IntN(8))
 	case "p1", "p2":
-		manifests = policy("AccessPolicy", name, pick("Gateway/gw", "ListenerSet/tenant", "HTTPRoute/r1", "HTTPRoute/r2"),
-			pick(askAuth, askAuth, password))
+		manifests = policy("AccessPolicy", name,
+			pick("Gateway/gw", "ListenerSet/tenant", "HTTPRoute/r1", "HTTPRoute/r2"), pick(askAuth, askAuth, password))
 	default:
 		manifests = object(v1, "HTTPRoute", name, fmt.Sprintf(
 			"parentRefs: [{%s}], hostnames: [%s.example], rules: [{%sbackendRefs: [%s]}]",
@@ -83,7 +97,9 @@ func (w *world) readAll(s *Survey) string {
 	for id, n := range notices {
 		events[fmt.Sprint(id)] = n.Text
 	}
-	text, err := json.MarshalIndent(map[string]any{"status": status.Failures, "edge": edge.Failures,
+	counts := map[string]int{}
+	s.Count(func(cluster, severity, reason string) { counts[cluster+" "+severity+" "+reason]++ })
+	text, err := json.MarshalIndent(map[string]any{"status": status.Failures, "edge": edge.Failures, "counts": counts,
 		"policies": policies, "overview": overview, "graph": graph, "search": hits, "events": events}, "", " ")
 	if err != nil {
 		w.t.Fatal(err)
@@ -91,8 +107,8 @@ func (w *world) readAll(s *Survey) string {
 	return string(text)
 }
 
-// TestKeptFindingsAreCurrent takes random steps. After each step, a survey that has followed all changes must answer
-// like a new survey of the same state.
+// TestKeptFindingsAreCurrent takes random steps. After every few steps, a survey that has followed all changes must
+// answer like a new survey of the same state.
 func TestKeptFindingsAreCurrent(t *testing.T) {
 	reasons := map[string]bool{}
 	for seed := range uint64(4) {
@@ -102,10 +118,16 @@ func TestKeptFindingsAreCurrent(t *testing.T) {
 			clusters := map[string]map[string]string{"a": {}, "b": {}}
 			for step := range 200 {
 				did := w.randomStep(t, r, clusters)
+				for range r.IntN(4) {
+					if r.IntN(2) == 0 {
+						w.examineBatch()
+					}
+					did += "; " + w.randomStep(t, r, clusters)
+				}
 				fresh := &Survey{Source: w.Source}
 				fresh.mark(slices.Collect(maps.Keys(w.contents)))
 				if diff := cmp.Diff(w.readAll(fresh), w.readAll(&w.Survey)); diff != "" {
-					t.Fatalf("seed %d, step %d (%.300s): -new +kept\n%s", seed, step, did, diff)
+					t.Fatalf("seed %d, step %d (%.1200s): -new +kept\n%s", seed, step, did, diff)
 				}
 				for _, f := range w.overview().Findings {
 					reasons[f.Reason] = true
@@ -143,11 +165,63 @@ func (w *world) randomStep(t *testing.T, r *rand.Rand, clusters map[string]map[s
 		}
 		w.Observe(w.served.Apply(changes))
 		return "the removal of " + cluster
+	case n < 19:
+		return w.rebuild(r)
+	case n < 21:
+		for i := range batch + batch/2 { // Each batch then takes only some of the real changes.
+			w.mark([]record.Key{{Kind: record.KindNamespace, Name: fmt.Sprint("gone-", i)}})
+		}
+		return "a backlog"
+	case n < 33:
+		return w.keepEarlier(r)
 	}
 	name, manifests := randomObject(t, r)
 	clusters[cluster][name] = manifests
 	w.put(cluster, append(slices.Sorted(maps.Values(clusters[cluster])), users)...)
 	return fmt.Sprint(cluster, "/", name, ": ", manifests)
+}
+
+// rebuild replaces the state by one that lacks a route, as a restored snapshot may.
+func (w *world) rebuild(r *rand.Rand) string {
+	lost := w.randomRoute(r)
+	delete(w.contents, lost)
+	var all []assemble.Change
+	for _, k := range slices.SortedFunc(maps.Keys(w.contents), record.Key.Compare) {
+		all = append(all, assemble.Change{Key: k, Cur: &assemble.Content{Content: w.contents[k], Index: w.index}})
+	}
+	w.served = assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})
+	w.Observe(w.served.Apply(all))
+	return fmt.Sprint("a rebuild without ", lost)
+}
+
+// randomRoute returns one of the routes, or the zero key.
+func (w *world) randomRoute(r *rand.Rand) record.Key {
+	routes := slices.SortedFunc(slices.Values(w.served.Routes()), record.Key.Compare)
+	if len(routes) == 0 {
+		return record.Key{}
+	}
+	return routes[r.IntN(len(routes))]
+}
+
+// keepEarlier gives a route its earlier content too: as the previous one, after a rejection, or as a rollback.
+func (w *world) keepEarlier(r *rand.Rand) string {
+	k := w.randomRoute(r)
+	var route record.Route
+	if w.earlier[k].Hash == "" || record.Unmarshal(w.contents[k].Payload, &route) != nil {
+		return "nothing"
+	}
+	w.index++
+	earlier := &assemble.Content{Content: w.earlier[k], Index: w.index - 1}
+	c := assemble.Change{Key: k, Cur: &assemble.Content{Content: w.contents[k], Index: w.index}, Prev: earlier}
+	how := []string{"a previous content", "a rejection", "a rollback"}[r.IntN(3)]
+	switch how {
+	case "a rejection":
+		c.Pins = []assemble.Pin{{Form: c.Cur.Hash, Reason: "rejected"}}
+	case "a rollback":
+		c.Prev, c.Rollback = nil, &assemble.Rollback{Content: earlier, Replaces: route.Object.Version()}
+	}
+	w.Observe(w.served.Apply([]assemble.Change{c}))
+	return fmt.Sprint(how, " of ", k)
 }
 
 func TestAClockThatIsSetBackEndsAnExpiry(t *testing.T) {
@@ -194,12 +268,13 @@ func (p *podless) refresh() {
 	p.overview()
 }
 
-// refreshAll also does the work of the other pages of the console, and of a round of events.
+// refreshAll also does the work of the other pages of the console, of a scrape and of a round of events.
 func (p *podless) refreshAll() {
 	p.refresh()
 	p.outlineOf(gatewayOf("a/default/gw"))
 	_, _ = p.Search(p.t.Context(), api.SearchQuery{Text: "s1.example"})
 	p.announce(&p.events)
+	p.Count(func(_, _, _ string) {})
 }
 
 func allocated(f func()) (objects, bytes uint64) {
@@ -219,6 +294,13 @@ func TestCostOfReadersFollowsTheChange(t *testing.T) {
 			p.refreshAll()
 		}
 		_, out["bytes at rest"] = allocated(p.refreshAll)
+		version := p.outlines.version
+		p.put("a", p.manifests, route("web", "a.example", toWeb),
+			strings.Replace(service("web", true), "10.0.0.1", "10.0.0.2", 1))
+		_, out["bytes for a healthy endpoint"] = allocated(p.refreshAll)
+		if p.outlines.version != version {
+			t.Error("a healthy endpoint has dropped the outlines of Gateways")
+		}
 		p.change("b.example", true)
 		_, out["bytes for a healthy route"] = allocated(p.refresh)
 		p.change("b.example", false)

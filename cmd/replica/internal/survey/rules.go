@@ -15,11 +15,11 @@ import (
 
 // servedRoute returns the version of a route that a fleet is served, or an empty one. It reads the store, because the
 // state keeps neither the spec nor the backends of rules.
-func (s Source) servedRoute(fleet string, k record.Key) (route record.Route) {
+func (s Source) servedRoute(fleet string, k record.Key) (route record.Route, _ error) {
 	served, ok := s.State().InEffect(fleet, k)
 	stored, err := s.Record(k)
 	if !ok || err != nil || stored == nil {
-		return route
+		return route, err
 	}
 	content := stored.Cur // also if the store is so far ahead that it no longer has the served version
 	if stored.Prev != nil && stored.Prev.Hash == served.Hash {
@@ -28,9 +28,9 @@ func (s Source) servedRoute(fleet string, k record.Key) (route record.Route) {
 		content = stored.Rollback.Content
 	}
 	if record.Unmarshal(content.Payload, &route) != nil {
-		return record.Route{}
+		return record.Route{}, nil // Another read would not help.
 	}
-	return route
+	return route, nil
 }
 
 // backendsOf returns the records of the backends of a rule, with those of its filters.
@@ -52,7 +52,7 @@ func (d *drawing) addRoute(k record.Key, route api.Route, gateway record.Key, bi
 	if gateway != (record.Key{}) {
 		fleet = fleetOf(gateway)
 	}
-	served := d.source.servedRoute(fleet, k)
+	served, _ := d.source.servedRoute(fleet, k) // A route that cannot be read is drawn without its rules.
 	out := api.GraphRoute{Route: route, Listeners: []api.ListenerRef{}, Rules: []api.GraphRule{},
 		Policies: d.policies(explain.PoliciesOf(served.Object, served.Policies))}
 	for _, b := range bindings {

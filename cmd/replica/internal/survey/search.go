@@ -67,7 +67,7 @@ func matcher(text string) func(k record.Key, hostname string) match {
 			return wildcard
 		case hostname != "" && contains(hostname):
 			return partial
-		case contains(k.Name[strings.IndexByte(k.Name, '/')+1:]):
+		case contains(refOf(k).Name):
 			return byName
 		case hostname == "" && whole && k.Kind == record.KindRoute:
 			return anyHost

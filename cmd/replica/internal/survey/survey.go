@@ -68,15 +68,17 @@ type Survey struct {
 	complete  bool                           // a view of the leader or of an edge replica had nothing left to examine
 
 	conditions uint64 // counts the changes of troubles
-	examined   uint64 // counts the examined records and the rebuilt states
+	examined   uint64 // counts the examined routes, Gateways and ListenerSets, and the rebuilt states
 
-	backends emptyBackends
+	backends   emptyBackends
+	collectors map[record.Key]api.Ref // the backends that get the traces of Gateways
 
 	// These fields keep what readers derive from the findings.
 	ranking       *ranking // of the last overview, nil = there was none
 	failureList   singleMemo[[]*trouble]
 	troubleList   singleMemo[[]*trouble]
 	viewFailures  memo[bool, page] // by whether the view is that of an edge replica
+	counts        singleMemo[map[series]int]
 	policyFailure singleMemo[map[api.Ref]*api.Finding]
 	// A memo has its own lock, so the next two are used without examining. Their values take long to compute.
 	outlines memo[record.Key, outline] // by Gateway

@@ -28,18 +28,21 @@ type world struct {
 	served   *assemble.State
 	index    uint64
 	contents map[record.Key]record.Content
+	earlier  map[record.Key]record.Content // the content of each record before its last change
 	proxies  []xds.Report
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{t: t, contents: map[record.Key]record.Content{},
+	w := &world{t: t, contents: map[record.Key]record.Content{}, earlier: map[record.Key]record.Content{},
 		served: assemble.New(assemble.Config{ControllerNames: []string{replicatest.Controller}})}
 	w.Source = Source{State: func() *assemble.State { return w.served }, View: w.view,
 		Leads:  func() bool { return true },
 		Writes: func() bool { return false },
 		Open:   func(sealed, _ []byte) ([]byte, error) { return sealed, nil },
-		Record: func(k record.Key) (*store.Record, error) { return &store.Record{Cur: w.contents[k]}, nil },
-		Due:    func(_ string, index uint64) uint64 { return min(index, w.index) }}
+		Record: func(k record.Key) (*store.Record, error) {
+			return &store.Record{Cur: w.contents[k], Prev: new(w.earlier[k])}, nil
+		},
+		Due: func(_ string, index uint64) uint64 { return min(index, w.index) }}
 	return w
 }
 
@@ -76,7 +79,7 @@ func (w *world) put(cluster string, manifests ...string) {
 	for k, p := range records {
 		delete(gone, k)
 		if w.contents[k].Hash != p.Content().Hash || !slices.Equal(w.contents[k].Refs, p.Refs) {
-			w.contents[k] = p.Content()
+			w.earlier[k], w.contents[k] = w.contents[k], p.Content()
 			changes = append(changes, assemble.Change{Key: k,
 				Cur: &assemble.Content{Content: p.Content(), Index: w.index}})
 		}

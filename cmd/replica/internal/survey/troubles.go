@@ -59,12 +59,13 @@ func (s *Survey) examine() (left int) {
 		s.hostsOf, s.hosts, s.omitted = map[record.Key][]problems.Host{}, hostCounts{}, hostCounts{}
 		s.listening, s.suspect, s.invalid = map[record.Key]listening{}, map[record.Key][]api.Finding{},
 			map[record.Key]struct{}{}
-		s.backends = newEmptyBackends()
+		s.backends, s.collectors = newEmptyBackends(), map[record.Key]api.Ref{}
 	}
 	if state != s.state { // a rebuilt state does not report what it lacks
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.troubles)), maps.Keys(s.empty))
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.listening)), maps.Keys(s.hostsOf))
 		keys = slices.AppendSeq(slices.AppendSeq(keys, maps.Keys(s.failing)), maps.Keys(s.servers))
+		keys = slices.AppendSeq(keys, maps.Keys(s.collectors))
 		s.state = state
 		s.examined++
 		clear(s.backends.ofRoute) // All empty backends are among the keys.
@@ -77,7 +78,9 @@ func (s *Survey) examine() (left int) {
 
 // examineOne brings the findings about a record up to date. The caller holds s.examining.
 func (s *Survey) examineOne(k record.Key) {
-	s.examined++
+	if k.Kind == record.KindRoute || k.Kind == record.KindGateway || k.Kind == record.KindListenerSet {
+		s.examined++
+	}
 	before, panicked := s.troubles[k], true
 	_, wasEmpty := s.empty[k]
 	delete(s.troubles, k)
@@ -91,6 +94,7 @@ func (s *Survey) examineOne(k record.Key) {
 		s.examineHosts(k)
 		s.examineRules(k)
 		s.examineServers(k)
+		s.examineCollector(k)
 		s.invalidateBackendsOf(k)
 		found := troubleOf(s.state, k)
 		panicked = false
@@ -105,6 +109,9 @@ func (s *Survey) examineOne(k record.Key) {
 	_, empty := s.empty[k]
 	if empty || wasEmpty {
 		s.backends.set(k, empty)
+	}
+	if wasEmpty && !empty {
+		s.forgetBackend(k)
 	}
 	if empty != wasEmpty || panicked { // A panic may have removed findings without counting that.
 		s.revision++
@@ -128,16 +135,21 @@ func (s *Survey) refresh(k record.Key) {
 }
 
 // current returns the troubles of all objects in no order, which the caller must not modify. The version changes
-// whenever a trouble or an object does.
+// whenever a trouble, a route, a Gateway or a ListenerSet does.
 func (s *Survey) current() (all []*trouble, version uint64) {
 	s.examining.Lock()
 	defer s.examining.Unlock()
 	s.examine()
 	now := time.Now()
 	version = s.update(now)
+	return s.allTroubles(version, now), version + s.examined
+}
+
+// allTroubles returns the troubles of a version, which update has just returned. The caller holds s.examining.
+func (s *Survey) allTroubles(version uint64, now time.Time) []*trouble {
 	return s.troubleList.get(version, func() []*trouble {
 		return slices.AppendSeq(slices.Clone(s.failures(now)), maps.Values(s.troubles))
-	}), version + s.examined
+	})
 }
 
 // troubleOf returns what is wrong with the object of a record, nil = nothing. The view has the findings about Gateways.
