@@ -2,6 +2,7 @@ package changes
 
 import (
 	"encoding/json"
+	"reflect"
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -42,7 +43,7 @@ type listening struct {
 // listeningCause returns the policies and the settings of EnvoyFleets that changed a Gateway or a ListenerSet, with the
 // problems that they cause.
 func listeningCause(a, b listening) []Difference {
-	out := policyCause(a.Policies, b.Policies)
+	out := policyCause(a.Policies, b.Policies, false)
 	invalid := a.Infrastructure != nil && a.Infrastructure.Invalid || b.Infrastructure != nil && b.Infrastructure.Invalid
 	if !invalid { // the record of an invalid one lacks the settings that were asked for
 		out = append(out, differences("envoyFleet", fleetTree(a.Infrastructure), fleetTree(b.Infrastructure))...)
@@ -50,7 +51,7 @@ func listeningCause(a, b listening) []Difference {
 	if len(out) == 0 {
 		return nil
 	}
-	return append(out, differingSets("problems", messages(a.allProblems()), messages(b.allProblems()))...)
+	return append(out, differingProblems(problemLeaves(a.allProblems()), problemLeaves(b.allProblems()))...)
 }
 
 // fleetTree returns the merged spec of the EnvoyFleets of a Gateway, or nil.
@@ -75,7 +76,7 @@ func (l listening) allProblems() []record.Problem {
 // routeCause returns what the author changed, or else the problems that a change of another object caused or solved.
 // With both it names the policies that changed.
 func routeCause(a, b record.Route) []Difference {
-	policies := policyCause(a.Policies, b.Policies)
+	policies := policyCause(a.Policies, b.Policies, !reflect.DeepEqual(a.Rules, b.Rules))
 	var specA, specB any
 	if json.Unmarshal(a.Spec, &specA) == nil && json.Unmarshal(b.Spec, &specB) == nil {
 		if edits := differences("", specA, specB); len(edits) > 0 {
@@ -85,23 +86,13 @@ func routeCause(a, b record.Route) []Difference {
 	if a.Object != b.Object {
 		return nil
 	}
-	return append(policies, differingSets("problems", messages(a.Problems), messages(b.Problems))...)
-}
-
-func messages(problems []record.Problem) (out []any) {
-	seen := map[string]bool{}
-	for _, p := range problems {
-		if !seen[p.Message] {
-			seen[p.Message], out = true, append(out, p.Message)
-		}
-	}
-	return out
+	return append(policies, differingProblems(problemLeaves(a.Problems), problemLeaves(b.Problems))...)
 }
 
 func backendCause(a, b record.Backend) []Difference {
 	switch {
 	case a.Missing == b.Missing:
-		return policyCause(a.Policies, b.Policies)
+		return policyCause(a.Policies, b.Policies, false)
 	case a.Missing:
 		return []Difference{{Text: "can be used again"}}
 	case b.Problem != nil:

@@ -150,30 +150,8 @@ func asTree(v any) (any, error) {
 		delete(fields, "Level") // these change when an upgrade is finished, which is no edit of the object
 		delete(fields, "Strict")
 	}
-	shortenProblems(out)
+	markWords(out)
 	return out, nil
-}
-
-// shortenProblems replaces each problem in a tree by its message.
-func shortenProblems(v any) {
-	switch v := v.(type) {
-	case []any:
-		for i, item := range v {
-			if p, ok := item.(map[string]any); ok && p["reason"] != nil && p["message"] != nil {
-				v[i] = p["message"]
-			}
-			shortenProblems(v[i])
-		}
-	case map[string]any:
-		if v["reason"] != nil && v["message"] != nil { // These fields appear when an upgrade is finished.
-			delete(v, "code")
-			delete(v, "cause")
-			delete(v, "field")
-		}
-		for _, below := range v {
-			shortenProblems(below)
-		}
-	}
 }
 
 // differences compares two trees below a path.
@@ -196,7 +174,7 @@ func differences(path string, a, b any) []Difference {
 		return []Difference{added(path, shown(b))}
 	case b == nil:
 		return []Difference{removed(path, shown(a))}
-	case text(a) == text(b):
+	case text(a) == text(b), isWorded(a) && same(a, b):
 		return nil
 	case shown(a) == "" || shown(b) == "":
 		return []Difference{{Path: path, Text: "changed"}}
@@ -223,16 +201,13 @@ func differingSets(path string, a, b []any) []Difference {
 	if path == "problems" {
 		return differingProblems(a, b)
 	}
-	var parts, gone, come []string
-	for _, x := range a {
-		if !slices.Contains(b, x) {
-			parts, gone = append(parts, "-"+text(x)), append(gone, text(x))
-		}
+	var parts []string
+	gone, come := unmatched(a, b)
+	for _, x := range gone {
+		parts = append(parts, "-"+x)
 	}
-	for _, y := range b {
-		if !slices.Contains(a, y) {
-			parts, come = append(parts, "+"+text(y)), append(come, text(y))
-		}
+	for _, y := range come {
+		parts = append(parts, "+"+y)
 	}
 	d := Difference{Path: path, Text: strings.Join(parts, " "), Old: strings.Join(gone, " "), New: strings.Join(come, " ")}
 	switch {
@@ -243,7 +218,7 @@ func differingSets(path string, a, b []any) []Difference {
 			d.Type = Removed
 		}
 		return []Difference{d}
-	case !slices.Equal(a, b):
+	case !slices.EqualFunc(a, b, same):
 		return []Difference{{Path: path, Text: "in another order"}}
 	}
 	return nil
@@ -251,15 +226,12 @@ func differingSets(path string, a, b []any) []Difference {
 
 // differingProblems has a line for each problem that is new, and then for each that is solved.
 func differingProblems(a, b []any) (out []Difference) {
-	for _, y := range b {
-		if !slices.Contains(a, y) {
-			out = append(out, Difference{Type: NewProblem, Text: "new problem: " + text(y)})
-		}
+	gone, come := unmatched(a, b)
+	for _, message := range come {
+		out = append(out, Difference{Type: NewProblem, Text: "new problem: " + message})
 	}
-	for _, x := range a {
-		if !slices.Contains(b, x) {
-			out = append(out, Difference{Type: SolvedProblem, Text: "solved: " + text(x)})
-		}
+	for _, message := range gone {
+		out = append(out, Difference{Type: SolvedProblem, Text: "solved: " + message})
 	}
 	return out
 }
@@ -307,8 +279,11 @@ func shown(v any) string {
 }
 
 func text(v any) string {
-	if s, ok := v.(string); ok {
-		return s
+	switch v := v.(type) {
+	case string:
+		return v
+	case worded:
+		return v.text
 	}
 	b, _ := json.Marshal(v)
 	return string(b)

@@ -18,7 +18,7 @@ func policyTree(p record.Policy) (any, error) {
 	if json.Unmarshal(p.Spec, &fields) != nil || fields == nil {
 		return asTree(p)
 	}
-	fields["problems"] = messages(p.Problems)
+	fields["problems"] = problemLeaves(p.Problems)
 	return keepZeros(fields), nil
 }
 
@@ -50,8 +50,9 @@ func label(a record.Attached) string {
 	return a.Policy.Kind + " " + a.Policy.Name + " (for " + a.Section + ")"
 }
 
-// policyCause returns the policies that came, went or changed between two versions of a record.
-func policyCause(before, after []record.Attached) (out []Difference) {
+// policyCause returns the policies that came, went or changed between two versions of a record. rulesDiffer says
+// whether the record is a route whose compiled rules have changed.
+func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Difference) {
 	add := func(a record.Attached, text string) {
 		d := Difference{Text: label(a) + ": " + text}
 		if record.HasTargets(a.Policy.Kind) {
@@ -69,7 +70,12 @@ func policyCause(before, after []record.Attached) (out []Difference) {
 			continue
 		}
 		a := before[at]
+		// The same version of a policy reads otherwise if it was reworded, or if the ConfigMap of a RouteFilter changed.
+		textsCount := a.Policy != b.Policy || rulesDiffer && !record.HasTargets(b.Policy.Kind)
 		edits := differences("", settingsTree(a), settingsTree(b))
+		edits = slices.DeleteFunc(edits, func(d Difference) bool {
+			return !textsCount && d.Type != Added && d.Type != Removed
+		})
 		switch {
 		case a.Policy != b.Policy && (record.HasTargets(b.Policy.Kind) || len(edits) == 0):
 			add(b, "changed")
@@ -120,13 +126,35 @@ func withPolicies(tree any, policies []record.Attached) any {
 	for _, a := range policies {
 		names = append(names, label(a))
 		for _, s := range a.Settings {
-			settings = append(settings, label(a)+" "+s.Field+"="+s.Value)
+			name := label(a) + " " + s.Field
+			settings = append(settings, worded{text: name + "=" + s.Value, facts: name + " " + a.Policy.Version()})
 		}
 	}
 	if len(policies) > 0 {
 		fields["policies"], fields["policySettings"] = names, settings
 	}
 	return fields
+}
+
+// portableSettings returns the settings of the policies of a record for a comparison between member clusters, in which
+// versions mean nothing. rules is the portable tree of the compiled rules, which are the facts of a RouteFilter.
+func portableSettings(policies []record.Attached, rules []any) (out []any) {
+	for _, a := range policies {
+		for _, s := range a.Settings {
+			name := label(a) + " " + s.Field
+			leaf := worded{text: name + "=" + s.Value, facts: name + "=" + s.Value}
+			if !record.HasTargets(a.Policy.Kind) {
+				leaf.facts = name
+				for i, rule := range rules {
+					if slices.Contains(a.Rules, i) {
+						leaf.facts += " " + record.Hash([]byte(text(rule)))
+					}
+				}
+			}
+			out = append(out, leaf)
+		}
+	}
+	return out
 }
 
 // withoutPolicyFilters leaves in the tree of a match only the filters that its rule has by itself.

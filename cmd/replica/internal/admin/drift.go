@@ -71,9 +71,13 @@ type variant struct {
 }
 
 // variantOf returns the variant that a cluster serves.
-func variantOf(k record.Key, served assemble.InEffect) (v variant, err error) {
+func variantOf(state *assemble.State, k record.Key, served assemble.InEffect, words wordings) (v variant, err error) {
 	v.Cluster, v.hash, v.degraded = k.Cluster, served.Hash, served.Degraded
-	if v.Payload, err = record.Marshal(served.Value); err == nil {
+	v.Payload, err = record.Marshal(served.Value)
+	if err == nil {
+		v.Payload, err = words.align(state, k, v.Payload)
+	}
+	if err == nil {
 		v.print, err = v.Fingerprint(k.Kind)
 	}
 	return v, err
@@ -85,6 +89,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	out.Outdated = map[string]string{}
 	var variants []variant
 	var missing []string
+	words := wordings{}
 	for _, k.Cluster = range clusters {
 		served, ok := state.InEffect("", k)
 		if !ok {
@@ -96,7 +101,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 		} else if served.Pending != "" {
 			out.Outdated[k.Cluster] = api.NotLive
 		}
-		v, err := variantOf(k, served)
+		v, err := variantOf(state, k, served, words)
 		if err != nil {
 			return out, err
 		}
@@ -112,7 +117,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 	slices.SortStableFunc(variants, func(a, b variant) int { return cmp.Compare(len(b.clusters), len(a.clusters)) })
 	out.Same = variants[0].clusters
 	for _, v := range variants[1:] {
-		details := across(k.Kind, variants[0].withSpec(get, k), v.withSpec(get, k))
+		details := across(k.Kind, variants[0].withSpec(state, get, k, words), v.withSpec(state, get, k, words))
 		out.Others = append(out.Others,
 			api.DriftGroup{Clusters: v.clusters, Differences: changes.Lines(details), Details: details})
 	}
@@ -124,7 +129,7 @@ func driftOf(state *assemble.State, get recordReader, k record.Key, clusters []s
 
 // withSpec returns the variant of a route with its payload from the store, because the state keeps no specs. If the
 // store no longer has that content, the variant stays as it is.
-func (v variant) withSpec(get recordReader, k record.Key) variant {
+func (v variant) withSpec(state *assemble.State, get recordReader, k record.Key, words wordings) variant {
 	k.Cluster = v.Cluster
 	if k.Kind != record.KindRoute {
 		return v
@@ -134,8 +139,11 @@ func (v variant) withSpec(get recordReader, k record.Key) variant {
 		return v
 	}
 	for _, c := range []*store.Content{&r.Cur, r.Prev, converge.Served(r)} {
-		if c != nil && c.Hash == v.hash {
-			v.Payload = c.Payload
+		if c == nil || c.Hash != v.hash {
+			continue
+		}
+		if payload, err := words.align(state, k, c.Payload); err == nil {
+			v.Payload = payload
 		}
 	}
 	return v

@@ -22,7 +22,7 @@ func differences(a, b passage) (settings []string, differs bool) {
 		return nil, true
 	}
 	if a.Route != "" && b.Route != "" {
-		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a.Answer, b.Answer))
+		settings = slices.Concat(ruleDifferences(a.Taken, b.Taken), policyDifferences(a, b))
 		settings = append(settings, leafDifferences(a, b, settings)...)
 	}
 	if asksOtherwise(a.Answer, b.Answer) {
@@ -92,8 +92,8 @@ func ruleDifferences(a, b *routev3.Route) (out []string) {
 }
 
 // policyDifferences names the fields of policies that have other values.
-func policyDifferences(a, b explain.Answer) []string {
-	before, after := valuesOf(a, ""), valuesOf(b, "")
+func policyDifferences(a, b passage) []string {
+	before, after := valuesOf(a.Answer, ""), valuesOf(b.Answer, "")
 	both := maps.Clone(before)
 	maps.Copy(both, after)
 	selective := selectorDifferences(a, b)
@@ -101,7 +101,7 @@ func policyDifferences(a, b explain.Answer) []string {
 		if field == fieldRules || field == fieldExceptions || field == fieldLimits {
 			return !slices.Contains(selective, field)
 		}
-		return slices.Equal(before[field], after[field])
+		return slices.Equal(before[field], after[field]) || sameSpecs(a, b, field)
 	})
 }
 
@@ -126,15 +126,20 @@ func onlyReports(p explain.Policy) bool {
 	return slices.ContainsFunc(p.Settings, func(s explain.Setting) bool { return s.Field == "mode" })
 }
 
+// settingsInEffect returns the settings of a policy that act on the request of an answer.
+func settingsInEffect(p explain.Policy) []explain.Setting {
+	if p.ReplacedBy != "" || p.Kind == record.AccessPolicy && onlyReports(p) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.Settings), func(s explain.Setting) bool { return s.OverriddenBy != "" })
+}
+
 // valuesOf returns the values in effect of each field of the policies of a kind, "" = any.
 func valuesOf(a explain.Answer, kind string) map[string][]string {
 	out := map[string][]string{}
 	for _, p := range a.Policies {
-		if p.Kind == record.AccessPolicy && onlyReports(p) {
-			continue
-		}
-		for _, s := range p.Settings {
-			if p.ReplacedBy == "" && s.OverriddenBy == "" && (kind == "" || kind == p.Kind) {
+		for _, s := range settingsInEffect(p) {
+			if kind == "" || kind == p.Kind {
 				out[s.Field] = append(out[s.Field], s.Value)
 			}
 		}

@@ -78,7 +78,9 @@ func changed(was, now leaves) []string {
 	maps.Copy(both, was)
 	maps.Copy(both, now)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(both)), func(path string) bool {
-		return reflect.DeepEqual(was[path], now[path])
+		a, isDescribedA := was[path].(described)
+		b, isDescribedB := now[path].(described)
+		return isDescribedA && isDescribedB && a.same(b) || reflect.DeepEqual(was[path], now[path])
 	})
 }
 
@@ -98,6 +100,8 @@ func textOfLeaf(value any) string {
 		return "unset"
 	case string:
 		return value
+	case described:
+		return value.text
 	}
 	text, _ := json.Marshal(value) // it was read from JSON
 	return string(text)

@@ -35,6 +35,8 @@ func (c *comparison) findLosses(before, after passage, r plan.Request) {
 // passage is the way of a request through a Gateway.
 type passage struct {
 	explain.Answer
+	side    side
+	gateway record.Key
 	guards  []guard
 	traffic leaves // of its TrafficPolicies
 	fleet   *spec  // nil = the parameters of the Gateway are invalid
@@ -44,7 +46,7 @@ type passage struct {
 }
 
 func (s side) passage(gateway record.Key, a explain.Answer, sampled bool) passage {
-	return passage{a, s.guards(gateway, a), s.traffic(gateway, a), s.specOf(gateway), sampled}
+	return passage{a, s, gateway, s.guards(gateway, a), s.traffic(gateway, a), s.specOf(gateway), sampled}
 }
 
 // lostChecks describes the checks of one passage that another lacks, or has in a form that may admit more.

@@ -58,7 +58,7 @@ func (c *comparison) refusals() (out []refusal) {
 			old, _ = statusview.Refusals(c.before.State, k)
 		}
 		for _, r := range now {
-			if !slices.Contains(old, r) {
+			if !c.refusedAlready(k, r, old) {
 				out = append(out, refusal{
 					plan.Refusal{Object: name, Part: r.Part, Place: c.placeOf(k, ref), Reason: r.Reason,
 						Message: r.Message, Code: r.Code},

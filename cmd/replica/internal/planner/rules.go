@@ -91,10 +91,11 @@ func containOne(values, texts []string) bool {
 	})
 }
 
-// selectorDifferences names the fields with selectors that treat the request of two answers differently.
-func selectorDifferences(a, b explain.Answer) (out []string) {
+// selectorDifferences names the fields with selectors that treat the request of two passages differently.
+func selectorDifferences(a, b passage) (out []string) {
 	for _, field := range []string{fieldLimits, fieldRules, fieldExceptions} {
-		if !slices.Equal(effectsOf(a, field), effectsOf(b, field)) {
+		differs := !slices.Equal(effectsOf(a.Answer, field), effectsOf(b.Answer, field))
+		if differs && (field != fieldLimits || !sameSpecs(a, b, field)) { // Only the effects of limits are texts.
 			out = append(out, field)
 		}
 	}

@@ -73,7 +73,7 @@ func (c *comparison) compareSample(ctx context.Context, at port, p explain.Probe
 // listSample counts a request, and lists it if its answers differ. Where selectors differ, each path is listed.
 func (c *comparison) listSample(request plan.Request, path string, before, after passage) {
 	c.result.Counts.Compared++
-	if len(selectorDifferences(before.Answer, after.Answer)) == 0 {
+	if len(selectorDifferences(before, after)) == 0 {
 		path = ""
 	}
 	if settings, differs := differences(before, after); differs {

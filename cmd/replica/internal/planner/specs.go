@@ -79,21 +79,20 @@ func (s side) guards(gateway record.Key, a explain.Answer) (out []guard) {
 	return out
 }
 
-// traffic returns the leaves of the TrafficPolicies of an answer that are in effect. For a policy without a spec, the
-// text of each field stands for its leaves.
+// traffic returns the leaves of the TrafficPolicies of an answer that are in effect. For a policy without a spec, each
+// field is one leaf.
 func (s side) traffic(gateway record.Key, a explain.Answer) leaves {
 	out := leaves{}
 	for _, p := range a.Policies {
 		if p.Kind != record.TrafficPolicy {
 			continue
 		}
-		own := s.specOf(record.Key{Cluster: gateway.Cluster, Namespace: p.Namespace, Kind: record.KindPolicy,
-			Name: record.Join(p.Kind, p.Name)})
+		own := s.specOf(keyOfPolicy(gateway, p))
 		for _, setting := range p.Settings {
 			switch {
 			case setting.OverriddenBy != "":
 			case own == nil:
-				out[setting.Field] = setting.Value
+				out[setting.Field] = described{p.String(), s.versionOf(gateway, p), setting.Value}
 			default:
 				own.leaves.copyField(out, setting.Field)
 			}

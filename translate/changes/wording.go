@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package changes
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/fleetgate/fleetgate/translate/record"
+)
+
+// Releases word messages and the texts of settings differently, and a stored record keeps its words. So a tree holds
+// such a text together with the facts that it describes, and other words for the same facts are no difference.
+
+// worded is a leaf of a tree with a text for people.
+type worded struct {
+	text  string
+	facts string
+	// details are the facts that only some format levels store, "" = unknown. They count if both leaves have them.
+	details string
+}
+
+// MarshalJSON leaves out what may differ between leaves that are the same.
+func (w worded) MarshalJSON() ([]byte, error) { return json.Marshal(w.facts) }
+
+// same reports whether two leaves say the same.
+func same(a, b any) bool {
+	x, isWordedA := a.(worded)
+	y, isWordedB := b.(worded)
+	if !isWordedA || !isWordedB {
+		return a == b
+	}
+	return x.text == y.text || x.facts == y.facts && (x.details == y.details || x.details == "" || y.details == "")
+}
+
+// unmatched returns the texts of the leaves that only one of two lists has. A reworded leaf stands for only one leaf of
+// the other list, because several problems of a rule can have the same facts.
+func unmatched(a, b []any) (gone, come []string) {
+	without := func(list, others []any) []any {
+		return slices.DeleteFunc(slices.Clone(list), func(x any) bool {
+			return slices.ContainsFunc(others, func(y any) bool { return x == y || isWorded(x) && text(x) == text(y) })
+		})
+	}
+	rest := without(b, a)
+	for _, x := range without(a, b) {
+		if at := slices.IndexFunc(rest, func(y any) bool { return same(x, y) }); at >= 0 {
+			rest = slices.Delete(rest, at, at+1)
+		} else if !slices.Contains(gone, text(x)) {
+			gone = append(gone, text(x))
+		}
+	}
+	for _, y := range rest {
+		if !slices.Contains(come, text(y)) {
+			come = append(come, text(y))
+		}
+	}
+	return gone, come
+}
+
+func isWorded(v any) bool {
+	_, is := v.(worded)
+	return is
+}
+
+func problemLeaf(p record.Problem) worded {
+	out := worded{text: p.Message, facts: fmt.Sprintf("%s %s %d", p.Condition, p.Reason, p.Rule)}
+	if p.Code != "" || p.Field != "" {
+		out.details = fmt.Sprintf("%s %v %s", p.Code, p.Cause, p.Field)
+	}
+	return out
+}
+
+func problemLeaves(problems []record.Problem) (out []any) {
+	for _, p := range problems {
+		out = append(out, problemLeaf(p))
+	}
+	return out
+}
+
+// problemIn returns the leaf of a part of a tree, if that part is a problem.
+func problemIn(v any) (leaf worded, found bool) {
+	var p record.Problem
+	fields, _ := v.(map[string]any)
+	if fields["reason"] == nil || fields["message"] == nil || json.Unmarshal([]byte(text(v)), &p) != nil {
+		return leaf, false
+	}
+	return problemLeaf(p), true
+}
+
+// markWords replaces the texts for people in the tree of a record by worded leaves. A problem in a list becomes one.
+func markWords(v any) {
+	switch v := v.(type) {
+	case []any:
+		for i, item := range v {
+			if leaf, found := problemIn(item); found {
+				v[i] = leaf
+			}
+			markWords(v[i])
+		}
+	case map[string]any:
+		if leaf, found := problemIn(v); found {
+			v["message"] = leaf
+			delete(v, "code") // These fields appear when an upgrade is finished.
+			delete(v, "cause")
+			delete(v, "field")
+		}
+		if guard, isPolicy := v["Guard"].(map[string]any); isPolicy { // a global policy
+			markPolicy(v, text(guard["Digest"]))
+		}
+		for _, below := range v {
+			markWords(below)
+		}
+	}
+}
+
+// markPolicy marks the texts in the tree of an AccessPolicy, which describe the checks that have a digest.
+func markPolicy(v any, digest string) {
+	switch v := v.(type) {
+	case []any:
+		for _, item := range v {
+			markPolicy(item, digest)
+		}
+	case map[string]any:
+		for name, below := range v {
+			if words, isText := below.(string); isText && (name == "Value" || name == "Text" || name == "Idle") {
+				v[name] = worded{text: words, facts: digest}
+			}
+			markPolicy(below, digest)
+		}
+	}
+}
