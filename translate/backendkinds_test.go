@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,14 +34,20 @@ func TestEveryKindOfBackendHasCode(t *testing.T) {
 }
 
 func TestPoliciesTargetTheBackendsThatTheTableAllows(t *testing.T) {
+	allowed := map[string][]string{
+		"Service":  {"TrafficPolicy", "XBackendTrafficPolicy", "BackendTLSPolicy"},
+		"XBackend": {"TrafficPolicy", "XBackendTrafficPolicy"},
+	}
 	for _, k := range backendref.All() {
 		c := New(Config{})
 		c.facts[input{k.Name, "shop", "web"}] = factOf(k.Name, kinds.Named(k.Name).New())
 		for policy, rules := range policyKinds {
 			p := policyFact(identity{object: record.Object{Kind: policy, Namespace: "shop"}}, kinds.Named(policy).New())
 			problem := rules.refuse(&view{c: c}, p, attach.Target{Group: k.Group, Kind: k.Name, Name: "web"})
-			if want := k.Policies[policy] == backendref.Yes; (problem == nil) != want {
-				t.Errorf("%s may target %s = %v, but its problem is %+v", policy, k.Name, want, problem)
+			want, inTable := slices.Contains(allowed[k.Name], policy), k.Policies[policy] == backendref.Yes
+			if (problem == nil) != want || inTable != want {
+				t.Errorf("%s may target %s = %v, but the table says %v, and its problem is %+v", policy, k.Name, want,
+					inTable, problem)
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -29,10 +30,7 @@ type routeSpec struct {
 	bodies    int         // see takeRoom
 }
 
-func splitRoute(name string) (kind, route string) {
-	kind, route, _ = strings.Cut(name, "/")
-	return kind, route
-}
+func splitRoute(name string) (kind, route string) { return recordname.Split(name) }
 
 // compileRoute compiles a route, once for all its parents.
 func compileRoute(v *view, k record.Key) compiled {

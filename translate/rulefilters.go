@@ -42,7 +42,7 @@ func (r *ruleCompiler) filters(filters []gatewayv1.HTTPRouteFilter, a *action, r
 // filterSpec returns a filter of a route together with the RouteFilter that it names.
 func (v *view) filterSpec(route record.Object, f *gatewayv1.HTTPRouteFilter) filterkind.Spec {
 	out := filterkind.Spec{HTTPRouteFilter: f}
-	if filterkind.Names(f, policyv1.KindRouteFilter) && v.c.cfg.Allows(format.Policies) {
+	if filterkind.Names(f, policyv1.KindRouteFilter) {
 		p := fact[attach.Policy](v, policyv1.KindRouteFilter, route.Namespace, string(f.ExtensionRef.Name))
 		if p != nil {
 			out.RouteFilter = specOf[policyv1.RouteFilterSpec](p)

@@ -40,10 +40,12 @@ func TestInvalidMatchesAreReservedUnlessTheFilterIsHarmless(t *testing.T) {
 		"directResponse: {status: 403}":                 true,
 		"":                                              true, // what is left of a member that this release lacks
 	} {
-		r := routeWithPolicy(t, format.Newest, rule, "RouteFilter", spec)
-		got := slices.ContainsFunc(r.Rules, func(rule record.Rule) bool { return len(rule.Matches) > 0 })
-		if got != want {
-			t.Errorf("with {%s}, the match is reserved: %v, want %v", spec, got, want)
+		for _, level := range []int{format.Policies - 1, format.Newest} {
+			r := routeWithPolicy(t, level, rule, "RouteFilter", spec)
+			got := slices.ContainsFunc(r.Rules, func(rule record.Rule) bool { return len(rule.Matches) > 0 })
+			if got != want {
+				t.Errorf("with {%s} at level %d, the match is reserved: %v, want %v", spec, level, got, want)
+			}
 		}
 	}
 }

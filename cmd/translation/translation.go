@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -221,7 +220,7 @@ func (t *Translation) statuses(state *assemble.State, cluster string, objects []
 	}
 	for _, k := range state.Routes() {
 		s, _ := state.RouteStatus(k)
-		kind, name, _ := strings.Cut(k.Name, "/")
+		kind, _, name := translate.ObjectOf(k)
 		r := Route{Kind: kind, Namespace: k.Namespace, Name: name, Parents: []api.Parent{},
 			MissingParents: s.MissingParents}
 		for _, p := range s.Parents {

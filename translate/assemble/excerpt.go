@@ -7,8 +7,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -174,7 +174,8 @@ func (x *excerpter) each(keys iter.Seq[record.Key], add func(record.Key)) {
 }
 
 func (x *excerpter) affectRoute(k record.Key) {
-	x.wide = x.wide || !strings.HasPrefix(k.Name, "HTTPRoute/") && !strings.HasPrefix(k.Name, "GRPCRoute/")
+	kind, _ := recordname.Split(k.Name)
+	x.wide = x.wide || kind != "HTTPRoute" && kind != "GRPCRoute"
 	x.wide = x.wide || x.sharesCopies(k.Cluster, k.Namespace)
 	x.exposeRoute(k)
 	matches, counted := 0, map[gatewayHost]bool{}

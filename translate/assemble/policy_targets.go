@@ -3,12 +3,12 @@ package assemble
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -271,7 +271,8 @@ func nameOf(k record.Key) string {
 	case record.KindListenerSet:
 		return "ListenerSet " + k.Name
 	case record.KindRoute:
-		return strings.Replace(k.Name, "/", " ", 1)
+		kind, name := recordname.Split(k.Name)
+		return kind + " " + name
 	}
 	kind, name := k.BackendObject()
 	return kind + " " + name

@@ -3,9 +3,9 @@ package assemble
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -71,7 +71,7 @@ func (s *State) Selections() []record.Key {
 }
 
 func isSelection(policy record.Key) bool {
-	kind, _, _ := strings.Cut(policy.Name, "/")
+	kind, _ := recordname.Split(policy.Name)
 	return selectsPods(kind)
 }
 

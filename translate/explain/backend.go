@@ -13,6 +13,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/backendref"
+	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -178,7 +179,7 @@ func (t *trace) ruleProblem(k record.Key, rule int) string {
 			}
 		}
 		for _, a := range route.Policies {
-			if slices.Contains(a.Rules, rule) && len(a.Settings) == 1 && a.Settings[0].Field == "directResponse" {
+			if slices.Contains(a.Rules, rule) && slices.ContainsFunc(a.Settings, responds) {
 				messages = append(messages, "RouteFilter "+a.Policy.Name+" has a fixed response")
 			}
 			if slices.Contains(a.Rules, rule) && a.Enforces() && a.Guard.ReadsAddress() && t.lacksAddresses() {
@@ -232,3 +233,6 @@ func (t *trace) backendProblem(k record.Key, symptom string) string {
 	endpoints, _ := served.Value.(*record.Endpoints)
 	return cmp.Or(endpoints.Trouble(), name+" "+symptom)
 }
+
+// responds reports whether a setting is a RouteFilter that gives a fixed response.
+func responds(s record.Setting) bool { return filterkind.Member(s.Field).Access == filterkind.Responds }

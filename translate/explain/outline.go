@@ -4,12 +4,12 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 
 	endpointv3 "github.com/envoyproxy/go-control-plane/envoy/config/endpoint/v3"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/translate/assemble"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -89,7 +89,7 @@ func PoliciesOf(owner record.Object, policies []record.Attached) (out []Policy) 
 func RulePolicies(state *assemble.State, at assemble.Binding, route record.Key, rule int,
 	backends []record.Key) []Policy {
 	t := traceOf(state, at.Gateway, route.Cluster)
-	if kind, _, _ := strings.Cut(route.Name, "/"); kind == "HTTPRoute" || kind == "GRPCRoute" {
+	if kind, _ := recordname.Split(route.Name); kind == "HTTPRoute" || kind == "GRPCRoute" {
 		t.show(state.GlobalPolicies(at.Gateway))
 	} else {
 		t.show(t.streamGlobals(at.UDP))

@@ -18,6 +18,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/envoy"
 	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -47,10 +48,13 @@ func (o origin) String() string {
 	return fmt.Sprintf("%s, rule %d, match %d", routeName(o.key), o.rule, o.match)
 }
 
-func routeName(k record.Key) string { return strings.Replace(k.Name, "/", " "+k.Namespace+"/", 1) }
+func routeName(k record.Key) string {
+	kind, name := recordname.Split(k.Name)
+	return objectName(kind, k.Namespace, name)
+}
 
 func routeObject(k record.Key) record.Object {
-	kind, name, _ := strings.Cut(k.Name, "/")
+	kind, name := recordname.Split(k.Name)
 	return record.Object{Kind: kind, Namespace: k.Namespace, Name: name}
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -30,7 +31,7 @@ func OfRulesAt(state *assemble.State, k record.Key, bindings []assemble.Binding)
 	f := ofLogins(state, route, bindings)
 	for i := 0; f == nil && i < len(route.Rules); i++ {
 		if lacksBackend(route, i) {
-			kind, name, _ := strings.Cut(k.Name, "/")
+			kind, _, name := translate.ObjectOf(k)
 			f = failure(api.Ref{Cluster: k.Cluster, Kind: kind, Namespace: k.Namespace, Name: name}, "NoBackend",
 				fmt.Sprintf("rule %d has no backend with a weight above 0, so it serves no request: give it one, "+
 					"or remove the rule", i))

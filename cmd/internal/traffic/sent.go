@@ -65,7 +65,8 @@ type importedEndpoint struct {
 // CLUSTER::ADDRESS::FIELD::VALUE, where the address may contain "::" too.
 func readSent(ctx context.Context, client *http.Client, admin, member string) (map[string]Sent, error) {
 	imports := map[string]map[string]importedEndpoint{} // by Envoy cluster and address
-	err := readLines(ctx, client, admin+"/clusters?filter=ServiceImport", func(line string) (err error) {
+	page := admin + "/clusters?filter=" + url.QueryEscape(strings.Join(kinds.Names(kinds.Imported), "|"))
+	err := readLines(ctx, client, page, func(line string) (err error) {
 		cluster, rest, _ := strings.Cut(line, "::")
 		if !kinds.Named(backendOf(cluster).kind).Is(kinds.Imported) {
 			return nil

@@ -25,13 +25,15 @@ type Kind struct {
 	Source Source
 	Access Access
 	// Slot is the HTTP filter of the connection manager that does the work, or RouteSlot.
-	Slot    string
-	Headers *Headers
-	Routes  Routes
-	Places  Places
+	Slot   string
+	Routes Routes
+	Places Places
 
 	// Runs is the type of the Envoy filter by which a route slot of this kind is recognized. It is set for RouteSlot.
 	Runs proto.Message
+	// Headers is set for RouteSlot, because only those filters run among the checks of a request. The record of a policy
+	// names its own headers, and the changes of a RequestHeaderModifier follow all checks.
+	Headers *Headers
 	// IsSet and Compile are set for a member of a RouteFilter. Compile also returns the filter's text for people.
 	IsSet   func(*v1alpha1.RouteFilterSpec) bool
 	Compile func(feature.Extension) (feature.Filter, string, error)
@@ -54,6 +56,7 @@ type Access uint8
 const (
 	Harmless Access = iota + 1
 	Restricts
+	Responds // It restricts by answering every request with a fixed response.
 )
 
 // The values of Kind.Slot that are not the name of a filter in package envoy.
@@ -63,8 +66,7 @@ const (
 	router      = "router"       // the filter only sets fields of the Envoy route
 )
 
-// Headers says which request headers a filter reads and sets among the checks of a request. Both functions are set for
-// a filter that takes a RouteSlot.
+// Headers says which request headers a filter reads and sets among the checks of a request.
 type Headers struct {
 	// Sets returns the headers that the filter sets. It reads the spec, so that it answers for an invalid filter too.
 	Sets func(Spec) []string
@@ -119,10 +121,15 @@ func (s Spec) Kind() Kind {
 
 // Sets returns the request headers that a filter sets among the checks of a request.
 func (s Spec) Sets() []string {
-	if headers := s.Kind().Headers; headers != nil && headers.Sets != nil {
+	if headers := s.Kind().Headers; headers != nil {
 		return headers.Sets(s)
 	}
 	return nil
+}
+
+// Member returns the row of a member of a RouteFilter. Records have its name as the field of a setting.
+func Member(name string) Kind {
+	return find(func(k Kind) bool { return k.Source == RouteFilter && k.Name == name })
 }
 
 func find(matches func(Kind) bool) Kind {

@@ -12,46 +12,38 @@ import (
 // table has a row for each kind of filter. ExtensionRef has none, because the object that it names decides.
 var table = []Kind{
 	{Name: "RequestHeaderModifier", Source: GatewayAPI, Access: Harmless, Slot: router,
-		Headers: noCheck, Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
+		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
 	{Name: "ResponseHeaderModifier", Source: GatewayAPI, Access: Harmless, Slot: envoy.HeadersFilter,
-		Headers: noCheck, Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
+		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
 	{Name: "RequestRedirect", Source: GatewayAPI, Access: Harmless, Slot: envoy.LocationFilter,
-		Headers: noCheck, Routes: HTTPRoute, Places: Rule | BackendRef},
+		Routes: HTTPRoute, Places: Rule | BackendRef},
 	{Name: "URLRewrite", Source: GatewayAPI, Access: Harmless, Slot: router,
-		Headers: noCheck, Routes: HTTPRoute, Places: Rule | BackendRef},
+		Routes: HTTPRoute, Places: Rule | BackendRef},
 	{Name: "RequestMirror", Source: GatewayAPI, Access: Harmless, Slot: router,
-		Headers: noCheck, Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
+		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef},
 	{Name: "CORS", Source: GatewayAPI, Access: Harmless, Slot: envoy.CORSFilter,
-		Headers: noCheck, Routes: HTTPRoute, Places: Rule | BackendRef},
+		Routes: HTTPRoute, Places: Rule | BackendRef},
 	{Name: "ExternalAuth", Source: GatewayAPI, Access: Restricts, Slot: RouteSlot, Runs: &authzv3.ExtAuthz{},
 		Headers: &Headers{Sets: copiedFromServer, InSlot: headerplan.OfAuthorization},
 		Routes:  HTTPRoute, Places: Rule | BackendRef},
 
 	{Name: "AccessPolicy", Source: Policy, Access: Restricts, Slot: policySlots,
-		Headers: ofPolicy, Routes: HTTPRoute | GRPCRoute, Places: Rule},
+		Routes: HTTPRoute | GRPCRoute, Places: Rule},
 
 	// A RouteFilter has one member. If it has several anyway, the first row wins, so restrictions go first.
-	{Name: "directResponse", Source: RouteFilter, Access: Restricts, Slot: router,
-		Headers: noCheck, Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
+	{Name: "directResponse", Source: RouteFilter, Access: Responds, Slot: router,
+		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.DirectResponse != nil },
 		Compile: feature.Extension.DirectResponse},
 	{Name: "regexRewrite", Source: RouteFilter, Access: Harmless, Slot: router,
-		Headers: noCheck, Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
+		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.RegexRewrite != nil },
 		Compile: feature.Extension.RegexRewrite},
 	{Name: "cors", Source: RouteFilter, Access: Harmless, Slot: envoy.CORSFilter,
-		Headers: noCheck, Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
+		Routes: HTTPRoute | GRPCRoute, Places: Rule | BackendRef,
 		IsSet:   func(s *v1alpha1.RouteFilterSpec) bool { return s.CORS != nil },
 		Compile: feature.Extension.CORS},
 }
-
-var (
-	// noCheck is for a filter that reads no header which a check sets, and sets no header before a check. The changes
-	// of a RequestHeaderModifier follow all checks: see envoy.RequestChanges.
-	noCheck = &Headers{}
-	// ofPolicy is for a policy, whose record names its headers: see record.GuardHeaders.
-	ofPolicy = &Headers{}
-)
 
 // copiedFromServer returns the headers that an ExternalAuth filter copies from the response of its server.
 func copiedFromServer(s Spec) []string {

@@ -17,7 +17,8 @@ import (
 // unanswered returns the fields that a row must set, but does not.
 func unanswered(k Kind) (out []string) {
 	member, slot := k.Source == RouteFilter, k.Slot == RouteSlot
-	needed := map[string]bool{"Runs": slot, "IsSet": member, "Compile": member} // All other fields always are.
+	// A row needs all fields but these, which depend on its other answers.
+	needed := map[string]bool{"Runs": slot, "Headers": slot, "IsSet": member, "Compile": member}
 	for field, value := range reflect.ValueOf(k).Fields() {
 		if need, listed := needed[field.Name]; value.IsZero() && (need || !listed) {
 			out = append(out, field.Name)
@@ -34,6 +35,9 @@ func TestRowsAnswerEveryQuestion(t *testing.T) {
 		if open := unanswered(k); open != nil {
 			t.Errorf("the row of %s does not set %v", k.Name, open)
 		}
+		if k.Slot != RouteSlot && (k.Headers != nil || k.Runs != nil) {
+			t.Errorf("%s takes no route slot, so nothing reads its Headers or Runs", k.Name)
+		}
 		for _, earlier := range table[:i] {
 			if k.Runs != nil && reflect.TypeOf(k.Runs) == reflect.TypeOf(earlier.Runs) {
 				t.Errorf("the slots of %s and %s cannot be told apart", k.Name, earlier.Name)
@@ -43,7 +47,7 @@ func TestRowsAnswerEveryQuestion(t *testing.T) {
 			}
 		}
 	}
-	got := unanswered(Kind{Name: "new", Source: RouteFilter, Slot: RouteSlot, Headers: noCheck})
+	got := unanswered(Kind{Name: "new", Source: RouteFilter, Slot: RouteSlot, Headers: &Headers{}})
 	if want := []string{"Access", "Routes", "Places", "Runs", "IsSet", "Compile", "Headers"}; !slices.Equal(got, want) {
 		t.Errorf("an incomplete row lacks %v, want %v", got, want)
 	}

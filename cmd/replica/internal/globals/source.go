@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/fleetgate/fleetgate/translate"
 	"github.com/fleetgate/fleetgate/translate/assemble"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -26,8 +27,11 @@ func ParseHome(text string) (Home, error) {
 
 // PolicyName returns the name of the AccessPolicy that has a record, and false unless it is one of this namespace.
 func (h Home) PolicyName(k record.Key) (string, bool) {
-	name, ok := strings.CutPrefix(k.Name, record.AccessPolicy+"/")
-	return name, ok && k.Kind == record.KindPolicy && h == Home{k.Cluster, k.Namespace}
+	if k.Kind != record.KindPolicy {
+		return "", false
+	}
+	kind, _, name := translate.ObjectOf(k)
+	return name, kind == record.AccessPolicy && h == Home{k.Cluster, k.Namespace}
 }
 
 func (h Home) keyOf(policy string) record.Key {

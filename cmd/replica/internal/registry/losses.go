@@ -63,7 +63,7 @@ func (r *Registry) Losses(_ context.Context, q api.LossesRequest) (answer api.Cl
 
 // lossOf returns the effect of a withdrawal on one object, which is "" if there is none.
 func (r *Registry) lossOf(w withdrawal, k record.Key, exporters map[[2]string][]string) (api.Loss, error) {
-	if name, ok := strings.CutPrefix(k.Name, record.AccessPolicy+"/"); ok && w.drops(k.Cluster, k.Namespace) {
+	if kind, _, name := translate.ObjectOf(k); kind == record.AccessPolicy && w.drops(k.Cluster, k.Namespace) {
 		served, _ := r.pipe.Assembled().InEffect("", record.Key{Kind: record.KindGlobal, Name: name})
 		if rollout, ok := served.Value.(*record.GlobalRollout); ok && rollout.Source == k {
 			return api.Loss{Effect: api.Lifted}, nil
