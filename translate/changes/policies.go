@@ -70,7 +70,7 @@ func policyCause(before, after []record.Attached, rulesDiffer bool) (out []Diffe
 			continue
 		}
 		a := before[at]
-		// The same version of a policy reads otherwise if it was reworded, or if the ConfigMap of a RouteFilter changed.
+		// The same version of a policy reads otherwise after a rewording, or a change of a RouteFilter's ConfigMap.
 		textsCount := a.Policy != b.Policy || rulesDiffer && !record.HasTargets(b.Policy.Kind)
 		edits := differences("", settingsTree(a), settingsTree(b))
 		edits = slices.DeleteFunc(edits, func(d Difference) bool {

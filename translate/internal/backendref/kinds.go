@@ -11,8 +11,8 @@ type Kind struct {
 	Group string // "" is the core group
 
 	Endpoints Source
-	// NeedsPort says whether the name of a backend has the port of its reference. Otherwise the object has one port, and
-	// names have the port 0. The kind's own check decides whether a reference without a port is refused.
+	// NeedsPort says whether the name of a backend has the port of its reference. Otherwise the object has one port,
+	// and names have the port 0. The kind's own check decides whether a reference without a port is refused.
 	NeedsPort Answer
 	// NeedsObject says whether a reference is valid only while the object exists in the same cluster.
 	NeedsObject Answer

@@ -31,8 +31,8 @@ type Kind struct {
 
 	// Runs is the type of the Envoy filter by which a route slot of this kind is recognized. It is set for RouteSlot.
 	Runs proto.Message
-	// Headers is set for RouteSlot, because only those filters run among the checks of a request. The record of a policy
-	// names its own headers, and the changes of a RequestHeaderModifier follow all checks.
+	// Headers is set for RouteSlot, because only those filters run among the checks of a request. The record of a
+	// policy names its own headers, and the changes of a RequestHeaderModifier follow all checks.
 	Headers *Headers
 	// IsSet and Compile are set for a member of a RouteFilter. Compile also returns the filter's text for people.
 	IsSet   func(*v1alpha1.RouteFilterSpec) bool

@@ -56,7 +56,8 @@ func (p passage) specifiedBy(policy explain.Policy, field string) string {
 }
 
 func keyOfPolicy(gateway record.Key, p explain.Policy) record.Key {
-	return record.Attached{Policy: record.Object{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}}.Key(gateway.Cluster)
+	policy := record.Object{Kind: p.Kind, Namespace: p.Namespace, Name: p.Name}
+	return record.Attached{Policy: policy}.Key(gateway.Cluster)
 }
 
 // versionOf returns the version of a policy that is compiled into its target, "" = unknown. For the policy of a

@@ -30,7 +30,8 @@ func TestEachUseOfAServiceGetsAnEvent(t *testing.T) {
 	w, box, a := newWorld(t), &mailbox{}, &announcer{}
 	w.Writes, w.Cluster = func() bool { return true }, func(string) member.Source { return box }
 	ports := route("a", "a.example", toShop("80")) + route("b", "b.example", toShop("81"))
-	pods := strings.Replace(service("shop", true), "[{name: a, port: 80}]", "[{name: a, port: 80}, {name: b, port: 81}]", 1)
+	pods := strings.Replace(service("shop", true), "[{name: a, port: 80}]",
+		"[{name: a, port: 80}, {name: b, port: 81}]", 1)
 	for _, step := range []struct {
 		manifests string
 		want      []string
@@ -60,7 +61,8 @@ func TestAWriterThatTakesOverAClusterSendsAllItsEvents(t *testing.T) {
 
 func TestFindingsFollowATracingCollector(t *testing.T) {
 	w := newWorld(t)
-	both := service("shop", false) + object(v1, "GRPCRoute", "g", "parentRefs: [{name: wg}], rules: [{"+toShop("80")+"}]")
+	both := service("shop", false) +
+		object(v1, "GRPCRoute", "g", "parentRefs: [{name: wg}], rules: [{"+toShop("80")+"}]")
 	for _, policy := range []string{"", tracedBy("shop"), ""} {
 		w.put("a", both, policy)
 		w.overview()
