@@ -50,9 +50,23 @@ func (c *Controller) followLevel() {
 }
 
 // sameObject reports whether two payloads of a record come from the same version of its object, as far as they tell. A
-// secret differs only if its content has changed.
+// usable secret differs only if its content has changed.
 func sameObject(kind record.Kind, a, b []byte) bool {
-	return kind != record.KindSecret && record.ObjectIn(a) == record.ObjectIn(b)
+	if kind == record.KindSecret {
+		return sameFault(a, b)
+	}
+	return record.ObjectIn(a) == record.ObjectIn(b)
+}
+
+// sameFault reports whether two secrets are unusable for the same reason. Their messages may differ, because another
+// compiler may have other words. A problem from below format.Causes has no code.
+func sameFault(a, b []byte) bool {
+	var x, y record.Secret
+	if record.Unmarshal(a, &x) != nil || record.Unmarshal(b, &y) != nil || x.Problem == nil || y.Problem == nil {
+		return false
+	}
+	p, q := x.Problem, y.Problem
+	return p.Reason == q.Reason && (p.Code == q.Code || p.Code == "" || q.Code == "")
 }
 
 // stamp marks the operations of a proposal that only recompile. complete means that the store has every record as this

@@ -128,3 +128,26 @@ func TestShardsDoNotMoveToAnOlderCompiler(t *testing.T) {
 		t.Errorf("a session loses its shards before a new leader has heard it: the owners are %v", got)
 	}
 }
+
+func TestAnUnusableSecretIsOnlyRecompiled(t *testing.T) {
+	unusable := func(code, message string) record.Secret {
+		return record.Secret{Problem: &record.Problem{Reason: "InvalidCertificateRef", Code: code, Message: message}}
+	}
+	missing := unusable(record.CodeReferentNotFound, "missing")
+	for name, c := range map[string]struct {
+		before, after record.Secret
+		same          bool
+	}{
+		"it gains a code":   {unusable("", "missing"), missing, true},
+		"it is reworded":    {unusable(record.CodeReferentNotFound, "absent"), missing, true},
+		"it has been added": {missing, unusable(record.CodeReferentInvalid, "malformed"), false},
+		"it is deleted":     {record.Secret{Version: "1"}, missing, false},
+		"it is renewed":     {record.Secret{Version: "1"}, record.Secret{Version: "2"}, false},
+	} {
+		before, _ := record.Marshal(c.before)
+		after, _ := record.Marshal(c.after)
+		if got := sameObject(record.KindSecret, after, before); got != c.same {
+			t.Errorf("%s: got %v, want %v", name, got, c.same)
+		}
+	}
+}

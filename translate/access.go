@@ -12,6 +12,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
+	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -83,7 +84,7 @@ func describeAccess(v *view, p *attach.Policy, out *record.Policy) {
 			result = "it reports nothing"
 		}
 		refusal := accepted(string(gatewayv1.PolicyReasonInvalid),
-			"a reference cannot be resolved, so "+result+"; see ResolvedRefs")
+			"a reference cannot be resolved, so "+result+frozen.SeeResolvedRefs)
 		refusal.Code = record.CodeUnresolvedRefs
 		out.Problems = append(out.Problems, refusal)
 	}

@@ -184,11 +184,11 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 		to := backendSpec(p).SendTo
 		listSetting(&out, p, v.switchSetting(sendToField.name, to, to == policyv1.SendToClusterIP))
 	}
-	refuse := func(why string) compiled {
+	refuse := func(part, why string) compiled {
 		p := unresolved(string(gatewayv1.RouteReasonUnsupportedProtocol),
 			fmt.Sprintf("port %d of Service %s/%s has appProtocol %s, %s", port.port, k.Namespace, serviceOfKey(k),
 				port.app, why))
-		cause := record.Cause{Kind: "Service", Namespace: k.Namespace, Name: serviceOfKey(k), Part: fmt.Sprint(port.port)}
+		cause := record.Cause{Kind: "Service", Namespace: k.Namespace, Name: serviceOfKey(k), Part: part}
 		out.Missing, out.Problem = true, new(p.CausedBy(record.CodeReferentInvalid, cause))
 		return compiled{value: out}
 	}
@@ -198,9 +198,10 @@ func compileService(v *view, k record.Key, policies []record.Attached) compiled 
 	case consumer == consumerTCP:
 		return compiled{value: out} // assembly creates a cluster for each listener
 	case consumer == consumerH2 && slices.Contains(socketProtocols, port.app):
-		return refuse("which cannot carry gRPC: correct the appProtocol, or use another port")
+		return refuse(portPart(port.port, backendref.UseGRPC),
+			"which cannot carry gRPC: correct the appProtocol, or use another port")
 	case out.TLS == nil && slices.Contains(tlsProtocols, port.app):
-		return refuse("but no BackendTLSPolicy says which CA certificates to trust: create one")
+		return refuse(fmt.Sprint(port.port), "but no BackendTLSPolicy says which CA certificates to trust: create one")
 	case out.TLS != nil && http2:
 		out.TLS.Protocols = []string{"h2"}
 	case out.TLS != nil:
@@ -386,5 +387,9 @@ func checkService(v *view, to referent, port *gatewayv1.PortNumber, consumer str
 		reason = reasonServiceType
 	}
 	p := unresolved(reason, fmt.Sprintf("Service %s/%s %s", to.namespace, to.name, why))
-	return new(v.blame(p, to.asCause("Service", fmt.Sprint(number))))
+	part := fmt.Sprint(number)
+	if consumer == consumerUDP {
+		part = portPart(number, backendref.UseUDP)
+	}
+	return new(v.blame(p, to.asCause("Service", part)))
 }

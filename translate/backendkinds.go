@@ -88,7 +88,7 @@ func compileCluster(v *view, k record.Key, policies []record.Attached) compiled 
 	}
 	p := unresolved(string(gatewayv1.RouteReasonUnsupportedProtocol),
 		fmt.Sprintf("%s %s/%s %s", name.Kind, k.Namespace, name.Object, why))
-	cause := record.Cause{Kind: name.Kind, Namespace: k.Namespace, Name: name.Object}
+	cause := record.Cause{Kind: name.Kind, Namespace: k.Namespace, Name: name.Object, Part: useParts[name.Use()]}
 	return compiled{value: record.Backend{Name: record.ClusterName(k), Missing: true,
 		Problem: new(p.CausedBy(record.CodeReferentInvalid, cause))}}
 }

@@ -8,6 +8,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -96,15 +97,14 @@ func readTrust(v *view, namespace string, in *gatewayv1.BackendTLSPolicyValidati
 		if reason != "" {
 			p := unresolved(string(gatewayv1.BackendTLSPolicyReasonInvalidCACertificateRef),
 				fmt.Sprintf("%s %s %s", ref.Kind, ref.Name, reason))
-			problems = append(problems,
-				v.blame(p, record.Cause{Kind: string(ref.Kind), Namespace: in, Name: string(ref.Name)}))
+			problems = append(problems, v.blame(p, authoritiesCause(string(ref.Kind), in, string(ref.Name))))
 			continue
 		}
 		out.Trust = append(out.Trust, bundle...)
 	}
 	if len(out.Trust) == 0 {
 		p := accepted(string(gatewayv1.BackendTLSPolicyReasonNoValidCACertificate),
-			"none of the CA certificates can be used, so nothing is sent to the backend; see ResolvedRefs")
+			"none of the CA certificates can be used, so nothing is sent to the backend"+frozen.SeeResolvedRefs)
 		p.Code = record.CodeUnresolvedRefs
 		problems = append(problems, p)
 	}

@@ -4,9 +4,11 @@ package translate
 
 import (
 	"errors"
+	"fmt"
 	"reflect"
 
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/backendref"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -22,6 +24,24 @@ func (v *view) blame(p record.Problem, cause record.Cause) record.Problem {
 		return p.CausedBy(record.CodeReferentNotFound, cause)
 	}
 	return p.CausedBy(record.CodeReferentInvalid, cause)
+}
+
+// Findings with the same cause are listed as one, so a problem that only one use of an object has names that use in the
+// part of its cause. These names are stored: never change one.
+var useParts = map[backendref.Use]string{backendref.UseHTTP: "HTTP", backendref.UseGRPC: "gRPC",
+	backendref.UseTCP: "TCP", backendref.UseUDP: "UDP", backendref.UseMirror: "RequestMirror",
+	backendref.UseExternalAuth: "ExternalAuth", backendref.UseForwardAuth: "forward"}
+
+// portPart returns the part of a cause for one use of a port.
+func portPart(port int32, use backendref.Use) string { return fmt.Sprint(port, "/", useParts[use]) }
+
+// authoritiesCause returns an object as the cause of a problem with its CA certificates.
+func authoritiesCause(kind, namespace, name string) record.Cause {
+	cause := record.Cause{Kind: kind, Namespace: namespace, Name: name}
+	if kind != kindTrustBundle {
+		cause.Part = "ca.crt"
+	}
+	return cause
 }
 
 // causedError is an error that another object causes.

@@ -11,6 +11,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/filterkind"
+	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 	"github.com/fleetgate/fleetgate/translate/internal/restrict"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
@@ -79,9 +80,15 @@ func hostnamesOnly(listeners []record.Listener, why record.Problem) (out []recor
 	return out
 }
 
+// stray is the problem of a section that strayPolicy closes.
+type stray struct {
+	record.Problem
+	access string // stands for the problem in the Access hash, so that the message may change
+}
+
 // strayPolicy returns why a section of a route or a ListenerSet is closed, nil = it is not: an AccessPolicy names a
 // section that does not exist, and this one has no policy of its own, so it may be the one that was renamed.
-func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections []string) *record.Problem {
+func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections []string) *stray {
 	if !v.closesStrays(target) || target.Section != "" && v.enforcing(all).Winner(target) != nil {
 		return nil
 	}
@@ -91,7 +98,8 @@ func (v *view) strayPolicy(all attach.Candidates, target attach.Target, sections
 				v.refusesSome(p) {
 				why := unresolved(reasonInvalidPolicy, fmt.Sprintf("nobody may enter, because AccessPolicy %s is "+
 					"for %s, which does not exist: correct its sectionName, or delete it", p.Object.Name, t))
-				return new(why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()))
+				return &stray{why.CausedBy(record.CodeSectionNotFound, p.Object.AsCause()),
+					fmt.Sprintf(frozen.StrayAccess, p.Object.Name, t.Kind, t.Name, t.Section)}
 			}
 		}
 	}
@@ -113,9 +121,9 @@ func closeStrays(v *view, owner record.Object, object any, listeners []record.Li
 		if why == nil {
 			continue
 		}
-		v.setAccess([]string{v.access, target.Section, why.Message})
+		v.setAccess([]string{v.access, target.Section, why.access})
 		if l := &listeners[i]; schemes[gatewayv1.ProtocolType(l.Protocol)] != "" {
-			l.Filters = &record.Filters{Problems: []record.Problem{*why}} // it keeps its connections
+			l.Filters = &record.Filters{Problems: []record.Problem{why.Problem}} // it keeps its connections
 		} else {
 			l.Problems = append(l.Problems, accepted(why.Reason, why.Message).CausedBy(why.Code, why.Cause))
 		}

@@ -80,7 +80,7 @@ func compileGlobal(g *feature.Guard) (_ *record.GlobalPolicy, err error) {
 		return nil, fmt.Errorf("global: the policy compiles to %d KiB, and the limit is %d KiB: split it",
 			len(payload)>>10, maxGlobal>>10)
 	}
-	out.ID = record.Hash(payload)
+	out.ID = record.Hash(payload) // It includes descriptions, which therefore have only the words of package frozen.
 	return out, err
 }
 

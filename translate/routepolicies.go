@@ -16,9 +16,9 @@ import (
 
 // routePolicies are the policies of one route.
 type routePolicies struct {
-	access   [][]applied       // by rule
-	stray    []*record.Problem // by rule: see strayPolicy
-	identity []string          // the headers that the checks of any rule set: see identity.go
+	access   [][]applied // by rule
+	stray    []*stray    // by rule: see strayPolicy
+	identity []string    // the headers that the checks of any rule set: see identity.go
 	traffic  attach.Candidates
 	attached []record.Attached
 }
@@ -71,7 +71,7 @@ func readPolicies(v *view, spec *routeSpec) *routePolicies {
 		stray := v.strayPolicy(access, ruleOf(spec.object, names[i]), names)
 		out.stray = append(out.stray, stray)
 		if stray != nil {
-			versions = append(versions, stray.Message)
+			versions = append(versions, stray.access)
 		}
 		ofRule := func(a applied) bool { return a.section != "" && !v.reports(a.Policy) }
 		byRule = byRule || stray != nil || slices.ContainsFunc(all, ofRule)
@@ -132,7 +132,7 @@ func (r *ruleCompiler) guard(a *action) (ok bool) {
 	stray := r.policies.stray[r.index]
 	ok = stray == nil
 	if !ok {
-		r.note(stray)
+		r.note(&stray.Problem)
 	}
 	_, enforced := r.view.splitReports(r.policies.access[r.index])
 	for _, p := range headerplan.Order(enforced, func(p applied) headerplan.Check { return checkOf(p.Policy) }) {
@@ -179,8 +179,8 @@ func guardStream(v *view, out *record.Route) {
 	}
 	var versions []string
 	if why := v.strayPolicy(all, ruleOf(out.Object, rule), []string{rule}); why != nil {
-		versions = append(versions, why.Message)
-		refuse(why)
+		versions = append(versions, why.access)
+		refuse(&why.Problem)
 	}
 	policies := v.targeted(all, out.Object, rule)
 	_, enforced := v.splitReports(policies)

@@ -120,7 +120,7 @@ func compileTrust(v *view, k record.Key) compiled {
 	if reason == "" {
 		return compiled{value: record.Trust{PEM: []byte(bundle)}}
 	}
-	cause := record.Cause{Kind: kind, Namespace: k.Namespace, Name: name}
+	cause := authoritiesCause(kind, k.Namespace, name)
 	if k.Namespace != "" {
 		name = k.Namespace + "/" + name
 	}

@@ -82,6 +82,7 @@ func compileXBackend(v *view, k record.Key, _ []record.Attached) compiled {
 	if reason != "" {
 		p := unresolved(string(gatewayv1.RouteReasonUnsupportedProtocol),
 			fmt.Sprintf("XBackend %s/%s %s", k.Namespace, name, reason))
+		cause.Part = useParts[nameOfBackend(k).Use()]
 		out.Missing, out.Problem = true, new(p.CausedBy(record.CodeReferentInvalid, cause))
 		return compiled{value: out}
 	}

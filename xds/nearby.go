@@ -70,8 +70,8 @@ func (s *stream) nearby(it *item) mem.BufferSlice {
 }
 
 // firstIn returns the first hint that a marshalled message contains, "" = none.
-func firstIn(message string, hints []string) string {
-	if at := slices.IndexFunc(hints, func(hint string) bool { return strings.Contains(message, hint) }); at >= 0 {
+func firstIn(marshalled string, hints []string) string {
+	if at := slices.IndexFunc(hints, func(hint string) bool { return strings.Contains(marshalled, hint) }); at >= 0 {
 		return hints[at]
 	}
 	return ""

@@ -194,9 +194,12 @@ func CheckRights(ctx context.Context, client dynamic.Interface, of scope.Scope) 
 	return out
 }
 
+// rightPrefix must keep its bytes: the CLI of v0.4.0 recognizes the check of a permission by it.
+const rightPrefix = "right to "
+
 // checkRight requests a review of each verb and resource of a right.
 func checkRight(ctx context.Context, client dynamic.Interface, r Right) Point {
-	p := Point{What: "right to " + r.String() + r.Where(), OK: true, Remedy: RemedyUpgrade, Right: &r}
+	p := Point{What: rightPrefix + r.String() + r.Where(), OK: true, Remedy: RemedyUpgrade, Right: &r}
 	var missing []string
 	for _, a := range attributes(r) {
 		ok, err := allowed(ctx, client, a)

@@ -73,15 +73,20 @@ func FirstBad(list []Condition) *Condition {
 }
 
 // Cause is like FirstBad. If that condition only refers to ResolvedRefs, it returns a copy with the message, the code
-// and the cause of ResolvedRefs added.
+// and the cause of ResolvedRefs added. A condition without a code may refer to ResolvedRefs too: below format level 10,
+// or if the object has a further fault. Its copy gains only the message.
 func Cause(list []Condition) *Condition {
 	bad := FirstBad(list)
 	if bad == nil {
 		return nil
 	}
 	out, refs := *bad, FindCondition(list, "ResolvedRefs")
-	if out.Code == record.CodeUnresolvedRefs && refs.Status == "False" {
+	switch {
+	case refs.Status != "False":
+	case out.Code == record.CodeUnresolvedRefs:
 		out.Message, out.Code, out.Cause = out.Message+": "+refs.Message, refs.Code, refs.Cause
+	case out.Code == "" && out.Type == "Accepted" && (out.Reason == "Invalid" || out.Reason == "NoValidCACertificate"):
+		out.Message += "; " + refs.Message
 	}
 	return &out
 }

@@ -156,7 +156,7 @@ func (v View) Findings() []Finding {
 	for _, p := range v.otherProblems() {
 		f := Finding{Severity: SeverityError, Subject: clusterRef(p.Cluster), Reason: "Problem",
 			Message: p.Where() + ": " + p.Message}
-		if same := p.Finding; same != nil {
+		if same := v.sameFinding(p); same != nil {
 			f.Reason, f.Subject, f.Code, f.Cause = same.Reason, same.Subject, same.Code, same.Cause
 		}
 		out = append(out, f)

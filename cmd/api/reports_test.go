@@ -26,3 +26,18 @@ func TestIdleReplicasAreAsSyncedAsTheReaders(t *testing.T) {
 		}
 	}
 }
+
+func TestProblemsKeepTheirReasonsBelowLevel10(t *testing.T) {
+	for reason, p := range map[string]Problem{
+		"ClassNotFound": {Object: "Gateway shop/a", Field: "spec.gatewayClassName", Message: `GatewayClass "x" does not`},
+		"NoBackend":     {Object: "HTTPRoute shop/a", Field: "spec.rules[0].backendRefs", Message: "all weights are 0, so"},
+	} {
+		for level, want := range map[int]string{9: reason + " a", 10: "Problem east"} {
+			p.Cluster = "east"
+			got := View{Leader: "any", Format: &Format{Level: level, Target: level}, Problems: []Problem{p}}.Findings()
+			if len(got) != 1 || got[0].Reason+" "+got[0].Subject.Name != want {
+				t.Errorf("level %d: want %s, got %#v", level, want, got)
+			}
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/internal/rootcause"
+	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds"
 )
@@ -177,8 +178,8 @@ func (s *summary) unexamined(v View) {
 // failures notes the causes of failing requests that no condition shows. Those that are only warnings are notices.
 func (s *summary) failures(v View) {
 	for _, p := range v.Problems {
-		if p.Finding != nil {
-			f := *p.Finding
+		if same := v.sameFinding(p); same != nil {
+			f := *same
 			f.Message = p.Message + inParentheses(since(p.Since))
 			s.objects = append(s.objects, objectFinding{f, p.Where()})
 		}
@@ -210,8 +211,33 @@ func (s *summary) moreFailures(v View) {
 // itself, with the file and the line.
 func (v *View) Repeats(f Finding) bool {
 	return f.Reason != "" && slices.ContainsFunc(v.Problems, func(p Problem) bool {
-		return p.Finding != nil && p.Finding.Reason == f.Reason && p.Finding.Subject == f.Subject
+		same := v.sameFinding(p)
+		return same != nil && same.Reason == f.Reason && same.Subject == f.Subject
 	})
+}
+
+// sameFinding returns the Finding of a problem, also while the format level keeps replicas from sending it.
+func (v *View) sameFinding(p Problem) *Finding {
+	if p.Finding != nil || v.Format != nil && v.Format.Level >= format.Causes {
+		return p.Finding
+	}
+	return releasedFinding(p)
+}
+
+// releasedFinding returns the Finding of a problem from below format.Causes, where heartbeats have only its text.
+func releasedFinding(p Problem) *Finding {
+	kind, name, _ := strings.Cut(p.Object, " ")
+	namespace, name, _ := strings.Cut(name, "/")
+	f := Finding{Severity: SeverityError, Subject: Ref{Cluster: p.Cluster, Kind: kind, Namespace: namespace, Name: name}}
+	switch {
+	case p.Field == "spec.gatewayClassName" && strings.HasPrefix(p.Message, "GatewayClass "):
+		f.Reason = "ClassNotFound"
+	case strings.HasSuffix(p.Field, "].backendRefs") && strings.HasPrefix(p.Message, "all weights are 0"):
+		f.Reason = "NoBackend"
+	default:
+		return nil
+	}
+	return &f
 }
 
 // gateways checks Gateways and ListenerSets. It reports no unprogrammed Gateway of a cluster that is no longer
@@ -325,7 +351,7 @@ func (s *summary) members(v View) {
 		s.member(c)
 	}
 	for _, p := range v.otherProblems() {
-		if p.Finding == nil { // it is among the failures
+		if v.sameFinding(p) == nil { // it is among the failures
 			s.problem(p)
 		}
 	}
@@ -339,7 +365,8 @@ func (s *summary) problem(p Problem) {
 	s.find(cluster, "%s: %s%s", p.Where(), p.Message, inParentheses(since(p.Since)))
 }
 
-// ofWholeCluster reports whether a problem has its cluster in place of a file.
+// ofWholeCluster reports whether a problem has its cluster in place of a file. That value of File is a released
+// format, which replicas must keep.
 func (p Problem) ofWholeCluster() bool { return p.File == "cluster "+p.Cluster }
 
 // otherProblems returns the problems of a view, except the reasons for which clusters are not read. The finding about

@@ -214,7 +214,9 @@ func describeCluster(v api.View, c api.MemberCluster, now time.Time) *table.Tabl
 
 // changeCluster sends the leader a request about a member cluster. action is the last part of the URL.
 func (a *replicaClient) changeCluster(ctx context.Context, action string, request any) (api.ClusterAnswer, error) {
-	return decodeAnswer[api.ClusterAnswer](a.change(ctx, "/v1/clusters/"+action, request))
+	answer, err := decodeAnswer[api.ClusterAnswer](a.change(ctx, "/v1/clusters/"+action, request))
+	markReleasedPermissions(answer.Checks)
+	return answer, err
 }
 
 // newClusterAction returns a command that sends the leader one request about a member cluster. done is the format

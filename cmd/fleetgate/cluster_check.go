@@ -39,6 +39,16 @@ func newClusterCheck(a *replicaClient) *cobra.Command {
 	return cmd
 }
 
+// markReleasedPermissions sets Permission in the checks of a replica of v0.4.0 or earlier, which sends only their text.
+func markReleasedPermissions(checks []api.CheckPoint) {
+	if slices.ContainsFunc(checks, func(p api.CheckPoint) bool { return p.Permission }) {
+		return
+	}
+	for i, p := range checks {
+		checks[i].Permission = strings.HasPrefix(p.What, "right to ")
+	}
+}
+
 // checkWidth is the number of columns that the table of checks fits into.
 const checkWidth = 120
 
@@ -75,12 +85,12 @@ func checkTable(all []api.CheckPoint) *table.Table {
 
 // wrapped breaks a text into lines of at most width bytes. A longer word has a line of its own, and so has a
 // kubectl command that ends the text and does not fit, so that it can be copied.
-func wrapped(text string, width int) []string {
-	if before, command, found := strings.Cut(text, ": kubectl "); found && len(text) > width {
+func wrapped(message string, width int) []string {
+	if before, command, found := strings.Cut(message, ": kubectl "); found && len(message) > width {
 		return append(wrapped(before+":", width), "kubectl "+command)
 	}
 	lines := []string{""}
-	for word := range strings.FieldsSeq(text) {
+	for word := range strings.FieldsSeq(message) {
 		if last := &lines[len(lines)-1]; *last == "" || len(*last)+1+len(word) <= width {
 			*last = strings.TrimPrefix(*last+" "+word, " ")
 		} else {

@@ -78,7 +78,8 @@ func (a *replicaClient) health(ctx context.Context, format string) error {
 	return nil
 }
 
-// probe requests one page. A healthy replica answers "ok", and may add a remark.
+// probe requests one page. A healthy replica answers "ok", and may add a remark. That first line is the released
+// protocol of probes, and no message.
 func probe(ctx context.Context, group *client.Client, server, page string) (remark string, err error) {
 	body, err := group.Get(ctx, server, page)
 	_, remark, _ = strings.Cut(string(body), "ok\n")

@@ -29,9 +29,16 @@ var textReaders = map[string]string{
 	"cluster/member/manifest.wording":                "it rewords the texts of Kubernetes' validation",
 	"cmd/fleetgate.isCobraUsage":                     "cobra has no types for its errors",
 
-	"cluster/group.IsUnknownCall":  "released replicas send only this text, and a mixed group must recognize it",
-	"cluster/group.backWithOwner":  "releases have stored only this text on their volumes",
-	"translate/record.Enabled":     "records of released levels have only the text of a setting",
+	"cluster/group.IsUnknownCall": "released replicas send only this text, and a mixed group must recognize it",
+	"cluster/group.backWithOwner": "releases have stored only this text on their volumes",
+	"translate/record.Enabled":    "records of released levels have only the text of a setting",
+	"xds/resource.BlamesEnvoy":    "a stored rejection has only its text",
+
+	"cmd/api.releasedFinding":                     "below level 10, heartbeats have only the text of a problem",
+	"cmd/fleetgate.markReleasedPermissions":       "released replicas send only the text of a check",
+	"cmd/replica/internal/converge.releasedTerms": "below level 10, a rollback is stored only as a sentence",
+
+	"cmd/fleetgate.wrapped":        "it only chooses where a line breaks, so that a command can be copied",
 	"cmd/internal/convert.causeOf": "it finds findings that read alike, whatever their words are",
 }
 
@@ -90,6 +97,7 @@ func TestStyleChecksCanFail(t *testing.T) {
 	for statement, want := range map[string][2]int{ // the numbers of parsed messages, and of side effects
 		`_ = strings.Contains(c.Message, "gone")`:         {1, 0},
 		`_, _, _ = strings.Cut(err.Error(), ":")`:         {1, 0},
+		`_ = strings.HasSuffix(message, "gone")`:          {1, 0},
 		`_ = pattern.MatchString(p.Message)`:              {1, 0},
 		`_ = pattern.Match([]byte(p.Message))`:            {1, 0},
 		`_ = strings.HasPrefix(c.Reason, "Listeners")`:    {1, 0},
@@ -163,7 +171,7 @@ var (
 // parsedMessages returns the places below a node that match a message, or compare it with a literal. A reason may be
 // compared, but not matched.
 func parsedMessages(root ast.Node) (out []ast.Node) {
-	copies := map[string]bool{} // the variables that hold a message
+	copies := map[string]bool{"message": true} // the variables that hold a message
 	isMessage := func(e ast.Expr) bool { return isText(e, copies, messageFields) }
 	for node := range ast.Preorder(root) {
 		found := false

@@ -8,6 +8,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/envoy"
+	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -81,8 +82,8 @@ func (c *clients) obstacle() *record.Problem {
 	return &record.Problem{
 		Condition: string(gatewayv1.ListenerConditionAccepted),
 		Reason:    string(gatewayv1.ListenerReasonNoValidCACertificate), Rule: -1, Code: record.CodeUnresolvedRefs,
-		Message: "none of the CA certificates in tls.frontend can be used, so the listener is not served; see " +
-			"ResolvedRefs",
+		Message: "none of the CA certificates in tls.frontend can be used, so the listener is not served" +
+			frozen.SeeResolvedRefs,
 	}
 }
 

@@ -194,6 +194,9 @@ func (c clusterset) port(k record.Key, i *record.Import) (record.ExportedPort, *
 		return p.Protocol == i.Protocol && (p.Port == i.Port || i.Port == 0)
 	})
 	why, code, cause := "", record.CodeReferentInvalid, backendCause(k, fmt.Sprint(i.Port))
+	if i.Protocol == "UDP" {
+		cause.Part += "/UDP"
+	}
 	switch {
 	case len(c.exports) == 0:
 		code, cause.Part = record.CodeReferentNotFound, ""

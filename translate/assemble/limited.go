@@ -144,19 +144,23 @@ func (m meeting) failingUpgrades(rule int, action *routev3.RouteAction, forwards
 	if len(allowing) == 0 {
 		return nil
 	}
-	add := func(why, cure string) {
-		out = append(out, limited(rule, "upgrades", nil, "upgrades of a TrafficPolicy fail "+why+": "+cure+
-			", or set upgrades to [] for this rule"))
+	add := func(cause record.Cause, why, cure string) {
+		p := limited(rule, "upgrades", nil, "upgrades of a TrafficPolicy fail "+why+": "+cure+
+			", or set upgrades to [] for this rule")
+		p.Cause = cause
+		out = append(out, p)
 	}
 	if forwardsBody || slices.ContainsFunc(allowing, func(b binding) bool { return b.listener.forwardsBody() }) {
-		add("behind ExternalAuth with forwardBody", "remove forwardBody")
+		add(record.Cause{}, "behind ExternalAuth with forwardBody", "remove forwardBody")
 	}
 	for _, b := range m.named(envoy.Destinations(action)) {
 		switch envoy.ProtocolOf(b.Bytes) {
 		case envoy.HTTP2:
-			add("at "+describe(b.key)+", whose appProtocol or protocol means HTTP/2", "use HTTP/1.1 there")
+			add(backendCause(b.key, ""), "at "+describe(b.key)+", whose appProtocol or protocol means HTTP/2",
+				"use HTTP/1.1 there")
 		case envoy.Negotiated:
-			add("at "+describe(b.key)+" if its server chooses HTTP/2", "set its protocol to HTTP11")
+			add(backendCause(b.key, ""), "at "+describe(b.key)+" if its server chooses HTTP/2",
+				"set its protocol to HTTP11")
 		}
 	}
 	return out

@@ -34,11 +34,12 @@ func (g *gateway) refusal(k record.Key) record.Problem {
 		"unverifiedBackendTLS set to Allow in the Gateway's EnvoyFleet", g.key.Namespace, g.key.Name))
 }
 
+// unverifiedRefusal has no cause, because the same backend may work for another Gateway or in another role.
 func unverifiedRefusal(k record.Key, why string) record.Problem {
 	return record.Problem{Condition: string(gatewayv1.RouteConditionResolvedRefs), Rule: -1,
 		Reason:  string(gatewayv1.RouteReasonUnsupportedProtocol),
 		Message: describe(k) + " has unverifiedTLS in its TrafficPolicy, but " + why,
-		Code:    record.CodeReferentInvalid, Cause: backendCause(k, "")}
+		Code:    record.CodeReferentInvalid}
 }
 
 func unverifiedNotice(k record.Key) record.Problem {

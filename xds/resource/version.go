@@ -8,7 +8,8 @@ import (
 // The oldest release of Envoy that accepts all resources. Older ones reject most policies.
 const oldestMajor, oldestMinor = 1, 40
 
-var needsEnvoy = fmt.Sprintf("is too old (Fleetgate needs %d.%d or newer)", oldestMajor, oldestMinor)
+// tooOld must keep its bytes: the store has it in the rejections of all format levels, and BlamesEnvoy looks for it.
+const tooOld = " is too old (Fleetgate needs "
 
 // CheckEnvoy returns an error if a version of Envoy, such as "1.39.1", is too old. An unknown version passes.
 func CheckEnvoy(version string) error {
@@ -17,11 +18,11 @@ func CheckEnvoy(version string) error {
 		major == oldestMajor && minor >= oldestMinor {
 		return nil
 	}
-	return fmt.Errorf("%s %s %s", "Envoy", version, needsEnvoy)
+	return fmt.Errorf("%s %s%s%d.%d or newer)", "Envoy", version, tooOld, oldestMajor, oldestMinor)
 }
 
 // BlamesEnvoy reports whether the message of a rejection begins with an error of CheckEnvoy.
 func BlamesEnvoy(message string) bool {
 	cause, _, _ := strings.Cut(message, ":")
-	return strings.HasSuffix(cause, needsEnvoy)
+	return strings.Contains(cause, tooOld)
 }

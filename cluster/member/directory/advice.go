@@ -35,6 +35,13 @@ func needsAdvice(o member.Object) bool {
 	return adviseWeights(o).Reason != ""
 }
 
+// These beginnings of messages must keep their bytes. Below format level 10, the leader and the CLI recognize the two
+// problems by them.
+const (
+	classPrefix   = "GatewayClass "
+	weightsPrefix = "all weights are 0"
+)
+
 func (v *inventory) advise(o member.Object) member.Problem {
 	if g, ok := o.(*gatewayv1.Gateway); ok {
 		return v.adviseClass(string(g.Spec.GatewayClassName))
@@ -76,7 +83,7 @@ func (v *inventory) adviseClass(name string) member.Problem {
 		remedy = "Create it, or name one that exists: " + strings.Join(classes, ", ")
 	}
 	return member.Problem{Field: "spec.gatewayClassName", Reason: "ClassNotFound", Class: name,
-		Message: fmt.Sprintf("GatewayClass %q does not exist, so no controller serves this Gateway. %s", name, remedy)}
+		Message: classPrefix + fmt.Sprintf("%q does not exist, so no controller serves this Gateway. %s", name, remedy)}
 }
 
 // weightless reports whether there are backends and all their weights are 0. A missing weight means 1.
@@ -91,5 +98,5 @@ func weightless(backends int, weight func(int) *int32) bool {
 
 func weightAdvice(rule int) member.Problem {
 	return member.Problem{Field: fmt.Sprintf("spec.rules[%d].backendRefs", rule), Reason: "NoBackend",
-		Message: "all weights are 0, so this rule answers 500. Set one of them above 0, or remove the rule"}
+		Message: weightsPrefix + ", so this rule answers 500. Set one of them above 0, or remove the rule"}
 }

@@ -58,6 +58,6 @@ func (p Proxy) forward(w http.ResponseWriter, req *http.Request) {
 	default:
 		w.Header().Set("Fleetgate-Flags", url.Values{"flag": p.Flags}.Encode())
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(withSeverities(answer))
+		_, _ = w.Write(WithSeverities(answer))
 	}
 }

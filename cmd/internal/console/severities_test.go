@@ -20,10 +20,33 @@ func TestConditionsOfEarlierReleasesGetSeverities(t *testing.T) {
 		answer, err := json.Marshal(sent)
 		var got api.View
 		if err == nil {
-			err = json.Unmarshal(withSeverities(answer), &got)
+			err = json.Unmarshal(WithSeverities(answer), &got)
 		}
 		if err != nil || got.Index != sent.Index || got.Gateways[0].Conditions[0].Grade != want {
 			t.Errorf("want the severity %s, got %+v: %v", want, got, err)
+		}
+	}
+}
+
+func TestClustersAndCertificatesOfEarlierReleasesGetSeverities(t *testing.T) {
+	for _, c := range []struct {
+		sent any
+		want string
+	}{
+		{api.ClusterSummary{State: "Synced"}, ""},
+		{api.ClusterSummary{State: "Paused"}, "Warning"},
+		{api.ClusterSummary{State: "Disconnected"}, "Error"},
+		{api.Certificate{}, ""},
+		{api.Certificate{Problem: "CertificateExpiresSoon"}, "Warning"},
+		{api.Certificate{Problem: "CertificateExpired"}, "Error"},
+	} {
+		answer, err := json.Marshal(c.sent)
+		var got struct{ Severity string }
+		if err == nil {
+			err = json.Unmarshal(WithSeverities(answer), &got)
+		}
+		if err != nil || got.Severity != c.want {
+			t.Errorf("%s: got %q, want %q: %v", answer, got.Severity, c.want, err)
 		}
 	}
 }

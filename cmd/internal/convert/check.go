@@ -72,11 +72,18 @@ func (n *Notes) refused(kind, what string, bad *api.Condition) {
 		n.Different("", "unless the cluster has a ReferenceGrant or a label that the input lacks, "+text)
 	case slices.Contains(ofParents, bad.Reason) && n.kind == kind, bad.Code == record.CodeTargetNotAccepted:
 		n.Different("", "as for the original, "+text)
-	case bad.Cause.Kind == "ClusterTrustBundle":
+	case lacksBundle(bad):
 		n.Different("", "unless the cluster has that bundle, "+text)
 	case bad.Type != "ResolvedRefs" || !slices.ContainsFunc(n.findings, Finding.isLoss): // a lost backend is reported
 		n.NotConverted("", text)
 	}
+}
+
+// lacksBundle reports whether a condition is about missing ClusterTrustBundles. Several bundles have no common cause,
+// but no other CA certificate can be missing: the check assumes that all Secrets and ConfigMaps exist.
+func lacksBundle(bad *api.Condition) bool {
+	return bad.Cause.Kind == "ClusterTrustBundle" || bad.Code == record.CodeReferentNotFound &&
+		(bad.Reason == "InvalidCACertificateRef" || bad.Reason == "NoValidCACertificate")
 }
 
 // appendSurroundings adds the objects of the input that the output needs, and does not replace.

@@ -16,12 +16,12 @@ func TestRoutesSayWhichSettingsAreLimited(t *testing.T) {
 		t.Skip("needs Envoy: run without -short")
 	}
 	t.Parallel()
-	wants := map[string]string{ // the field that is limited
-		"ServiceImport + healthCheck by TCP":              "healthCheck",
-		"h2c + upgrades":                                  "upgrades",
-		"XBackend of a hostname + upgrades":               "upgrades",
+	wants := map[string]string{ // the field that is limited, and the kind of the cause
+		"ServiceImport + healthCheck by TCP":              "healthCheck TrafficPolicy",
+		"h2c + upgrades":                                  "upgrades Service",
+		"XBackend of a hostname + upgrades":               "upgrades XBackend",
 		"upgrades + ExternalAuth with forwardBody":        "upgrades",
-		"ServiceImport + proxyProtocol V2 of the Gateway": "proxyProtocol",
+		"ServiceImport + proxyProtocol V2 of the Gateway": "proxyProtocol TrafficPolicy",
 
 		"RequestRedirect + CORS":                          "",
 		"directResponse + cors of a RouteFilter":          "",
@@ -59,7 +59,11 @@ func TestRoutesSayWhichSettingsAreLimited(t *testing.T) {
 		}
 		for _, r := range results {
 			want := wants[namesOf(r.pairCase)]
-			if r.failure != "" || want != "" && !hasField(r.limited, want) || want == "" && len(r.limited) > 0 {
+			found := slices.ContainsFunc(r.limited, func(p record.Problem) bool {
+				return strings.TrimSpace(p.Field+" "+p.Cause.Kind) == want &&
+					(p.Field != "proxyProtocol" || p.Cause.Name == "gateway")
+			})
+			if r.failure != "" || want != "" && !found || want == "" && len(r.limited) > 0 {
 				t.Errorf("%v: want %q, got %+v %s", r.pairCase, want, r.limited, r.failure)
 			}
 		}

@@ -136,5 +136,15 @@ func TestReportSaysWhyItIsIdle(t *testing.T) {
 		if !strings.Contains(got, want) || strings.Contains(got, record.ReasonNotEnforced) {
 			t.Errorf("the policy %s says\n%s", name, got)
 		}
+		status, _ := r.state.PolicyStatus(record.Key{Cluster: r.cluster, Namespace: "shop", Kind: record.KindPolicy,
+			Name: record.Join("AccessPolicy", name)})
+		problems := status.Problems
+		for _, a := range status.Ancestors {
+			problems = slices.Concat(problems, a.Problems)
+		}
+		idle := slices.ContainsFunc(problems, func(p record.Problem) bool { return p.Code == "NotReporting" })
+		if name != "broken" && !idle {
+			t.Errorf("the policy %s has the problems %+v", name, problems)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
 // One question to the limiter covers all limits. The flag of a limit with a match has the cost of the request.
@@ -19,7 +20,7 @@ const free = "-"
 func (l *limit) setMatch(g *Guard, in *v1alpha1.RequestMatch) error {
 	when, text, err := g.match(in, widely)
 	setByLogin := func(h v1alpha1.HeaderMatch) bool { return setsHeader(g.Spec.Authentication, h.Name) }
-	l.match, l.when, l.text = in, when, l.text+" for "+text
+	l.match, l.when, l.text = in, when, l.text+frozen.LimitFor+text
 	l.ofUsers = l.ofUsers || len(in.Claims) > 0 || slices.ContainsFunc(in.Headers, setByLogin)
 	return err
 }

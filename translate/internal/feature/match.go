@@ -12,6 +12,7 @@ import (
 	matcherv3 "github.com/envoyproxy/go-control-plane/envoy/type/matcher/v3"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 )
 
 // A reading says what a match does with a request that backends may understand in several ways. Either way, the doubt
@@ -28,7 +29,7 @@ const (
 // match returns the condition for the requests that a match selects, and its description. nil selects all.
 func (g *Guard) match(in *v1alpha1.RequestMatch, r reading) (condition, string, error) {
 	if in == nil {
-		return always(), "all requests", nil
+		return always(), frozen.AllRequests, nil
 	}
 	paths, badPath := r.paths(in.Paths)
 	headers, badHeader := r.headers(in.Headers)
@@ -161,16 +162,16 @@ func describeMatch(in *v1alpha1.RequestMatch) string {
 	add("", paths)
 	for _, h := range in.Headers {
 		if len(h.Contains) > 0 {
-			add("with header "+h.Name+" containing", h.Contains)
+			add(frozen.WithHeader+h.Name+frozen.Containing, h.Contains)
 		} else {
-			add("with header "+h.Name, h.AnyOf)
+			add(frozen.WithHeader+h.Name, h.AnyOf)
 		}
 	}
 	for _, c := range in.Claims {
-		add("with claim "+c.Name, c.AnyOf)
+		add(frozen.WithClaim+c.Name, c.AnyOf)
 	}
 	if len(in.Addresses) > 0 {
-		add("from", in.Addresses)
+		add(frozen.FromAddresses, in.Addresses)
 	}
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), " ")
 }

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/fleetgate/fleetgate/cluster/policy/v1alpha1"
+	"github.com/fleetgate/fleetgate/translate/internal/frozen"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/xds/resource"
 )
@@ -45,7 +46,7 @@ var (
 type limit struct {
 	// id is the same for the same settings in policies of the same namespace and name, wherever they stand in the list.
 	id       string
-	text     string // human-readable description
+	text     string // describes and orders the limit, so it has only the words of package frozen
 	requests int
 	class    resource.BucketClass
 	client   string // the format that yields what tells clients apart
@@ -142,7 +143,7 @@ func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
 		return l, fmt.Errorf("scope is %q: write Proxy or Global", in.Scope)
 	}
 	l.class = resource.BucketClass{Period: resource.Periods[period], Shared: in.By == nil}
-	l.text = fmt.Sprintf("%d per %s", l.requests, l.class.Name)
+	l.text = fmt.Sprintf(frozen.LimitRate, l.requests, l.class.Name)
 	if in.By != nil {
 		if err := l.setClient(g, *in.By); err != nil {
 			return l, err
@@ -154,9 +155,9 @@ func parseLimit(g *Guard, in v1alpha1.RateLimit) (limit, error) {
 		}
 	}
 	if l.global {
-		l.text += " on all proxies together"
+		l.text += frozen.LimitOfProxies
 	} else {
-		l.text += " on each proxy"
+		l.text += frozen.LimitOfProxy
 	}
 	l.id = "limit-" + limitID(g.Policy, in)
 	return l, nil
@@ -201,7 +202,7 @@ func (l *limit) setClient(g *Guard, by v1alpha1.LimitKey) (err error) {
 		return fmt.Errorf("by: type %q with name %q is not valid: give Address without a name, or Header or Claim with "+
 			"one", by.Type, by.Name)
 	}
-	l.text += strings.TrimRight(" by "+strings.ToLower(string(by.Type))+" "+by.Name, " ")
+	l.text += strings.TrimRight(frozen.LimitBy+strings.ToLower(string(by.Type))+" "+by.Name, " ")
 	return err
 }
 

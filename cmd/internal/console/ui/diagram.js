@@ -116,7 +116,8 @@ function ruleNode(graph, route, rule, index) {
   const shares = (rule.backends ?? []).map(({ backend, percent }) => {
     return `${p.percent(percent)} ${graph.backends.find((b) => b.id === backend)?.name}`;
   });
-  const own = (rule.effective?.[0]?.policies ?? []).filter((policy) => policy.owner?.kind === route.kind);
+  // Earlier releases send no owner. The rule then shows all policies, so that it does not look unprotected.
+  const own = (rule.effective?.[0]?.policies ?? []).filter(({ owner }) => !owner || owner.kind === route.kind);
   return node(
     tone,
     { from: listenersOf(route), to: backendsOf(rule) },

@@ -73,6 +73,20 @@ function ourConditions(parents) {
 }
 
 /**
+ * Returns the message of a bad condition, or of the condition ResolvedRefs that it refers to. As in api.Cause, a
+ * condition without a code may refer to ResolvedRefs too.
+ * @param {Condition} bad
+ * @param {Condition[]} conditions
+ */
+function messageOf(bad, conditions) {
+  const references = conditions.find((c) => c.type === "ResolvedRefs" && c.status === "False");
+  if (!references) return bad.message;
+  if (bad.code === "UnresolvedRefs") return references.message;
+  const mayRefer = !bad.code && bad.type === "Accepted" && ["Invalid", "NoValidCACertificate"].includes(bad.reason);
+  return mayRefer ? `${bad.message}; ${references.message}` : bad.message;
+}
+
+/**
  * Returns the worst problem of an object.
  * @param {Condition[]} conditions
  * @param {Finding} [failure]
@@ -80,8 +94,7 @@ function ourConditions(parents) {
  */
 function worstProblem(conditions, failure) {
   const [bad, warning] = ["bad", "warn"].map((tone) => conditions.find((c) => p.conditionTone(c) === tone));
-  const references = bad?.code === "UnresolvedRefs" && conditions.find((c) => c.type === "ResolvedRefs");
-  if (bad) return { tone: "bad", reason: bad.reason, message: (references || bad).message };
+  if (bad) return { tone: "bad", reason: bad.reason, message: messageOf(bad, conditions) };
   if (failure) return { tone: "bad", reason: failure.reason, message: p.describe(failure) };
   return warning && { tone: "warn", reason: warning.reason, message: warning.message };
 }

@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/cmd/internal/console"
 	"github.com/fleetgate/fleetgate/xds"
 )
 
@@ -164,5 +166,12 @@ func askLeader(ctx context.Context, g Group, v viewRequest) (body []byte, revisi
 	if !ok {
 		return nil, "", fmt.Errorf("unexpected answer from the leader: %.40q", answer)
 	}
+	if ungraded.Match(body) {
+		body = console.WithSeverities(body)
+	}
 	return body, string(first), nil
 }
+
+// ungraded finds a condition in JSON that has no severity, as leaders of v0.4.0 and earlier send it. The search saves
+// decoding the views of other leaders.
+var ungraded = regexp.MustCompile(`"observedGeneration":\d+}`)

@@ -52,7 +52,8 @@ var table = []change{
 		"remove that target first.", namesAbsentSection},
 	{format.SkippedCredentials, "An AccessPolicy that admits nobody because one line of its htpasswd file or one of " +
 		"its API keys is unusable then admits the other users of that Secret. If its targets are to stay closed, " +
-		"remove these users first.", hasUnusableCredential},
+		"remove these users first. A policy whose whole Secret or other data is unusable is listed too, and stays " +
+		"closed.", hasUnusableCredential},
 	{format.AccessRules, "The claim aud of a token must equal one of jwt.audiences, also in its scheme and its final " +
 		"slash. List the value that the tokens have first." + oneMoreStep, checksTokens("audiences")},
 	{format.AccessRules, "A header of jwt.claimHeaders is left out if its claim is a number of 2^53 or more, which " +

@@ -1,11 +1,11 @@
 package converge
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
@@ -168,6 +168,22 @@ func (v *Versions) is() string {
 	return "is"
 }
 
+// These parts of store.Rollback.Reason must keep their bytes: releasedTerms and the replicas of v0.4.0 cut it at them.
+const (
+	termsPrefix = "rolled back: "
+	termsServed = " served"
+	termsUntil  = " until "
+	termsNote   = " ("
+)
+
+// releasedTerms returns the version and the note of a rollback that began below format.Causes. The store has them only
+// in the sentence of terms.String, which is therefore a released format.
+func releasedTerms(message string) (which, note string) {
+	which, rest, _ := strings.Cut(strings.TrimPrefix(message, termsPrefix), " is"+termsServed)
+	_, note, _ = strings.Cut(rest, termsNote)
+	return which, strings.TrimSuffix(note, ")")
+}
+
 // terms describe a rollback. store.Rollback.Reason is their String.
 type terms struct {
 	which   string // the version
@@ -177,11 +193,13 @@ type terms struct {
 }
 
 // termsOf returns the terms of a request. What it does not state stays as it is in the rollback in force.
-// Below format.Causes, the store has the version and the reason only as a sentence, so new terms drop both.
 func termsOf(now routeVersions, q api.RollbackRequest, which string) terms {
 	t := terms{deleted: now.newest == nil}
 	if back := now.rollback; now.rolledBack() {
-		t.which, t.until, t.reason = cmp.Or(back.Version, "an earlier version"), back.Until, back.Note
+		t.which, t.until, t.reason = back.Version, back.Until, back.Note
+		if back.Version == "" {
+			t.which, t.reason = releasedTerms(back.Reason)
+		}
 	}
 	if which != "" {
 		t.which, t.until = which, 0
@@ -196,20 +214,20 @@ func termsOf(now routeVersions, q api.RollbackRequest, which string) terms {
 }
 
 func (t terms) serves(is string) string {
-	text := t.which + " " + is + " served"
+	text := t.which + " " + is + termsServed
 	if t.deleted {
 		text += " in place of the deleted route"
 	}
 	if t.until == 0 {
-		return text + " until the route changes"
+		return text + termsUntil + "the route changes"
 	}
-	return text + " until " + time.Unix(t.until, 0).UTC().Format(time.DateTime) + " UTC, or the route changes"
+	return text + termsUntil + time.Unix(t.until, 0).UTC().Format(time.DateTime) + " UTC, or the route changes"
 }
 
 func (t terms) String() string {
-	text := "rolled back: " + t.serves("is")
+	text := termsPrefix + t.serves("is")
 	if t.reason != "" {
-		text += " (" + t.reason + ")"
+		text += termsNote + t.reason + ")"
 	}
 	return text
 }

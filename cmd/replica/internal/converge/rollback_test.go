@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/fleetgate/fleetgate/cluster/store"
+	"github.com/fleetgate/fleetgate/cmd/api"
 	"github.com/fleetgate/fleetgate/cmd/replica/internal/replicatest"
 	"github.com/fleetgate/fleetgate/translate/format"
 	"github.com/fleetgate/fleetgate/translate/record"
@@ -99,6 +100,31 @@ func TestRollbackRevivesNoGrant(t *testing.T) {
 		err := grantedStill("shop", &store.Content{Refs: c.earlier}, &store.Content{Refs: c.newest})
 		if (err == nil) != c.ok {
 			t.Errorf("from %v to %v: %v", c.newest, c.earlier, err)
+		}
+	}
+}
+
+// TestAmendingKeepsTheTermsOfReleases has the sentences that v0.4.0 stores, and must be able to read.
+func TestAmendingKeepsTheTermsOfReleases(t *testing.T) {
+	const served = "rolled back: the version before index 53 is served "
+	payload, err := record.Marshal(record.Route{Object: record.Object{UID: "a", Generation: 2}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	route := &store.Content{Payload: payload}
+	for sentence, c := range map[string]struct {
+		newest *store.Content
+		until  int64
+		note   string
+	}{
+		served + "until the route changes":                                         {route, 0, ""},
+		served + "until 1970-01-01 00:01:00 UTC, or the route changes (INC (311))": {route, 60, "INC (311)"},
+		served + "in place of the deleted route until the route changes (INC-311)": {nil, 0, "INC-311"},
+	} {
+		back := &store.Rollback{Reason: sentence, Until: c.until, Replaces: objectVersion(c.newest)}
+		got := termsOf(routeVersions{c.newest, back}, api.RollbackRequest{}, "")
+		if got.which != "the version before index 53" || got.reason != c.note || got.String() != sentence {
+			t.Errorf("%q became %#v, which reads %q", sentence, got, got)
 		}
 	}
 }

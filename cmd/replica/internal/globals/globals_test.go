@@ -220,7 +220,7 @@ func TestGatewaysThatMayMissAddressesAreNamed(t *testing.T) {
 		{fmt.Sprintf(byHeader, "user_id"), "HTTP", nil, "", record.ReasonNotEnforced, "never reaches its rules"},
 		{block, "TCP", balanced, "", record.ReasonNotEnforced, "no X-Forwarded-For"},
 		{block, "HTTP", balanced, record.ReasonAddressesAssumed, record.ReasonNotEnforced, "last valid"},
-		{block, "HTTP", nil, record.ReasonAddressesUnknown, record.ReasonNotEnforced, "Gateway a/default/gw"},
+		{block, "HTTP", nil, record.ReasonAddressesUnknown, record.ReasonNotEnforced, "clients are unknown"},
 	} {
 		w := newWorld(t, "a", "b")
 		w.Apply(store.Command{Fleet: &store.Fleet{Name: fleetA, Provisioned: true, Proxies: []string{"envoy"}}})
