@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -231,12 +232,14 @@ func newFindings(old, v api.View) []string {
 	before := map[string]bool{}
 	own := api.View{Leader: "any", Knowledge: api.Knowledge{Time: v.Knowledge.Time}, Gateways: v.Gateways,
 		Proxies: v.Proxies}
-	for _, f := range append(api.Summarize(old).Findings, api.Summarize(own).Findings...) {
+	ownFindings := api.Summarize(own).Findings
+	for _, f := range append(api.Summarize(old).Findings, ownFindings...) {
 		before[f] = true
 	}
 	var out []string
 	for _, f := range api.Summarize(v).Findings {
-		if !before[f] {
+		extendsOwn := func(shorter string) bool { return strings.HasPrefix(f, shorter) } // It also names its effects.
+		if !before[f] && !slices.ContainsFunc(ownFindings, extendsOwn) {
 			out = append(out, f)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/fleetgate/fleetgate/cmd/api"
+	"github.com/fleetgate/fleetgate/translate/record"
 )
 
 func testView(t *testing.T, programmed, message string) api.View {
@@ -62,5 +63,20 @@ func TestLiveScreenRedrawsInPlace(t *testing.T) {
 		if len(strings.TrimSpace(line)) > 60 {
 			t.Errorf("a line that wraps: %q", line)
 		}
+	}
+}
+
+func TestAGatewayWithEffectsHasOnlyItsOwnLine(t *testing.T) {
+	missing := []api.Condition{{Type: "ResolvedRefs", Status: "False", Reason: "BackendNotFound", Message: "it is gone",
+		Code: record.CodeReferentNotFound, Cause: record.Cause{Kind: "Service", Namespace: "shop", Name: "auth"}}}
+	old := api.View{Leader: "any"}
+	v := old
+	v.Gateways = []api.Gateway{{Namespace: "shop", Name: "edge", Programmed: "True", Conditions: missing}}
+	v.Routes = []api.Route{{Kind: "HTTPRoute", Namespace: "shop", Name: "a", Parents: []api.Parent{{Conditions: missing}}}}
+	if all := api.Summarize(v).Findings; !strings.Contains(strings.Join(all, "\n"), "HTTPRoute shop/a") {
+		t.Fatalf("no finding names the route: %q", all)
+	}
+	if got := newFindings(old, v); len(got) > 0 {
+		t.Errorf("got %q", got)
 	}
 }

@@ -30,6 +30,9 @@ type lapse struct {
 
 const reasonPending = "Pending"
 
+// codeNotReporting means that a policy in the mode Report does not run at a target that is served.
+const codeNotReporting = "NotReporting"
+
 func (l *lapse) condition(policy record.Object) metav1.Condition {
 	return condition(conditionProgrammed, false, l.reason, Limit(l.message), policy.Generation)
 }
@@ -141,7 +144,7 @@ func (s *State) lapseOf(g *gateway, policy record.Object, u use, l live, entries
 			return &lapse{reason: string(gatewayv1.PolicyReasonInvalid), message: a.Guard.Problem.Message}
 		}
 		if a.Guard != nil && a.Guard.Idle != "" {
-			return &lapse{reason: ReasonNotServed, message: a.Guard.Idle}
+			return &lapse{reason: ReasonNotServed, code: codeNotReporting, message: a.Guard.Idle}
 		}
 	}
 	if why := s.lapseOfRefs(g, refsOfGuards(entries)); why != nil {
@@ -316,8 +319,8 @@ func (g *gateway) lapseOfListeners(owner *listenerSet, policy record.Object, sec
 		}
 		if l.guard != nil && l.guard.crowded && slices.ContainsFunc(l.guard.policies.access,
 			func(a *record.Attached) bool { return has(a) && a.Guard.Reports }) {
-			return &lapse{reason: ReasonNotServed, message: fmt.Sprintf("listener %q has too few steps left for it, "+
-				"so it reports nothing there: remove another policy or a filter", l.Name)}
+			return &lapse{reason: ReasonNotServed, code: codeNotReporting, message: fmt.Sprintf("listener %q has too "+
+				"few steps left for it, so it reports nothing there: remove another policy or a filter", l.Name)}
 		}
 		if why := lapseOfHeaders(policy, l.guard.headersOfPolicies(g.edge())); why != nil {
 			return why

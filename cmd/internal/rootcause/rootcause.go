@@ -87,7 +87,7 @@ func (l *list) foldSecondary() {
 			causes[f.causeObject()] = true
 		}
 	}
-	troubled, first := map[Object]bool{}, map[Object]int{}
+	troubled, first, ofSection := map[Object]bool{}, map[Object]int{}, map[Object]int{}
 	for i, f := range slices.Backward(l.findings) {
 		if !causes[f.Subject] {
 			continue
@@ -96,10 +96,17 @@ func (l *list) foldSecondary() {
 		if !IsClosed(f.Reason) {
 			first[f.Subject] = i
 		}
+		if f.Code == record.CodeSectionNotFound {
+			ofSection[f.Subject] = i
+		}
 	}
 	for i, f := range l.findings {
 		cause := f.causeObject()
-		switch at, found := first[cause]; {
+		at, found := first[cause]
+		if f.Code == record.CodeSectionNotFound { // Another finding about the policy would not say what to correct.
+			at, found = ofSection[cause]
+		}
+		switch {
 		case !IsSecondary(f.Code) || f.Cause == record.Cause{}:
 		case f.Code == record.CodeListenerClosed:
 			l.folded[i] = troubled[cause]

@@ -36,6 +36,8 @@ func TestFold(t *testing.T) {
 	policy := finding("AccessPolicy", "login", "Invalid", "", record.Cause{})
 	closed := finding("Gateway", "edge", "InvalidPolicy", record.CodePolicyInvalid, causeAt("AccessPolicy", "login", ""))
 	behind := finding("HTTPRoute", "a", "PolicyNotEnforced", record.CodeListenerClosed, causeAt("Gateway", "edge", "http"))
+	stray := finding("HTTPRoute", "a", "InvalidPolicy", record.CodeSectionNotFound, causeAt("AccessPolicy", "login", ""))
+	section := finding("AccessPolicy", "login", "TargetNotFound", record.CodeSectionNotFound, record.Cause{})
 	elsewhere, older := noPort("b", "80"), finding("HTTPRoute", "a", "BackendNotFound", "", record.Cause{})
 	elsewhere.Subject.Cluster = "west"
 	for name, c := range map[string]struct {
@@ -48,6 +50,8 @@ func TestFold(t *testing.T) {
 		"no causes below level 10": {[]Finding{older, older}, []string{"a", "a"}},
 		"a closed Gateway":         {[]Finding{behind, closed, policy}, []string{"login edge"}},
 		"a cause that is unlisted": {[]Finding{behind}, []string{"a"}},
+		"a missing section":        {[]Finding{stray, policy, section}, []string{"login", "login a"}},
+		"an unlisted section":      {[]Finding{stray, policy}, []string{"a", "login"}},
 		"a global policy":          {[]Finding{byGlobal("a"), byGlobal("b")}, []string{"a b"}},
 	} {
 		var got []string

@@ -44,12 +44,14 @@ func withCauses(conditions []api.Condition, problems []record.Problem) []api.Con
 func commonCause(problems []record.Problem) (code string, _ record.Cause) {
 	first, same, secondary := problems[0], true, true
 	for _, p := range problems {
-		code = cmp.Or(code, p.Code)
+		if p.Code != record.CodeUnresolvedRefs { // It would let ResolvedRefs stand for the other problems too.
+			code = cmp.Or(code, p.Code)
+		}
 		same = same && p.Code == first.Code && p.Cause == first.Cause
 		secondary = secondary && rootcause.IsSecondary(p.Code)
 	}
 	if same || secondary {
-		return code, first.Cause
+		return first.Code, first.Cause
 	}
 	return code, record.Cause{}
 }
