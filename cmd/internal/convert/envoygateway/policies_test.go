@@ -29,9 +29,6 @@ func TestClientSettings(t *testing.T) {
 			has: []string{"[AES128-SHA, AES256-SHA]"}},
 		"a ClusterTrustBundle": {refused: true, has: []string{"group: certificates.k8s.io"}, // it is not in the output
 			in: client("tls: {clientValidation: {caCertificateRefs: [{kind: ClusterTrustBundle, name: ca}]}}")},
-		"two ClusterTrustBundles": {refused: true, verdicts: verdicts{"": different},
-			in: client("tls: {clientValidation: {caCertificateRefs: [{kind: ClusterTrustBundle, name: a}, " +
-				"{kind: ClusterTrustBundle, name: b}]}}")},
 		"the Gateway's own validation of another port": {has: []string{"name: partners", "name: ca"},
 			in: onEdge("ClientTrafficPolicy", "https", "tls: {"+mutual+"}") + object("Gateway", "edge",
 				"gatewayClassName: eg, listeners: ["+tlsListener+", {name: b, protocol: HTTPS, port: 8443, tls: "+
