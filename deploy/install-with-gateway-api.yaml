@@ -565,8 +565,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          AccessPolicy says who may send requests, and how often. A request must pass the policy of its Gateway, that of its
-          ListenerSet and that of its route. If a policy is invalid, its targets answer 500.
+          AccessPolicy controls who may send requests, and how often. A request must pass the policies of its Gateway, its
+          ListenerSet and its route. If a policy is invalid, its targets answer 500.
         properties:
           apiVersion:
             description: |-
@@ -586,23 +586,24 @@ spec:
           metadata:
             type: object
           spec:
-            description: AccessPolicySpec is what a request must pass.
+            description: AccessPolicySpec lists the checks that a request must pass.
             properties:
               absentClaims:
                 description: |-
-                  absentClaims says what a Deny rule or a rate limit does with a token or session that lacks a claim of its match.
-                  With Match, it takes the request. With Ignore, it does not. If left out, it does not, and the status warns.
+                  absentClaims says whether a Deny rule or a rate limit matches a token or session that lacks the claim in its
+                  match. With Match it matches, and with Ignore it does not. The default is Ignore, with a warning in the status.
                 enum:
                 - Match
                 - Ignore
                 type: string
               addresses:
-                description: addresses restricts the addresses of clients.
+                description: addresses allows or denies requests by the client's IP
+                  address.
                 minProperties: 1
                 properties:
                   allow:
-                    description: allow lists the only addresses and ranges that may
-                      enter. If it is left out, all may.
+                    description: allow lists the only IP addresses and CIDR ranges
+                      that are allowed. The default is all addresses.
                     items:
                       maxLength: 49
                       type: string
@@ -614,8 +615,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   deny:
-                    description: deny lists addresses and ranges that may not enter,
-                      whatever allow says.
+                    description: deny lists IP addresses and CIDR ranges that are
+                      denied, even if allow includes them.
                     items:
                       maxLength: 49
                       type: string
@@ -628,26 +629,28 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
               authentication:
-                description: authentication says how clients prove who they are.
+                description: authentication lists the methods by which clients authenticate.
                 minProperties: 1
                 properties:
                   apiKey:
-                    description: apiKey requires one of the keys in a Secret.
+                    description: apiKey requires one of the API keys in a Secret.
                     properties:
                       clientHeader:
-                        description: clientHeader is a header in which backends get
-                          the client's name. It replaces one that the client sent.
+                        description: |-
+                          clientHeader is the header in which backends get the client's name. It replaces a client's own header of that
+                          name. The default is no header.
                         maxLength: 256
                         minLength: 1
                         pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
                         type: string
                       forwardCredentials:
-                        description: forwardCredentials leaves the key in the request.
+                        description: forwardCredentials passes the API key on to the
+                          backend.
                         type: boolean
                       from:
                         description: |-
-                          from lists where a request may have its key. The first place that has one counts. The default is the header
-                          X-API-Key, and then Authorization.
+                          from lists the places in a request where Envoy looks for the API key. The first key that is found is checked. The
+                          default is the header X-API-Key, and then Authorization.
                         items:
                           description: APIKeySource is exactly one place in a request.
                           maxProperties: 1
@@ -675,8 +678,9 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       secretRef:
-                        description: secretRef names a Secret whose keys are the names
-                          of clients, and whose values are their API keys.
+                        description: |-
+                          secretRef names a Secret with one entry for each client. The entry's key is the client's name, and its value is
+                          the API key.
                         properties:
                           name:
                             description: name is the name of the Secret.
@@ -690,12 +694,12 @@ spec:
                     - secretRef
                     type: object
                   basic:
-                    description: basic requires a user and password of an htpasswd
+                    description: basic requires a user name and password from an htpasswd
                       file.
                     properties:
                       forwardCredentials:
-                        description: forwardCredentials leaves the header Authorization
-                          in the request.
+                        description: forwardCredentials passes the Authorization header
+                          on to the backend.
                         type: boolean
                       realm:
                         description: realm is the name under which browsers remember
@@ -705,11 +709,13 @@ spec:
                         type: string
                       secretRef:
                         description: secretRef names a Secret with an htpasswd file.
-                          Without a key, that is auth, .htpasswd or the only one.
+                          The default key is auth, .htpasswd, or the Secret's only
+                          key.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -721,8 +727,9 @@ spec:
                         - name
                         type: object
                       userHeader:
-                        description: userHeader is a header in which backends get
-                          the user's name. It replaces one that the client sent.
+                        description: |-
+                          userHeader is the header in which backends get the user's name. It replaces a client's own header of that name.
+                          The default is no header.
                         maxLength: 256
                         minLength: 1
                         pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
@@ -731,11 +738,13 @@ spec:
                     - secretRef
                     type: object
                   forward:
-                    description: forward asks a server about each request.
+                    description: forward lets an external authorization server decide
+                      about each request (forward auth).
                     properties:
                       backendRef:
-                        description: backendRef is the server. In another namespace,
-                          it needs a ReferenceGrant from AccessPolicy.
+                        description: |-
+                          backendRef is the authorization server. A server in another namespace needs a ReferenceGrant from the kind
+                          AccessPolicy.
                         properties:
                           group:
                             default: ""
@@ -805,14 +814,15 @@ spec:
                           rule: '(size(self.group) == 0 && self.kind == ''Service'')
                             ? has(self.port) : true'
                       path:
-                        description: path is what the proxy asks for with GET, such
-                          as /oauth2/auth. It may have a query. The default is /.
+                        description: path is the path of the auth check, such as /oauth2/auth.
+                          It may have a query. The default is /.
                         maxLength: 1024
                         pattern: ^/
                         type: string
                       requestHeaders:
-                        description: requestHeaders are sent to the server besides
-                          Authorization, Cookie, Accept and the other usual ones.
+                        description: |-
+                          requestHeaders are further headers to send to the server. The server always gets Authorization, Cookie, Accept
+                          and a few other common headers.
                         items:
                           maxLength: 256
                           pattern: ^[-A-Za-z0-9_.]+$
@@ -822,8 +832,8 @@ spec:
                         x-kubernetes-list-type: set
                       responseHeaders:
                         description: |-
-                          responseHeaders of the server are passed to the backend. Those of a client with these names are removed, except for
-                          Authorization and Cookie.
+                          responseHeaders are the headers of the server's response that the backend gets. Envoy removes a client's own
+                          headers with these names, except Authorization and Cookie.
                         items:
                           maxLength: 256
                           pattern: ^[-A-Za-z0-9_.]+$
@@ -832,17 +842,18 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       signIn:
-                        description: signIn redirects browsers if the server answers
-                          401.
+                        description: signIn redirects browsers to a sign-in page if
+                          the server answers 401.
                         properties:
                           returnParameter:
                             description: returnParameter is the query parameter that
-                              gets the URL of the request. The default is rd.
+                              passes the original URL to the sign-in page. The default
+                              is rd.
                             maxLength: 64
                             type: string
                           url:
-                            description: url is a URL, or a path on the host of the
-                              request, such as /oauth2/start.
+                            description: url is the address of the sign-in page. It
+                              can also be a path on the request's host, such as /oauth2/start.
                             maxLength: 2048
                             pattern: ^(https?://[^/]|/[^/]|/$)
                             type: string
@@ -853,16 +864,18 @@ spec:
                     - backendRef
                     type: object
                   jwt:
-                    description: jwt requires a bearer token.
+                    description: jwt requires a JSON Web Token. A request without
+                      a valid token gets 401.
                     properties:
                       allowNoExpiry:
-                        description: allowNoExpiry accepts tokens without the claim
-                          exp, which are valid for as long as their key is.
+                        description: |-
+                          allowNoExpiry accepts tokens without the claim exp. These tokens stay valid as long as their signing key is
+                          trusted.
                         type: boolean
                       audiences:
                         description: |-
-                          audiences lists values, one of which the claim aud must be or contain. If it is left out, tokens that the issuer
-                          made for other applications are valid too.
+                          audiences lists the accepted values of the claim aud. Without this field, the issuer's tokens for other
+                          applications are valid too. The default is any audience.
                         items:
                           maxLength: 1024
                           minLength: 1
@@ -872,14 +885,16 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       claimHeaders:
-                        description: claimHeaders pass claims on to the backend.
+                        description: claimHeaders copy claims into request headers
+                          for the backend.
                         items:
                           description: ClaimHeader copies a claim into a request header.
                             A header of that name from the client is always removed.
                           properties:
                             claim:
-                              description: claim is the name of the claim, as in claims.
-                                A list or an object is sent as JSON in base64.
+                              description: claim is the name of the claim, written
+                                as in spec.claims. A list or an object is sent as
+                                JSON in base64.
                               maxLength: 256
                               minLength: 1
                               type: string
@@ -898,13 +913,14 @@ spec:
                         - header
                         x-kubernetes-list-type: map
                       forwardToken:
-                        description: forwardToken says whether the backend, and any
-                          later policy, gets the token. The default is true.
+                        description: |-
+                          forwardToken passes the token on to later policies and to the backend. It cannot be false if from names a cookie.
+                          The default is true.
                         type: boolean
                       from:
                         description: |-
-                          from lists where a token may be. The default is the header Authorization, after "Bearer ". If a request has
-                          different tokens, it is refused.
+                          from lists the places in a request where Envoy looks for the token. A request with several different tokens is
+                          denied. The default is the header Authorization, after "Bearer ".
                         items:
                           description: TokenSource is one place in a request.
                           properties:
@@ -919,14 +935,15 @@ spec:
                               pattern: ^[A-Za-z0-9_-]+$
                               type: string
                             prefix:
-                              description: prefix is what precedes the token in the
-                                header, such as "Bearer ".
+                              description: prefix is the text before the token in
+                                the header, such as "Bearer ".
                               maxLength: 64
                               pattern: ^[ -~]+$
                               type: string
                             query:
                               description: query is the name of a query parameter.
-                                Access logs show its value.
+                                Envoy's default access logs omit the query, but other
+                                logs may show it.
                               maxLength: 128
                               pattern: ^[A-Za-z0-9._-]+$
                               type: string
@@ -950,14 +967,14 @@ spec:
                         description: keys are the issuer's public keys.
                         properties:
                           caConfigMapRef:
-                            description: caConfigMapRef names PEM certificates that
-                              replace the system's authorities for url. The default
-                              key is ca.crt.
+                            description: |-
+                              caConfigMapRef names a ConfigMap with the CA certificates in PEM that verify url, in place of the system's CAs.
+                              The default key is ca.crt.
                             properties:
                               key:
-                                description: key is the key in its data. Except in
-                                  clientIDRef, it can be left out if there is only
-                                  one.
+                                description: key is the key in the object's data.
+                                  It can be left out if the object has only one key,
+                                  except in clientIDRef.
                                 maxLength: 253
                                 type: string
                               name:
@@ -969,13 +986,14 @@ spec:
                             - name
                             type: object
                           configMapRef:
-                            description: configMapRef names a JSON Web Key Set, or
-                              public keys in PEM. The default key is jwks.
+                            description: configMapRef names a ConfigMap with a JSON
+                              Web Key Set, or with public keys in PEM. The default
+                              key is jwks.
                             properties:
                               key:
-                                description: key is the key in its data. Except in
-                                  clientIDRef, it can be left out if there is only
-                                  one.
+                                description: key is the key in the object's data.
+                                  It can be left out if the object has only one key,
+                                  except in clientIDRef.
                                 maxLength: 253
                                 type: string
                               name:
@@ -987,8 +1005,8 @@ spec:
                             - name
                             type: object
                           url:
-                            description: url is the https URL of a JSON Web Key Set,
-                              which the proxies fetch.
+                            description: url is the https URL of a JSON Web Key Set
+                              (JWKS), which each Envoy pod fetches.
                             maxLength: 1024
                             pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
                             type: string
@@ -999,20 +1017,20 @@ spec:
                         - message: caConfigMapRef needs url
                           rule: '!has(self.caConfigMapRef) || has(self.url)'
                       optional:
-                        description: optional lets a request without a token pass,
-                          without the headers of claimHeaders. An invalid one gets
-                          401.
+                        description: optional allows requests without a token, which
+                          get no claimHeaders. An invalid token still gets 401.
                         type: boolean
                       otherIssuers:
-                        description: otherIssuers are trusted too, each with its own
-                          audiences and keys. The other fields apply to all issuers.
+                        description: |-
+                          otherIssuers lists more trusted issuers, each with its own audiences and keys. The remaining fields of jwt apply
+                          to all issuers.
                         items:
                           description: Issuer is a further issuer of tokens.
                           properties:
                             audiences:
                               description: |-
-                                audiences lists values, one of which the claim aud must be or contain. If it is left out, tokens that this issuer
-                                made for other applications are valid too.
+                                audiences lists the accepted values of the claim aud. Without this field, the issuer's tokens for other
+                                applications are valid too. The default is any audience.
                               items:
                                 maxLength: 1024
                                 minLength: 1
@@ -1030,14 +1048,14 @@ spec:
                               description: keys are this issuer's public keys.
                               properties:
                                 caConfigMapRef:
-                                  description: caConfigMapRef names PEM certificates
-                                    that replace the system's authorities for url.
+                                  description: |-
+                                    caConfigMapRef names a ConfigMap with the CA certificates in PEM that verify url, in place of the system's CAs.
                                     The default key is ca.crt.
                                   properties:
                                     key:
-                                      description: key is the key in its data. Except
-                                        in clientIDRef, it can be left out if there
-                                        is only one.
+                                      description: key is the key in the object's
+                                        data. It can be left out if the object has
+                                        only one key, except in clientIDRef.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -1049,13 +1067,14 @@ spec:
                                   - name
                                   type: object
                                 configMapRef:
-                                  description: configMapRef names a JSON Web Key Set,
-                                    or public keys in PEM. The default key is jwks.
+                                  description: configMapRef names a ConfigMap with
+                                    a JSON Web Key Set, or with public keys in PEM.
+                                    The default key is jwks.
                                   properties:
                                     key:
-                                      description: key is the key in its data. Except
-                                        in clientIDRef, it can be left out if there
-                                        is only one.
+                                      description: key is the key in the object's
+                                        data. It can be left out if the object has
+                                        only one key, except in clientIDRef.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -1068,7 +1087,7 @@ spec:
                                   type: object
                                 url:
                                   description: url is the https URL of a JSON Web
-                                    Key Set, which the proxies fetch.
+                                    Key Set (JWKS), which each Envoy pod fetches.
                                   maxLength: 1024
                                   pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
                                   type: string
@@ -1104,20 +1123,21 @@ spec:
                       to log in.
                     properties:
                       afterLogoutPath:
-                        description: afterLogoutPath is where browsers go after a
-                          logout. The provider must know it. By default, they stay
-                          there.
+                        description: |-
+                          afterLogoutPath is the path to which browsers return after a logout. Register its URL at the provider. By
+                          default, browsers stay at the provider.
                         maxLength: 256
                         pattern: ^/([A-Za-z0-9._~-]+/?)*$
                         type: string
                       caConfigMapRef:
                         description: |-
-                          caConfigMapRef names PEM certificates that replace the system's authorities for the provider. The default key is
-                          ca.crt.
+                          caConfigMapRef names a ConfigMap with the CA certificates in PEM that verify the provider, in place of the
+                          system's CAs. The default key is ca.crt.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -1130,21 +1150,22 @@ spec:
                         type: object
                       callbackPath:
                         description: |-
-                          callbackPath is where the provider sends browsers back to, on the host that they asked for. The default is
+                          callbackPath is the path of the redirect URI, on the host of the original request. The default is
                           /oauth2/NAMESPACE/NAME/callback, with the namespace and name of the policy.
                         maxLength: 256
                         pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
                         type: string
                       claimHeaders:
-                        description: claimHeaders pass claims of the user on to the
-                          backend.
+                        description: claimHeaders copy the user's claims into request
+                          headers for the backend.
                         items:
                           description: ClaimHeader copies a claim into a request header.
                             A header of that name from the client is always removed.
                           properties:
                             claim:
-                              description: claim is the name of the claim, as in claims.
-                                A list or an object is sent as JSON in base64.
+                              description: claim is the name of the claim, written
+                                as in spec.claims. A list or an object is sent as
+                                JSON in base64.
                               maxLength: 256
                               minLength: 1
                               type: string
@@ -1163,18 +1184,19 @@ spec:
                         - header
                         x-kubernetes-list-type: map
                       clientID:
-                        description: clientID is the name of the application at the
-                          provider.
+                        description: clientID is the client ID that the provider has
+                          issued for the application.
                         maxLength: 256
                         minLength: 1
                         type: string
                       clientIDRef:
-                        description: clientIDRef names it in a Secret instead. The
-                          default key is client-id.
+                        description: clientIDRef names a Secret with the client ID,
+                          in place of clientID. The default key is client-id.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -1190,14 +1212,16 @@ spec:
                           to the backend, in the header Authorization.
                         type: boolean
                       issuer:
-                        description: issuer is the https URL of the provider, exactly
-                          as its tokens have it. The proxies discover its endpoints.
+                        description: |-
+                          issuer is the https URL of the provider, as in the claim iss of its tokens. A final slash does not matter. Each
+                          Envoy pod finds the provider's endpoints by OIDC discovery.
                         maxLength: 1024
                         pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
                         type: string
                       logoutPath:
-                        description: logoutPath ends the session, also at the provider.
-                          The default is /oauth2/NAMESPACE/NAME/logout.
+                        description: |-
+                          logoutPath is the path at which a user logs out, also at the provider. The default is
+                          /oauth2/NAMESPACE/NAME/logout.
                         maxLength: 256
                         pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
                         type: string
@@ -1214,12 +1238,14 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       secretRef:
-                        description: secretRef names the client secret in a Secret.
-                          The default key is client-secret. A new value ends all sessions.
+                        description: |-
+                          secretRef names a Secret with the client secret. Changing the client secret ends all sessions. The default key is
+                          client-secret.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -1232,8 +1258,8 @@ spec:
                         type: object
                       sessionLifetime:
                         description: |-
-                          sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default
-                          is 24h.
+                          sessionLifetime is how long a session lasts after the login. Refreshing its tokens does not extend it. The
+                          default is 24h.
                         maxLength: 28
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string
@@ -1257,15 +1283,17 @@ spec:
                     || !(has(self.oidc) || has(self.basic) || has(self.apiKey) ||
                     has(self.forward))'
               claims:
-                description: claims must all hold for the client's token. They do
-                  not concern a request that may enter without one.
+                description: |-
+                  claims are conditions that the client's token or OIDC session must all meet. They are not checked for a request
+                  that is allowed without a token or session.
                 items:
-                  description: Claim is a condition on a claim of a token. If it does
-                    not hold, the request is answered with 403.
+                  description: Claim is a condition on a claim of a token. A request
+                    that does not meet it gets 403.
                   properties:
                     anyOf:
-                      description: anyOf lists values, one of which the claim must
-                        be or contain. The claims scope and scp are split at spaces.
+                      description: |-
+                        anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                        and scp are split at spaces.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -1276,8 +1304,8 @@ spec:
                       x-kubernetes-list-type: atomic
                     name:
                       description: |-
-                        name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                        in https://example.com/roles. Write \. for another dot that belongs to a name.
+                        name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                        as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                       maxLength: 256
                       minLength: 1
                       type: string
@@ -1290,13 +1318,14 @@ spec:
                 x-kubernetes-list-type: atomic
               global:
                 description: |-
-                  global applies the policy to Gateways of all member clusters, in addition to their own policies. It counts only
-                  in the namespace of the installation, in the home cluster. An invalid edit leaves the last valid version in force.
+                  global applies the policy to the Gateways of all member clusters, in addition to their own policies. The policy
+                  must be in the home cluster, in the installation's namespace. After an invalid edit, the last valid version stays
+                  in force.
                 properties:
                   clusterSelector:
                     description: |-
-                      clusterSelector selects member clusters by their labels. Each has its name in the label fleetgate.io/cluster.
-                      Without it, all are selected.
+                      clusterSelector selects member clusters by label. Each cluster has its name in the label fleetgate.io/cluster.
+                      The default is all clusters.
                     properties:
                       matchExpressions:
                         description: matchExpressions is a list of label selector
@@ -1342,12 +1371,12 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                   emergency:
-                    description: emergency sends each version to all clusters at once,
-                      and not in the order of rollouts.
+                    description: emergency sends each version of the policy to all
+                      clusters at once, instead of one cluster after another.
                     type: boolean
                   gatewaySelector:
-                    description: gatewaySelector selects Gateways by their labels,
-                      which their owners can change. Without it, all are selected.
+                    description: gatewaySelector selects Gateways by label. A Gateway's
+                      owner can change its labels. The default is all Gateways.
                     properties:
                       matchExpressions:
                         description: matchExpressions is a list of label selector
@@ -1401,36 +1430,38 @@ spec:
                     minimum: 0
                     type: integer
                   until:
-                    description: until is the time at which the policy ends, such
-                      as 2030-01-31T18:00:00Z.
+                    description: until is the time at which the policy expires, such
+                      as 2030-01-31T18:00:00Z. The default is no expiry.
                     format: date-time
                     type: string
                 type: object
               mode:
                 description: |-
-                  mode is Enforce by default. With Report, the policy only counts and logs the requests that it would refuse. It
-                  then changes no request, replaces no other policy, and closes nothing if it is invalid.
+                  mode is Enforce, or Report for shadow mode. In Report mode, the policy only counts and logs the requests that it
+                  would deny. It changes no request, replaces no other policy, and does not fail closed if it is invalid. The
+                  default is Enforce.
                 enum:
                 - Enforce
                 - Report
                 type: string
               public:
-                description: public makes a policy without checks, as an exception
-                  for one listener or rule.
+                description: public makes a policy that allows all requests. Use it
+                  to exempt one listener or rule from a wider policy.
                 type: boolean
               rateLimits:
-                description: rateLimits must all have room for a request, or it is
-                  answered with 429.
+                description: rateLimits limit how often clients may send requests.
+                  A request that exceeds any limit gets 429.
                 items:
                   description: RateLimit limits the number of requests in a period.
                   properties:
                     by:
-                      description: by gives each client a limit of its own. Without
-                        it, all requests count together.
+                      description: |-
+                        by is the key that identifies a client, so that each client has its own counter. The default is one counter for
+                        all requests.
                       properties:
                         name:
-                          description: name is the name of the header, or that of
-                            the claim as in claims.
+                          description: name is the name of the header or claim. A
+                            claim is written as in spec.claims.
                           maxLength: 256
                           minLength: 1
                           pattern: ^[A-Za-z0-9_.:/@#~+\\-]+$
@@ -1455,13 +1486,13 @@ spec:
                           '-', '_' and '.'
                         rule: self.type != 'Header' || !has(self.name) || self.name.matches('^[A-Za-z0-9_.-]+$')
                     match:
-                      description: match selects the requests that count. Without
-                        it, all do.
+                      description: match selects the requests that count towards the
+                        limit. The default is all requests.
                       minProperties: 1
                       properties:
                         addresses:
-                          description: addresses lists addresses and ranges, one of
-                            which must cover the client.
+                          description: addresses matches a client with any of these
+                            IP addresses, or in any of these CIDR ranges.
                           items:
                             maxLength: 49
                             pattern: ^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$
@@ -1471,17 +1502,17 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         claims:
-                          description: claims must all hold for the token that this
-                            policy has validated. None holds for a request without
-                            one.
+                          description: |-
+                            claims matches a request whose token or session meets all of these conditions. Only a token or session that this
+                            policy has validated counts.
                           items:
                             description: Claim is a condition on a claim of a token.
-                              If it does not hold, the request is answered with 403.
+                              A request that does not meet it gets 403.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  claim must be or contain. The claims scope and scp
-                                  are split at spaces.
+                                description: |-
+                                  anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                                  and scp are split at spaces.
                                 items:
                                   maxLength: 256
                                   minLength: 1
@@ -1492,8 +1523,8 @@ spec:
                                 x-kubernetes-list-type: atomic
                               name:
                                 description: |-
-                                  name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                                  in https://example.com/roles. Write \. for another dot that belongs to a name.
+                                  name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                                  as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                                 maxLength: 256
                                 minLength: 1
                                 type: string
@@ -1506,15 +1537,16 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         headers:
-                          description: headers must all be in the request.
+                          description: headers matches a request that meets all of
+                            these conditions on headers.
                           items:
                             description: HeaderMatch is a condition on a header of
                               the request.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  header must have. Without it and contains, any value
-                                  will do.
+                                description: |-
+                                  anyOf matches a header that equals any of these values. Without anyOf and contains, the header only has to be
+                                  present.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1524,9 +1556,9 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                               contains:
-                                description: contains lists texts, one of which the
-                                  value must contain. Case matters only where the
-                                  match admits requests.
+                                description: |-
+                                  contains matches a header whose value contains any of these strings. Deny rules and rate limits ignore case.
+                                  Allow rules and skipAuthentication do not.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1552,8 +1584,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         methods:
-                          description: methods lists methods, one of which the request
-                            must have.
+                          description: methods matches a request with any of these
+                            HTTP methods.
                           items:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
@@ -1567,8 +1599,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         paths:
-                          description: paths lists paths, one of which the request
-                            must have.
+                          description: paths matches a request whose path matches
+                            any entry.
                           items:
                             description: PathMatch is either a prefix or a whole path.
                               Characters outside of ASCII, and spaces, are percent-encoded.
@@ -1613,17 +1645,17 @@ spec:
                       - Day
                       type: string
                     requests:
-                      description: requests is the number of requests in a period.
-                        All of them may arrive at once.
+                      description: requests is the number of requests that are allowed
+                        in each period. They may all arrive in one burst.
                       format: int32
                       maximum: 10000000
                       minimum: 1
                       type: integer
                     scope:
                       description: |-
-                        scope says where requests count together. Proxy, the default, means that each Envoy counts on its own. Global
-                        means all Envoys of all clusters, for policies of this namespace and name. That needs a rate limit service;
-                        without one, or while it does not answer, each Envoy counts on its own.
+                        scope says which Envoys share a counter. With Proxy, each Envoy counts on its own. With Global, the Envoys of all
+                        clusters share one counter for policies with the same namespace and name. Global needs a rate limit service.
+                        While that service is missing or does not answer, each Envoy counts on its own. The default is Proxy.
                       enum:
                       - Proxy
                       - Global
@@ -1636,25 +1668,28 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               rules:
-                description: rules are checked after authentication. The first that
-                  matches a request decides. If none does, it gets 403.
+                description: |-
+                  rules allow or deny requests after authentication. The first rule that matches decides. A request that matches no
+                  rule gets 403.
                 items:
                   description: AccessRule allows or denies some requests.
                   properties:
                     action:
-                      description: action is Allow, or Deny for the answer 403.
+                      description: action is Allow or Deny. A denied request gets
+                        403.
                       enum:
                       - Allow
                       - Deny
                       type: string
                     match:
-                      description: match selects the requests. Without it, the rule
-                        takes all, and must be the last.
+                      description: |-
+                        match selects the requests to which the rule applies. A rule without match must be the last. The default is all
+                        requests.
                       minProperties: 1
                       properties:
                         addresses:
-                          description: addresses lists addresses and ranges, one of
-                            which must cover the client.
+                          description: addresses matches a client with any of these
+                            IP addresses, or in any of these CIDR ranges.
                           items:
                             maxLength: 49
                             pattern: ^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$
@@ -1664,17 +1699,17 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         claims:
-                          description: claims must all hold for the token that this
-                            policy has validated. None holds for a request without
-                            one.
+                          description: |-
+                            claims matches a request whose token or session meets all of these conditions. Only a token or session that this
+                            policy has validated counts.
                           items:
                             description: Claim is a condition on a claim of a token.
-                              If it does not hold, the request is answered with 403.
+                              A request that does not meet it gets 403.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  claim must be or contain. The claims scope and scp
-                                  are split at spaces.
+                                description: |-
+                                  anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                                  and scp are split at spaces.
                                 items:
                                   maxLength: 256
                                   minLength: 1
@@ -1685,8 +1720,8 @@ spec:
                                 x-kubernetes-list-type: atomic
                               name:
                                 description: |-
-                                  name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                                  in https://example.com/roles. Write \. for another dot that belongs to a name.
+                                  name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                                  as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                                 maxLength: 256
                                 minLength: 1
                                 type: string
@@ -1699,15 +1734,16 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         headers:
-                          description: headers must all be in the request.
+                          description: headers matches a request that meets all of
+                            these conditions on headers.
                           items:
                             description: HeaderMatch is a condition on a header of
                               the request.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  header must have. Without it and contains, any value
-                                  will do.
+                                description: |-
+                                  anyOf matches a header that equals any of these values. Without anyOf and contains, the header only has to be
+                                  present.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1717,9 +1753,9 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                               contains:
-                                description: contains lists texts, one of which the
-                                  value must contain. Case matters only where the
-                                  match admits requests.
+                                description: |-
+                                  contains matches a header whose value contains any of these strings. Deny rules and rate limits ignore case.
+                                  Allow rules and skipAuthentication do not.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1745,8 +1781,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         methods:
-                          description: methods lists methods, one of which the request
-                            must have.
+                          description: methods matches a request with any of these
+                            HTTP methods.
                           items:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
@@ -1760,8 +1796,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         paths:
-                          description: paths lists paths, one of which the request
-                            must have.
+                          description: paths matches a request whose path matches
+                            any entry.
                           items:
                             description: PathMatch is either a prefix or a whole path.
                               Characters outside of ASCII, and spaces, are percent-encoded.
@@ -1811,25 +1847,26 @@ spec:
                     (has(self[size(self) - 1].match) ? 0 : 1)'
               satisfy:
                 description: |-
-                  satisfy is All by default. With Any, a client needs only an address of addresses.allow, or one of the ways of
-                  authentication. All other fields still apply.
+                  satisfy says whether a client must pass All checks of its address and credentials, or Any one. With Any, a client
+                  needs an address in addresses.allow, or valid credentials for one authentication method. All other fields still
+                  apply. The default is All.
                 enum:
                 - All
                 - Any
                 type: string
               skipAuthentication:
                 description: |-
-                  skipAuthentication selects requests that need no credentials, such as CORS preflights. Those that they have are
-                  not checked. All other fields still apply, except for claims.
+                  skipAuthentication selects requests that need no credentials, such as CORS preflights. If these requests have
+                  credentials, the credentials are not checked. All other fields except claims still apply.
                 items:
                   description: |-
-                    RequestMatch selects the requests for which all of its fields hold. Where it denies or limits requests, it also
-                    selects other spellings of them, such as a path in upper case.
+                    RequestMatch selects the requests that meet all of its fields. In a Deny rule or a rate limit, it also selects other
+                    spellings of a request, such as a path in upper case.
                   minProperties: 1
                   properties:
                     addresses:
-                      description: addresses lists addresses and ranges, one of which
-                        must cover the client.
+                      description: addresses matches a client with any of these IP
+                        addresses, or in any of these CIDR ranges.
                       items:
                         maxLength: 49
                         pattern: ^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$
@@ -1839,16 +1876,17 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     claims:
-                      description: claims must all hold for the token that this policy
-                        has validated. None holds for a request without one.
+                      description: |-
+                        claims matches a request whose token or session meets all of these conditions. Only a token or session that this
+                        policy has validated counts.
                       items:
-                        description: Claim is a condition on a claim of a token. If
-                          it does not hold, the request is answered with 403.
+                        description: Claim is a condition on a claim of a token. A
+                          request that does not meet it gets 403.
                         properties:
                           anyOf:
-                            description: anyOf lists values, one of which the claim
-                              must be or contain. The claims scope and scp are split
-                              at spaces.
+                            description: |-
+                              anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                              and scp are split at spaces.
                             items:
                               maxLength: 256
                               minLength: 1
@@ -1859,8 +1897,8 @@ spec:
                             x-kubernetes-list-type: atomic
                           name:
                             description: |-
-                              name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                              in https://example.com/roles. Write \. for another dot that belongs to a name.
+                              name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                              as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                             maxLength: 256
                             minLength: 1
                             type: string
@@ -1873,14 +1911,16 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     headers:
-                      description: headers must all be in the request.
+                      description: headers matches a request that meets all of these
+                        conditions on headers.
                       items:
                         description: HeaderMatch is a condition on a header of the
                           request.
                         properties:
                           anyOf:
-                            description: anyOf lists values, one of which the header
-                              must have. Without it and contains, any value will do.
+                            description: |-
+                              anyOf matches a header that equals any of these values. Without anyOf and contains, the header only has to be
+                              present.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1890,9 +1930,9 @@ spec:
                             type: array
                             x-kubernetes-list-type: atomic
                           contains:
-                            description: contains lists texts, one of which the value
-                              must contain. Case matters only where the match admits
-                              requests.
+                            description: |-
+                              contains matches a header whose value contains any of these strings. Deny rules and rate limits ignore case.
+                              Allow rules and skipAuthentication do not.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1918,8 +1958,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     methods:
-                      description: methods lists methods, one of which the request
-                        must have.
+                      description: methods matches a request with any of these HTTP
+                        methods.
                       items:
                         maxLength: 32
                         pattern: ^[A-Z][A-Z_-]*$
@@ -1933,8 +1973,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     paths:
-                      description: paths lists paths, one of which the request must
-                        have.
+                      description: paths matches a request whose path matches any
+                        entry.
                       items:
                         description: PathMatch is either a prefix or a whole path.
                           Characters outside of ASCII, and spaces, are percent-encoded.
@@ -1979,9 +2019,9 @@ spec:
                   rule: self.all(m, !has(m.claims))
               targetRefs:
                 description: |-
-                  targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
-                  listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
-                  filter of type ExtensionRef, and then answers 500 while the policy is missing.
+                  targetRefs are Gateways, ListenerSets and routes in the policy's namespace. With sectionName, the policy applies
+                  to one listener or named rule, where it replaces the policy of the whole object. A route rule can instead name
+                  the policy in an ExtensionRef filter. That rule answers 500 while the policy is missing.
                 items:
                   description: |-
                     LocalPolicyTargetReferenceWithSectionName identifies an API object to apply a
@@ -2478,7 +2518,9 @@ spec:
           spec:
             properties:
               accessLog:
-                description: accessLog configures the access log of all HTTP listeners.
+                description: |-
+                  accessLog configures the access log of all HTTP listeners. The default is the setting --access-log, which is off
+                  on Kubernetes.
                 properties:
                   collector:
                     description: collector is host:port of an OTLP/gRPC collector.
@@ -2639,20 +2681,20 @@ spec:
                 properties:
                   idle:
                     description: |-
-                      idle closes a connection that has had no request for so long. It must exceed the idle timeout of a load balancer
+                      idle is how long a connection without requests stays open. It must exceed the idle timeout of a load balancer
                       that reuses connections. The default is 15m.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   maxConnectionAge:
                     description: |-
-                      maxConnectionAge is the age at which a client is asked to open a new connection. Its running requests go on. By
-                      default there is no limit.
+                      maxConnectionAge is the age of a connection at which Envoy asks the client to reconnect. Requests in progress
+                      continue. The default is no limit.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   request:
                     description: |-
-                      request is the time in which a client must send a whole request, unless the response begins first. By default
-                      there is no limit.
+                      request is the time in which a client must send a whole request, unless the response begins first. The default is
+                      no limit.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   requestHeaders:
@@ -2662,8 +2704,8 @@ spec:
                     type: string
                   streamIdle:
                     description: |-
-                      streamIdle ends a request that is silent in both directions for so long, unless its route has an idle timeout of
-                      its own. The default is 5m.
+                      streamIdle ends a request that is idle in both directions for this long, unless its route has its own idle
+                      timeout. The default is 5m.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                 type: object
@@ -2706,8 +2748,9 @@ spec:
                 properties:
                   details:
                     description: |-
-                      details are what the header contains besides the SHA-256 hash of the certificate: its Subject, its URI and DNS
-                      names, the whole Cert, or the Chain that the client sent.
+                      details lists what the header contains in addition to the certificate's SHA-256 hash. Subject, URI and DNS add
+                      the certificate's names. Cert adds the whole certificate, and Chain adds the chain that the client sent. The
+                      default is only the hash.
                     items:
                       enum:
                       - Subject
@@ -2753,20 +2796,20 @@ spec:
                 properties:
                   bypassProxies:
                     description: |-
-                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops. Over QUIC, a client's address is that of its
-                      connection, and X-Forwarded-For is not trusted. TCP must still come only from the proxies.
+                      bypassProxies serves HTTP/3 even if numTrustedHops is set. Over QUIC, Envoy uses the source address of the
+                      connection, and does not trust X-Forwarded-For. TCP connections must still come only from the trusted proxies.
                     type: boolean
                   disabled:
-                    description: disabled lets the EnvoyFleet of a Gateway switch
-                      off what that of its GatewayClass switches on.
+                    description: disabled turns HTTP/3 off for one Gateway, even if
+                      the EnvoyFleet of its GatewayClass turns it on.
                     type: boolean
                   ports:
                     description: |-
-                      ports lists the ports that clients reach under another UDP port, such as a node port. By default, Alt-Svc names
-                      the port of the listener.
+                      ports lists the listener ports that clients reach at another UDP port number, such as a node port. By default,
+                      Alt-Svc names the port of the listener.
                     items:
-                      description: HTTP3Port is the port that clients see for that
-                        of a listener.
+                      description: HTTP3Port maps the port of a listener to the UDP
+                        port that clients use.
                       properties:
                         advertisedPort:
                           description: advertisedPort is the UDP port that Alt-Svc
@@ -2799,8 +2842,8 @@ spec:
                 type: string
               imagePullSecrets:
                 description: |-
-                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. They replace
-                  those of the setting --proxy-image-pull-secret.
+                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. The default
+                  is the Secrets of the setting --proxy-image-pull-secret.
                 items:
                   properties:
                     name:
@@ -2932,13 +2975,13 @@ spec:
                   over.
                 properties:
                   disabled:
-                    description: disabled lets the EnvoyFleet of a Gateway switch
-                      off what that of its GatewayClass switches on.
+                    description: disabled turns route metrics off for one Gateway,
+                      even if the EnvoyFleet of its GatewayClass turns them on.
                     type: boolean
                   limit:
                     description: |-
-                      limit is the number of matches of rules for which one Envoy keeps metrics. The default is 1000. Only matches that
-                      have had a request within the last hour or two count.
+                      limit is the number of route matches for which one Envoy keeps metrics. A match stops counting after one to two
+                      hours without a request. The default is 1000.
                     format: int32
                     maximum: 100000
                     minimum: 1
@@ -3062,8 +3105,8 @@ spec:
                 properties:
                   cipherSuites:
                     description: |-
-                      cipherSuites are those of TLS 1.2 and older, the preferred one first. The default is the six with ECDHE and GCM
-                      or CHACHA20. The suites of TLS 1.3 cannot be chosen.
+                      cipherSuites lists the cipher suites for TLS 1.2 and older, in order of preference. The suites of TLS 1.3 cannot
+                      be chosen. The default is the six suites with ECDHE and either GCM or CHACHA20.
                     items:
                       enum:
                       - ECDHE-ECDSA-AES128-GCM-SHA256
@@ -3086,8 +3129,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   ecdhCurves:
-                    description: ecdhCurves are the groups for the key exchange, the
-                      preferred one first. The default is Envoy's.
+                    description: ecdhCurves lists the groups for the key exchange,
+                      in order of preference. The default is Envoy's own list.
                     items:
                       enum:
                       - X25519MLKEM768
@@ -3174,8 +3217,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          RouteFilter is a filter that a rule names with the type ExtensionRef. The rule answers 500 while it is missing or
-          invalid, and the status of the route says why.
+          RouteFilter is a filter that a route rule names with the type ExtensionRef. While the filter is missing or invalid,
+          the rule answers 500, and the route's status says why.
         properties:
           apiVersion:
             description: |-
@@ -3200,8 +3243,9 @@ spec:
             minProperties: 1
             properties:
               cors:
-                description: cors is the filter CORS of an HTTPRoute, for the gRPC-Web
-                  requests of a GRPCRoute, which has no such filter.
+                description: |-
+                  cors sets the CORS policy for the gRPC-Web requests of a GRPCRoute. It has the fields of an HTTPRoute's CORS
+                  filter.
                 properties:
                   allowCredentials:
                     description: |-
@@ -3510,12 +3554,12 @@ spec:
                     maxLength: 32768
                     type: string
                   configMapRef:
-                    description: configMapRef names a key in the data or binaryData
-                      of a ConfigMap that holds the body.
+                    description: configMapRef names the ConfigMap key that holds the
+                      body, in data or binaryData.
                     properties:
                       key:
-                        description: key is the key in its data. Except in clientIDRef,
-                          it can be left out if there is only one.
+                        description: key is the key in the object's data. It can be
+                          left out if the object has only one key, except in clientIDRef.
                         maxLength: 253
                         type: string
                       name:
@@ -3528,15 +3572,15 @@ spec:
                     type: object
                   contentType:
                     description: |-
-                      contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
-                      response, both in UTF-8.
+                      contentType is the value of the Content-Type header. The default is text/html for an error page, and text/plain
+                      for a direct response, both in UTF-8.
                     maxLength: 255
                     pattern: ^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$
                     type: string
                   status:
                     default: 200
-                    description: status is the HTTP status. gRPC clients get the status
-                      that corresponds to it, with the body as its message.
+                    description: status is the HTTP status code. gRPC clients get
+                      the corresponding gRPC status, with the body as its message.
                     format: int32
                     maximum: 599
                     minimum: 200
@@ -3546,8 +3590,8 @@ spec:
                 - message: set either body or configMapRef
                   rule: '!has(self.body) || !has(self.configMapRef)'
               regexRewrite:
-                description: regexRewrite changes the path with which requests reach
-                  the backend, or that a redirect leads to.
+                description: regexRewrite rewrites the path that the backend gets,
+                  or the path of a redirect.
                 properties:
                   pattern:
                     description: pattern is an RE2 expression that matches from the
@@ -3557,8 +3601,8 @@ spec:
                     type: string
                   replacement:
                     description: |-
-                      replacement begins with a slash, and has no query. It may refer to the groups of the pattern as $1 to $9, or as
-                      ${1} before a digit. $$ is a dollar sign.
+                      replacement replaces the matched part of the path. It begins with a slash, and has no query. $1 to $9 stand for
+                      the groups of the pattern; write ${1} if a digit follows. $$ is a dollar sign.
                     maxLength: 1024
                     pattern: ^/[^?#]*$
                     type: string
@@ -3606,8 +3650,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          TrafficPolicy says how requests, responses and backends are treated. For each field of the spec, the most specific
-          policy that sets it wins.
+          TrafficPolicy configures how Envoy handles requests, responses and backends. For each field of the spec, the most
+          specific policy that sets the field wins.
         properties:
           apiVersion:
             description: |-
@@ -3630,33 +3674,36 @@ spec:
             description: TrafficPolicySpec holds independent settings.
             properties:
               circuitBreaker:
-                description: circuitBreaker limits what each proxy asks of a backend
-                  at once. Requests beyond it are answered with 503.
+                description: |-
+                  circuitBreaker limits the concurrent connections and requests from each Envoy to a backend. Excess requests get
+                  503.
                 properties:
                   maxConnections:
-                    description: maxConnections is the number of connections. Further
-                      requests wait, and further TCP connections are closed.
+                    description: |-
+                      maxConnections limits the number of open connections. Further HTTP requests wait, and further TCP connections are
+                      closed. The default is no limit.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxPendingRequests:
-                    description: maxPendingRequests is the number of requests that
-                      wait for a connection.
+                    description: maxPendingRequests limits the number of requests
+                      that wait for a connection. The default is no limit.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRequests:
-                    description: maxRequests is the number of requests in progress.
+                    description: maxRequests limits the number of requests in progress.
+                      The default is no limit.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRetries:
                     description: |-
-                      maxRetries is the number of retries in progress. The default is 1024. The retry budget of an
-                      XBackendTrafficPolicy replaces it.
+                      maxRetries limits the number of retries in progress. The retry budget of an XBackendTrafficPolicy replaces this
+                      limit. The default is 1024.
                     format: int32
                     maximum: 1024
                     minimum: 0
@@ -3664,8 +3711,8 @@ spec:
                 type: object
               compression:
                 description: |-
-                  compression lists the algorithms that compress responses, in order of preference. An empty list switches off
-                  what a less specific policy says.
+                  compression lists the algorithms that compress responses, in order of preference. An empty list disables the
+                  compression of a less specific policy. The default is no compression.
                 items:
                   description: Compression is an algorithm that compresses responses.
                   enum:
@@ -3677,8 +3724,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               connectTimeout:
-                description: connectTimeout is how long a proxy waits for a connection
-                  to an endpoint, including TLS. The default is 5s.
+                description: |-
+                  connectTimeout is how long Envoy waits for a connection to an endpoint, including the TLS handshake. The default
+                  is 5s.
                 maxLength: 28
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
@@ -3687,8 +3735,8 @@ spec:
                   rule: duration(self) >= duration('10ms') && duration(self) <= duration('2m')
               connectionIdleTimeout:
                 description: |-
-                  connectionIdleTimeout is how long a proxy keeps an HTTP connection to an endpoint without requests. It should be
-                  shorter than the backend's own. The default is 1500ms, and 1m for HTTP/2.
+                  connectionIdleTimeout is how long Envoy keeps an idle HTTP connection to an endpoint. It should be shorter than
+                  the backend's keepalive timeout. The default is 1500ms, and 1m for HTTP/2.
                 maxLength: 28
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
@@ -3697,18 +3745,19 @@ spec:
                   rule: duration(self) >= duration('100ms') && duration(self) <= duration('1h')
               errorPages:
                 description: |-
-                  errorPages replace the bodies of errors, be they a backend's or the proxy's. Together they have at most 32 KiB.
-                  An empty list switches off those of a less specific policy.
+                  errorPages replace the bodies of error responses, both from backends and from Envoy. All pages together have at
+                  most 32 KiB. An empty list disables the pages of a less specific policy. The default is no pages.
                 items:
-                  description: ErrorPage replaces the body of responses with some
-                    statuses.
+                  description: ErrorPage replaces the body of responses with certain
+                    status codes.
                   properties:
                     body:
                       description: body is the text of the response.
                       maxLength: 32768
                       type: string
                     codes:
-                      description: codes are the statuses, which the responses keep.
+                      description: codes are the status codes whose responses get
+                        this page. The status code itself does not change.
                       items:
                         format: int32
                         maximum: 599
@@ -3719,12 +3768,13 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     configMapRef:
-                      description: configMapRef names a key in the data or binaryData
-                        of a ConfigMap that holds the body.
+                      description: configMapRef names the ConfigMap key that holds
+                        the body, in data or binaryData.
                       properties:
                         key:
-                          description: key is the key in its data. Except in clientIDRef,
-                            it can be left out if there is only one.
+                          description: key is the key in the object's data. It can
+                            be left out if the object has only one key, except in
+                            clientIDRef.
                           maxLength: 253
                           type: string
                         name:
@@ -3737,8 +3787,8 @@ spec:
                       type: object
                     contentType:
                       description: |-
-                        contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
-                        response, both in UTF-8.
+                        contentType is the value of the Content-Type header. The default is text/html for an error page, and text/plain
+                        for a direct response, both in UTF-8.
                       maxLength: 255
                       pattern: ^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$
                       type: string
@@ -3756,12 +3806,13 @@ spec:
                   to gRPC.
                 type: boolean
               healthCheck:
-                description: healthCheck makes each proxy check each endpoint. One
-                  that fails gets no traffic, unless all fail.
+                description: |-
+                  healthCheck makes each Envoy check each endpoint actively. An unhealthy endpoint gets no traffic, unless all
+                  endpoints are unhealthy. The default is no check.
                 properties:
                   healthyThreshold:
-                    description: healthyThreshold is the number of successes in a
-                      row that bring it back. The default is 1.
+                    description: healthyThreshold is the number of consecutive successes
+                      that mark an endpoint healthy again. The default is 1.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -3774,7 +3825,7 @@ spec:
                     type: string
                   interval:
                     description: interval is the time between two checks of an endpoint
-                      by one proxy. The default is 5s.
+                      by one Envoy. The default is 5s.
                     maxLength: 28
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
@@ -3788,14 +3839,14 @@ spec:
                     pattern: ^/[!-~]*$
                     type: string
                   service:
-                    description: service is the gRPC service to ask about. By default,
-                      the question is about the whole server.
+                    description: service is the name of the gRPC service to check.
+                      The default is the whole server.
                     maxLength: 253
                     pattern: ^[!-~]+$
                     type: string
                   statuses:
-                    description: statuses are those of a healthy endpoint. The default
-                      is 200 to 399.
+                    description: statuses are the HTTP status codes that mean healthy.
+                      The default is 200 to 399.
                     items:
                       format: int32
                       maximum: 599
@@ -3817,8 +3868,8 @@ spec:
                         duration('1500ms')
                   type:
                     description: |-
-                      type is HTTP for a GET request, GRPC for grpc.health.v1, or TCP for a connection. None lifts the check of a less
-                      specific policy.
+                      type is HTTP for a GET request, GRPC for grpc.health.v1, or TCP for a connection attempt. None disables the check
+                      of a less specific policy.
                     enum:
                     - HTTP
                     - GRPC
@@ -3826,8 +3877,8 @@ spec:
                     - None
                     type: string
                   unhealthyThreshold:
-                    description: unhealthyThreshold is the number of failures in a
-                      row that take an endpoint out. The default is 2.
+                    description: unhealthyThreshold is the number of consecutive failures
+                      that mark an endpoint unhealthy. The default is 2.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -3843,16 +3894,19 @@ spec:
                 - message: host needs type HTTP or GRPC
                   rule: self.type in ['HTTP', 'GRPC'] || !has(self.host)
               loadBalancing:
-                description: loadBalancing says how an endpoint is chosen. The default
-                  is LeastRequest, and RoundRobin for TCP and TLS routes.
+                description: |-
+                  loadBalancing sets how Envoy chooses an endpoint. The default is LeastRequest, and RoundRobin for TCP and TLS
+                  routes.
                 properties:
                   by:
-                    description: by is what ConsistentHash keeps on one endpoint.
-                      Requests that lack it go to a random one.
+                    description: |-
+                      by is the hash key for ConsistentHash. Requests with the same key go to the same endpoint. Requests without the
+                      key go to a random endpoint.
                     properties:
                       lifetime:
-                        description: lifetime makes proxies set the cookie if a request
-                          lacks it. With 0s, it lasts for the browser's session.
+                        description: |-
+                          lifetime makes Envoy set a cookie with this lifetime if a request lacks the cookie. 0s makes a session cookie. By
+                          default, Envoy sets no cookie.
                         maxLength: 28
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string
@@ -3866,8 +3920,8 @@ spec:
                         pattern: ^[-A-Za-z0-9!#$%&'*+.^_|~]+$
                         type: string
                       type:
-                        description: type is the kind of key. Address is that of the
-                          client.
+                        description: type is the source of the key. Address means
+                          the client's IP address.
                         enum:
                         - Header
                         - Cookie
@@ -3883,8 +3937,9 @@ spec:
                     - message: lifetime needs type Cookie
                       rule: self.type == 'Cookie' || !has(self.lifetime)
                   slowStart:
-                    description: slowStart is the time in which the share of a new
-                      endpoint grows from a tenth to the full one.
+                    description: |-
+                      slowStart is the time in which a new endpoint's share of the traffic grows from a tenth to a full share. The
+                      default is no slow start.
                     maxLength: 28
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
@@ -3893,7 +3948,7 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('1h')
                   type:
-                    description: type is the algorithm.
+                    description: type is the load balancing algorithm.
                     enum:
                     - LeastRequest
                     - RoundRobin
@@ -3910,30 +3965,31 @@ spec:
                   rule: self.type in ['LeastRequest', 'RoundRobin'] || !has(self.slowStart)
               maxRequestBody:
                 description: |-
-                  maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
-                  lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
-                  It is at most 1Pi.
+                  maxRequestBody is the maximum size of a request body, such as 10Mi, and at most 1Pi. A larger body gets 413. All
+                  messages of a gRPC call count together, and WebSocket messages do not count. 0 removes the limit of a less
+                  specific policy. The default is no limit.
                 pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
                 - message: must be from 0 to 1Pi
                   rule: type(self) == string || self >= 0 && self <= 1125899906842624
               outlierDetection:
-                description: outlierDetection makes each proxy avoid, for a while,
-                  endpoints whose requests fail.
+                description: |-
+                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. The default is no
+                  detection.
                 properties:
                   consecutiveErrors:
                     description: |-
-                      consecutiveErrors is the number of 5xx responses and failed connections in a row that eject an endpoint. The
-                      default is 5. 0 lifts the detection of a less specific policy.
+                      consecutiveErrors is the number of consecutive 5xx responses or failed connections that eject an endpoint. 0
+                      disables the outlier detection of a less specific policy. The default is 5.
                     format: int32
                     maximum: 1000
                     minimum: 0
                     type: integer
                   ejectionTime:
                     description: |-
-                      ejectionTime is the length of the first ejection. Each further one in a row is longer by as much, up to ten times
-                      this value. The default is 30s.
+                      ejectionTime is the length of the first ejection. Each consecutive ejection adds the same time again, up to ten
+                      times this value. The default is 30s.
                     maxLength: 28
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
@@ -3943,8 +3999,8 @@ spec:
                         duration('1h')
                   maxEjectedPercent:
                     description: |-
-                      maxEjectedPercent is the largest share of the endpoints that is ejected at once. One endpoint always can be. The
-                      default is 50.
+                      maxEjectedPercent is the largest percentage of endpoints that can be ejected at once. Envoy can always eject one
+                      endpoint. The default is 50.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -3952,8 +4008,8 @@ spec:
                 type: object
               proxyProtocol:
                 description: |-
-                  proxyProtocol is the version of the PROXY protocol by which each connection tells the backend the client's
-                  address. None lifts the setting of a less specific policy.
+                  proxyProtocol is the version of the PROXY protocol header that tells the backend the client's address. None
+                  overrides a less specific policy, and sends no header. The default is None.
                 enum:
                 - V1
                 - V2
@@ -3961,22 +4017,22 @@ spec:
                 type: string
               sendTo:
                 description: |-
-                  sendTo is where proxies connect to: the Endpoints of a Service (the default), or its ClusterIP, which some
-                  service meshes need. All targets must be Services.
+                  sendTo says whether Envoy connects to the Endpoints of a Service or to its ClusterIP. Some service meshes need
+                  ClusterIP. All targets must be Services. The default is Endpoints.
                 enum:
                 - Endpoints
                 - ClusterIP
                 type: string
               streamIdleTimeout:
                 description: |-
-                  streamIdleTimeout ends a request, gRPC stream or WebSocket that is silent in both directions for so long. The
-                  default is 5m, and 0s means never. It does not cut the timeouts of a rule short.
+                  streamIdleTimeout ends a request, gRPC stream or WebSocket that is idle in both directions for this long. 0s
+                  disables the timeout. If a route rule has longer timeouts, they apply instead. The default is 5m.
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
               targetRefs:
                 description: |-
-                  targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes and Services of this namespace. With sectionName,
-                  the policy applies to one listener, named rule or named port.
+                  targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes, Services and XBackends in the policy's namespace.
+                  With sectionName, the policy applies to one listener, named rule or named port.
                 items:
                   description: |-
                     LocalPolicyTargetReferenceWithSectionName identifies an API object to apply a
@@ -4033,8 +4089,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               tcpKeepalive:
-                description: tcpKeepalive says how proxies notice that the endpoint
-                  of a silent connection is gone.
+                description: tcpKeepalive configures the probes that detect dead connections
+                  to endpoints.
                 properties:
                   idle:
                     description: idle is how long a connection is silent before the
@@ -4057,8 +4113,8 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('2h')
                   probes:
-                    description: probes is the number of unanswered probes that close
-                      the connection. The default is 4.
+                    description: probes is the number of unanswered probes after which
+                      the connection is closed. The default is 4.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -4066,24 +4122,24 @@ spec:
                 type: object
               unverifiedTLS:
                 description: |-
-                  unverifiedTLS makes proxies speak TLS to a Service and accept any certificate, so it does not keep others from
-                  posing as the Service. It works only on Gateways whose EnvoyFleet has unverifiedBackendTLS: Allow; on others,
-                  requests get 500. A BackendTLSPolicy takes precedence. All targets must be Services.
+                  unverifiedTLS makes Envoy connect to a Service over TLS, and accept any certificate. An attacker on the network
+                  can then pose as the Service. The Gateway's EnvoyFleet must have unverifiedBackendTLS: Allow, or requests get
+                  500. A BackendTLSPolicy takes precedence. All targets must be Services.
                 properties:
                   serverName:
-                    description: serverName is the name that proxies ask for in the
-                      handshake (SNI). By default they send none.
+                    description: serverName is the server name (SNI) that Envoy sends
+                      in the handshake. The default is no name.
                     maxLength: 253
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                 type: object
               upgrades:
                 description: |-
-                  upgrades lists the protocols that requests may switch to, besides WebSocket. An empty list switches off those of
-                  a less specific policy.
+                  upgrades lists the HTTP upgrade protocols that are allowed in addition to WebSocket. An empty list disables the
+                  upgrades of a less specific policy. The default is only WebSocket.
                 items:
                   description: Upgrade is a protocol that a request may switch to,
-                    as the header Upgrade names it.
+                    as named in the Upgrade header.
                   enum:
                   - SPDY/3.1
                   - tailscale-control-protocol

@@ -32,8 +32,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          AccessPolicy says who may send requests, and how often. A request must pass the policy of its Gateway, that of its
-          ListenerSet and that of its route. If a policy is invalid, its targets answer 500.
+          AccessPolicy controls who may send requests, and how often. A request must pass the policies of its Gateway, its
+          ListenerSet and its route. If a policy is invalid, its targets answer 500.
         properties:
           apiVersion:
             description: |-
@@ -53,23 +53,24 @@ spec:
           metadata:
             type: object
           spec:
-            description: AccessPolicySpec is what a request must pass.
+            description: AccessPolicySpec lists the checks that a request must pass.
             properties:
               absentClaims:
                 description: |-
-                  absentClaims says what a Deny rule or a rate limit does with a token or session that lacks a claim of its match.
-                  With Match, it takes the request. With Ignore, it does not. If left out, it does not, and the status warns.
+                  absentClaims says whether a Deny rule or a rate limit matches a token or session that lacks the claim in its
+                  match. With Match it matches, and with Ignore it does not. The default is Ignore, with a warning in the status.
                 enum:
                 - Match
                 - Ignore
                 type: string
               addresses:
-                description: addresses restricts the addresses of clients.
+                description: addresses allows or denies requests by the client's IP
+                  address.
                 minProperties: 1
                 properties:
                   allow:
-                    description: allow lists the only addresses and ranges that may
-                      enter. If it is left out, all may.
+                    description: allow lists the only IP addresses and CIDR ranges
+                      that are allowed. The default is all addresses.
                     items:
                       maxLength: 49
                       type: string
@@ -81,8 +82,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   deny:
-                    description: deny lists addresses and ranges that may not enter,
-                      whatever allow says.
+                    description: deny lists IP addresses and CIDR ranges that are
+                      denied, even if allow includes them.
                     items:
                       maxLength: 49
                       type: string
@@ -95,26 +96,28 @@ spec:
                     x-kubernetes-list-type: atomic
                 type: object
               authentication:
-                description: authentication says how clients prove who they are.
+                description: authentication lists the methods by which clients authenticate.
                 minProperties: 1
                 properties:
                   apiKey:
-                    description: apiKey requires one of the keys in a Secret.
+                    description: apiKey requires one of the API keys in a Secret.
                     properties:
                       clientHeader:
-                        description: clientHeader is a header in which backends get
-                          the client's name. It replaces one that the client sent.
+                        description: |-
+                          clientHeader is the header in which backends get the client's name. It replaces a client's own header of that
+                          name. The default is no header.
                         maxLength: 256
                         minLength: 1
                         pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
                         type: string
                       forwardCredentials:
-                        description: forwardCredentials leaves the key in the request.
+                        description: forwardCredentials passes the API key on to the
+                          backend.
                         type: boolean
                       from:
                         description: |-
-                          from lists where a request may have its key. The first place that has one counts. The default is the header
-                          X-API-Key, and then Authorization.
+                          from lists the places in a request where Envoy looks for the API key. The first key that is found is checked. The
+                          default is the header X-API-Key, and then Authorization.
                         items:
                           description: APIKeySource is exactly one place in a request.
                           maxProperties: 1
@@ -142,8 +145,9 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       secretRef:
-                        description: secretRef names a Secret whose keys are the names
-                          of clients, and whose values are their API keys.
+                        description: |-
+                          secretRef names a Secret with one entry for each client. The entry's key is the client's name, and its value is
+                          the API key.
                         properties:
                           name:
                             description: name is the name of the Secret.
@@ -157,12 +161,12 @@ spec:
                     - secretRef
                     type: object
                   basic:
-                    description: basic requires a user and password of an htpasswd
+                    description: basic requires a user name and password from an htpasswd
                       file.
                     properties:
                       forwardCredentials:
-                        description: forwardCredentials leaves the header Authorization
-                          in the request.
+                        description: forwardCredentials passes the Authorization header
+                          on to the backend.
                         type: boolean
                       realm:
                         description: realm is the name under which browsers remember
@@ -172,11 +176,13 @@ spec:
                         type: string
                       secretRef:
                         description: secretRef names a Secret with an htpasswd file.
-                          Without a key, that is auth, .htpasswd or the only one.
+                          The default key is auth, .htpasswd, or the Secret's only
+                          key.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -188,8 +194,9 @@ spec:
                         - name
                         type: object
                       userHeader:
-                        description: userHeader is a header in which backends get
-                          the user's name. It replaces one that the client sent.
+                        description: |-
+                          userHeader is the header in which backends get the user's name. It replaces a client's own header of that name.
+                          The default is no header.
                         maxLength: 256
                         minLength: 1
                         pattern: ^[A-Za-z0-9!#$%&'*+\-.^_\x60|~]+$
@@ -198,11 +205,13 @@ spec:
                     - secretRef
                     type: object
                   forward:
-                    description: forward asks a server about each request.
+                    description: forward lets an external authorization server decide
+                      about each request (forward auth).
                     properties:
                       backendRef:
-                        description: backendRef is the server. In another namespace,
-                          it needs a ReferenceGrant from AccessPolicy.
+                        description: |-
+                          backendRef is the authorization server. A server in another namespace needs a ReferenceGrant from the kind
+                          AccessPolicy.
                         properties:
                           group:
                             default: ""
@@ -272,14 +281,15 @@ spec:
                           rule: '(size(self.group) == 0 && self.kind == ''Service'')
                             ? has(self.port) : true'
                       path:
-                        description: path is what the proxy asks for with GET, such
-                          as /oauth2/auth. It may have a query. The default is /.
+                        description: path is the path of the auth check, such as /oauth2/auth.
+                          It may have a query. The default is /.
                         maxLength: 1024
                         pattern: ^/
                         type: string
                       requestHeaders:
-                        description: requestHeaders are sent to the server besides
-                          Authorization, Cookie, Accept and the other usual ones.
+                        description: |-
+                          requestHeaders are further headers to send to the server. The server always gets Authorization, Cookie, Accept
+                          and a few other common headers.
                         items:
                           maxLength: 256
                           pattern: ^[-A-Za-z0-9_.]+$
@@ -289,8 +299,8 @@ spec:
                         x-kubernetes-list-type: set
                       responseHeaders:
                         description: |-
-                          responseHeaders of the server are passed to the backend. Those of a client with these names are removed, except for
-                          Authorization and Cookie.
+                          responseHeaders are the headers of the server's response that the backend gets. Envoy removes a client's own
+                          headers with these names, except Authorization and Cookie.
                         items:
                           maxLength: 256
                           pattern: ^[-A-Za-z0-9_.]+$
@@ -299,17 +309,18 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       signIn:
-                        description: signIn redirects browsers if the server answers
-                          401.
+                        description: signIn redirects browsers to a sign-in page if
+                          the server answers 401.
                         properties:
                           returnParameter:
                             description: returnParameter is the query parameter that
-                              gets the URL of the request. The default is rd.
+                              passes the original URL to the sign-in page. The default
+                              is rd.
                             maxLength: 64
                             type: string
                           url:
-                            description: url is a URL, or a path on the host of the
-                              request, such as /oauth2/start.
+                            description: url is the address of the sign-in page. It
+                              can also be a path on the request's host, such as /oauth2/start.
                             maxLength: 2048
                             pattern: ^(https?://[^/]|/[^/]|/$)
                             type: string
@@ -320,16 +331,18 @@ spec:
                     - backendRef
                     type: object
                   jwt:
-                    description: jwt requires a bearer token.
+                    description: jwt requires a JSON Web Token. A request without
+                      a valid token gets 401.
                     properties:
                       allowNoExpiry:
-                        description: allowNoExpiry accepts tokens without the claim
-                          exp, which are valid for as long as their key is.
+                        description: |-
+                          allowNoExpiry accepts tokens without the claim exp. These tokens stay valid as long as their signing key is
+                          trusted.
                         type: boolean
                       audiences:
                         description: |-
-                          audiences lists values, one of which the claim aud must be or contain. If it is left out, tokens that the issuer
-                          made for other applications are valid too.
+                          audiences lists the accepted values of the claim aud. Without this field, the issuer's tokens for other
+                          applications are valid too. The default is any audience.
                         items:
                           maxLength: 1024
                           minLength: 1
@@ -339,14 +352,16 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       claimHeaders:
-                        description: claimHeaders pass claims on to the backend.
+                        description: claimHeaders copy claims into request headers
+                          for the backend.
                         items:
                           description: ClaimHeader copies a claim into a request header.
                             A header of that name from the client is always removed.
                           properties:
                             claim:
-                              description: claim is the name of the claim, as in claims.
-                                A list or an object is sent as JSON in base64.
+                              description: claim is the name of the claim, written
+                                as in spec.claims. A list or an object is sent as
+                                JSON in base64.
                               maxLength: 256
                               minLength: 1
                               type: string
@@ -365,13 +380,14 @@ spec:
                         - header
                         x-kubernetes-list-type: map
                       forwardToken:
-                        description: forwardToken says whether the backend, and any
-                          later policy, gets the token. The default is true.
+                        description: |-
+                          forwardToken passes the token on to later policies and to the backend. It cannot be false if from names a cookie.
+                          The default is true.
                         type: boolean
                       from:
                         description: |-
-                          from lists where a token may be. The default is the header Authorization, after "Bearer ". If a request has
-                          different tokens, it is refused.
+                          from lists the places in a request where Envoy looks for the token. A request with several different tokens is
+                          denied. The default is the header Authorization, after "Bearer ".
                         items:
                           description: TokenSource is one place in a request.
                           properties:
@@ -386,14 +402,15 @@ spec:
                               pattern: ^[A-Za-z0-9_-]+$
                               type: string
                             prefix:
-                              description: prefix is what precedes the token in the
-                                header, such as "Bearer ".
+                              description: prefix is the text before the token in
+                                the header, such as "Bearer ".
                               maxLength: 64
                               pattern: ^[ -~]+$
                               type: string
                             query:
                               description: query is the name of a query parameter.
-                                Access logs show its value.
+                                Envoy's default access logs omit the query, but other
+                                logs may show it.
                               maxLength: 128
                               pattern: ^[A-Za-z0-9._-]+$
                               type: string
@@ -417,14 +434,14 @@ spec:
                         description: keys are the issuer's public keys.
                         properties:
                           caConfigMapRef:
-                            description: caConfigMapRef names PEM certificates that
-                              replace the system's authorities for url. The default
-                              key is ca.crt.
+                            description: |-
+                              caConfigMapRef names a ConfigMap with the CA certificates in PEM that verify url, in place of the system's CAs.
+                              The default key is ca.crt.
                             properties:
                               key:
-                                description: key is the key in its data. Except in
-                                  clientIDRef, it can be left out if there is only
-                                  one.
+                                description: key is the key in the object's data.
+                                  It can be left out if the object has only one key,
+                                  except in clientIDRef.
                                 maxLength: 253
                                 type: string
                               name:
@@ -436,13 +453,14 @@ spec:
                             - name
                             type: object
                           configMapRef:
-                            description: configMapRef names a JSON Web Key Set, or
-                              public keys in PEM. The default key is jwks.
+                            description: configMapRef names a ConfigMap with a JSON
+                              Web Key Set, or with public keys in PEM. The default
+                              key is jwks.
                             properties:
                               key:
-                                description: key is the key in its data. Except in
-                                  clientIDRef, it can be left out if there is only
-                                  one.
+                                description: key is the key in the object's data.
+                                  It can be left out if the object has only one key,
+                                  except in clientIDRef.
                                 maxLength: 253
                                 type: string
                               name:
@@ -454,8 +472,8 @@ spec:
                             - name
                             type: object
                           url:
-                            description: url is the https URL of a JSON Web Key Set,
-                              which the proxies fetch.
+                            description: url is the https URL of a JSON Web Key Set
+                              (JWKS), which each Envoy pod fetches.
                             maxLength: 1024
                             pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
                             type: string
@@ -466,20 +484,20 @@ spec:
                         - message: caConfigMapRef needs url
                           rule: '!has(self.caConfigMapRef) || has(self.url)'
                       optional:
-                        description: optional lets a request without a token pass,
-                          without the headers of claimHeaders. An invalid one gets
-                          401.
+                        description: optional allows requests without a token, which
+                          get no claimHeaders. An invalid token still gets 401.
                         type: boolean
                       otherIssuers:
-                        description: otherIssuers are trusted too, each with its own
-                          audiences and keys. The other fields apply to all issuers.
+                        description: |-
+                          otherIssuers lists more trusted issuers, each with its own audiences and keys. The remaining fields of jwt apply
+                          to all issuers.
                         items:
                           description: Issuer is a further issuer of tokens.
                           properties:
                             audiences:
                               description: |-
-                                audiences lists values, one of which the claim aud must be or contain. If it is left out, tokens that this issuer
-                                made for other applications are valid too.
+                                audiences lists the accepted values of the claim aud. Without this field, the issuer's tokens for other
+                                applications are valid too. The default is any audience.
                               items:
                                 maxLength: 1024
                                 minLength: 1
@@ -497,14 +515,14 @@ spec:
                               description: keys are this issuer's public keys.
                               properties:
                                 caConfigMapRef:
-                                  description: caConfigMapRef names PEM certificates
-                                    that replace the system's authorities for url.
+                                  description: |-
+                                    caConfigMapRef names a ConfigMap with the CA certificates in PEM that verify url, in place of the system's CAs.
                                     The default key is ca.crt.
                                   properties:
                                     key:
-                                      description: key is the key in its data. Except
-                                        in clientIDRef, it can be left out if there
-                                        is only one.
+                                      description: key is the key in the object's
+                                        data. It can be left out if the object has
+                                        only one key, except in clientIDRef.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -516,13 +534,14 @@ spec:
                                   - name
                                   type: object
                                 configMapRef:
-                                  description: configMapRef names a JSON Web Key Set,
-                                    or public keys in PEM. The default key is jwks.
+                                  description: configMapRef names a ConfigMap with
+                                    a JSON Web Key Set, or with public keys in PEM.
+                                    The default key is jwks.
                                   properties:
                                     key:
-                                      description: key is the key in its data. Except
-                                        in clientIDRef, it can be left out if there
-                                        is only one.
+                                      description: key is the key in the object's
+                                        data. It can be left out if the object has
+                                        only one key, except in clientIDRef.
                                       maxLength: 253
                                       type: string
                                     name:
@@ -535,7 +554,7 @@ spec:
                                   type: object
                                 url:
                                   description: url is the https URL of a JSON Web
-                                    Key Set, which the proxies fetch.
+                                    Key Set (JWKS), which each Envoy pod fetches.
                                   maxLength: 1024
                                   pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
                                   type: string
@@ -571,20 +590,21 @@ spec:
                       to log in.
                     properties:
                       afterLogoutPath:
-                        description: afterLogoutPath is where browsers go after a
-                          logout. The provider must know it. By default, they stay
-                          there.
+                        description: |-
+                          afterLogoutPath is the path to which browsers return after a logout. Register its URL at the provider. By
+                          default, browsers stay at the provider.
                         maxLength: 256
                         pattern: ^/([A-Za-z0-9._~-]+/?)*$
                         type: string
                       caConfigMapRef:
                         description: |-
-                          caConfigMapRef names PEM certificates that replace the system's authorities for the provider. The default key is
-                          ca.crt.
+                          caConfigMapRef names a ConfigMap with the CA certificates in PEM that verify the provider, in place of the
+                          system's CAs. The default key is ca.crt.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -597,21 +617,22 @@ spec:
                         type: object
                       callbackPath:
                         description: |-
-                          callbackPath is where the provider sends browsers back to, on the host that they asked for. The default is
+                          callbackPath is the path of the redirect URI, on the host of the original request. The default is
                           /oauth2/NAMESPACE/NAME/callback, with the namespace and name of the policy.
                         maxLength: 256
                         pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
                         type: string
                       claimHeaders:
-                        description: claimHeaders pass claims of the user on to the
-                          backend.
+                        description: claimHeaders copy the user's claims into request
+                          headers for the backend.
                         items:
                           description: ClaimHeader copies a claim into a request header.
                             A header of that name from the client is always removed.
                           properties:
                             claim:
-                              description: claim is the name of the claim, as in claims.
-                                A list or an object is sent as JSON in base64.
+                              description: claim is the name of the claim, written
+                                as in spec.claims. A list or an object is sent as
+                                JSON in base64.
                               maxLength: 256
                               minLength: 1
                               type: string
@@ -630,18 +651,19 @@ spec:
                         - header
                         x-kubernetes-list-type: map
                       clientID:
-                        description: clientID is the name of the application at the
-                          provider.
+                        description: clientID is the client ID that the provider has
+                          issued for the application.
                         maxLength: 256
                         minLength: 1
                         type: string
                       clientIDRef:
-                        description: clientIDRef names it in a Secret instead. The
-                          default key is client-id.
+                        description: clientIDRef names a Secret with the client ID,
+                          in place of clientID. The default key is client-id.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -657,14 +679,16 @@ spec:
                           to the backend, in the header Authorization.
                         type: boolean
                       issuer:
-                        description: issuer is the https URL of the provider, exactly
-                          as its tokens have it. The proxies discover its endpoints.
+                        description: |-
+                          issuer is the https URL of the provider, as in the claim iss of its tokens. A final slash does not matter. Each
+                          Envoy pod finds the provider's endpoints by OIDC discovery.
                         maxLength: 1024
                         pattern: ^(https://[^/\s]|http://(localhost|127\.0\.0\.1)([:/]|$))
                         type: string
                       logoutPath:
-                        description: logoutPath ends the session, also at the provider.
-                          The default is /oauth2/NAMESPACE/NAME/logout.
+                        description: |-
+                          logoutPath is the path at which a user logs out, also at the provider. The default is
+                          /oauth2/NAMESPACE/NAME/logout.
                         maxLength: 256
                         pattern: ^(/\.?[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+$
                         type: string
@@ -681,12 +705,14 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       secretRef:
-                        description: secretRef names the client secret in a Secret.
-                          The default key is client-secret. A new value ends all sessions.
+                        description: |-
+                          secretRef names a Secret with the client secret. Changing the client secret ends all sessions. The default key is
+                          client-secret.
                         properties:
                           key:
-                            description: key is the key in its data. Except in clientIDRef,
-                              it can be left out if there is only one.
+                            description: key is the key in the object's data. It can
+                              be left out if the object has only one key, except in
+                              clientIDRef.
                             maxLength: 253
                             type: string
                           name:
@@ -699,8 +725,8 @@ spec:
                         type: object
                       sessionLifetime:
                         description: |-
-                          sessionLifetime is the time after a login at which its session ends, however often it is refreshed. The default
-                          is 24h.
+                          sessionLifetime is how long a session lasts after the login. Refreshing its tokens does not extend it. The
+                          default is 24h.
                         maxLength: 28
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string
@@ -724,15 +750,17 @@ spec:
                     || !(has(self.oidc) || has(self.basic) || has(self.apiKey) ||
                     has(self.forward))'
               claims:
-                description: claims must all hold for the client's token. They do
-                  not concern a request that may enter without one.
+                description: |-
+                  claims are conditions that the client's token or OIDC session must all meet. They are not checked for a request
+                  that is allowed without a token or session.
                 items:
-                  description: Claim is a condition on a claim of a token. If it does
-                    not hold, the request is answered with 403.
+                  description: Claim is a condition on a claim of a token. A request
+                    that does not meet it gets 403.
                   properties:
                     anyOf:
-                      description: anyOf lists values, one of which the claim must
-                        be or contain. The claims scope and scp are split at spaces.
+                      description: |-
+                        anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                        and scp are split at spaces.
                       items:
                         maxLength: 256
                         minLength: 1
@@ -743,8 +771,8 @@ spec:
                       x-kubernetes-list-type: atomic
                     name:
                       description: |-
-                        name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                        in https://example.com/roles. Write \. for another dot that belongs to a name.
+                        name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                        as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                       maxLength: 256
                       minLength: 1
                       type: string
@@ -757,13 +785,14 @@ spec:
                 x-kubernetes-list-type: atomic
               global:
                 description: |-
-                  global applies the policy to Gateways of all member clusters, in addition to their own policies. It counts only
-                  in the namespace of the installation, in the home cluster. An invalid edit leaves the last valid version in force.
+                  global applies the policy to the Gateways of all member clusters, in addition to their own policies. The policy
+                  must be in the home cluster, in the installation's namespace. After an invalid edit, the last valid version stays
+                  in force.
                 properties:
                   clusterSelector:
                     description: |-
-                      clusterSelector selects member clusters by their labels. Each has its name in the label fleetgate.io/cluster.
-                      Without it, all are selected.
+                      clusterSelector selects member clusters by label. Each cluster has its name in the label fleetgate.io/cluster.
+                      The default is all clusters.
                     properties:
                       matchExpressions:
                         description: matchExpressions is a list of label selector
@@ -809,12 +838,12 @@ spec:
                     type: object
                     x-kubernetes-map-type: atomic
                   emergency:
-                    description: emergency sends each version to all clusters at once,
-                      and not in the order of rollouts.
+                    description: emergency sends each version of the policy to all
+                      clusters at once, instead of one cluster after another.
                     type: boolean
                   gatewaySelector:
-                    description: gatewaySelector selects Gateways by their labels,
-                      which their owners can change. Without it, all are selected.
+                    description: gatewaySelector selects Gateways by label. A Gateway's
+                      owner can change its labels. The default is all Gateways.
                     properties:
                       matchExpressions:
                         description: matchExpressions is a list of label selector
@@ -868,36 +897,38 @@ spec:
                     minimum: 0
                     type: integer
                   until:
-                    description: until is the time at which the policy ends, such
-                      as 2030-01-31T18:00:00Z.
+                    description: until is the time at which the policy expires, such
+                      as 2030-01-31T18:00:00Z. The default is no expiry.
                     format: date-time
                     type: string
                 type: object
               mode:
                 description: |-
-                  mode is Enforce by default. With Report, the policy only counts and logs the requests that it would refuse. It
-                  then changes no request, replaces no other policy, and closes nothing if it is invalid.
+                  mode is Enforce, or Report for shadow mode. In Report mode, the policy only counts and logs the requests that it
+                  would deny. It changes no request, replaces no other policy, and does not fail closed if it is invalid. The
+                  default is Enforce.
                 enum:
                 - Enforce
                 - Report
                 type: string
               public:
-                description: public makes a policy without checks, as an exception
-                  for one listener or rule.
+                description: public makes a policy that allows all requests. Use it
+                  to exempt one listener or rule from a wider policy.
                 type: boolean
               rateLimits:
-                description: rateLimits must all have room for a request, or it is
-                  answered with 429.
+                description: rateLimits limit how often clients may send requests.
+                  A request that exceeds any limit gets 429.
                 items:
                   description: RateLimit limits the number of requests in a period.
                   properties:
                     by:
-                      description: by gives each client a limit of its own. Without
-                        it, all requests count together.
+                      description: |-
+                        by is the key that identifies a client, so that each client has its own counter. The default is one counter for
+                        all requests.
                       properties:
                         name:
-                          description: name is the name of the header, or that of
-                            the claim as in claims.
+                          description: name is the name of the header or claim. A
+                            claim is written as in spec.claims.
                           maxLength: 256
                           minLength: 1
                           pattern: ^[A-Za-z0-9_.:/@#~+\\-]+$
@@ -922,13 +953,13 @@ spec:
                           '-', '_' and '.'
                         rule: self.type != 'Header' || !has(self.name) || self.name.matches('^[A-Za-z0-9_.-]+$')
                     match:
-                      description: match selects the requests that count. Without
-                        it, all do.
+                      description: match selects the requests that count towards the
+                        limit. The default is all requests.
                       minProperties: 1
                       properties:
                         addresses:
-                          description: addresses lists addresses and ranges, one of
-                            which must cover the client.
+                          description: addresses matches a client with any of these
+                            IP addresses, or in any of these CIDR ranges.
                           items:
                             maxLength: 49
                             pattern: ^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$
@@ -938,17 +969,17 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         claims:
-                          description: claims must all hold for the token that this
-                            policy has validated. None holds for a request without
-                            one.
+                          description: |-
+                            claims matches a request whose token or session meets all of these conditions. Only a token or session that this
+                            policy has validated counts.
                           items:
                             description: Claim is a condition on a claim of a token.
-                              If it does not hold, the request is answered with 403.
+                              A request that does not meet it gets 403.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  claim must be or contain. The claims scope and scp
-                                  are split at spaces.
+                                description: |-
+                                  anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                                  and scp are split at spaces.
                                 items:
                                   maxLength: 256
                                   minLength: 1
@@ -959,8 +990,8 @@ spec:
                                 x-kubernetes-list-type: atomic
                               name:
                                 description: |-
-                                  name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                                  in https://example.com/roles. Write \. for another dot that belongs to a name.
+                                  name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                                  as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                                 maxLength: 256
                                 minLength: 1
                                 type: string
@@ -973,15 +1004,16 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         headers:
-                          description: headers must all be in the request.
+                          description: headers matches a request that meets all of
+                            these conditions on headers.
                           items:
                             description: HeaderMatch is a condition on a header of
                               the request.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  header must have. Without it and contains, any value
-                                  will do.
+                                description: |-
+                                  anyOf matches a header that equals any of these values. Without anyOf and contains, the header only has to be
+                                  present.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -991,9 +1023,9 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                               contains:
-                                description: contains lists texts, one of which the
-                                  value must contain. Case matters only where the
-                                  match admits requests.
+                                description: |-
+                                  contains matches a header whose value contains any of these strings. Deny rules and rate limits ignore case.
+                                  Allow rules and skipAuthentication do not.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1019,8 +1051,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         methods:
-                          description: methods lists methods, one of which the request
-                            must have.
+                          description: methods matches a request with any of these
+                            HTTP methods.
                           items:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
@@ -1034,8 +1066,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         paths:
-                          description: paths lists paths, one of which the request
-                            must have.
+                          description: paths matches a request whose path matches
+                            any entry.
                           items:
                             description: PathMatch is either a prefix or a whole path.
                               Characters outside of ASCII, and spaces, are percent-encoded.
@@ -1080,17 +1112,17 @@ spec:
                       - Day
                       type: string
                     requests:
-                      description: requests is the number of requests in a period.
-                        All of them may arrive at once.
+                      description: requests is the number of requests that are allowed
+                        in each period. They may all arrive in one burst.
                       format: int32
                       maximum: 10000000
                       minimum: 1
                       type: integer
                     scope:
                       description: |-
-                        scope says where requests count together. Proxy, the default, means that each Envoy counts on its own. Global
-                        means all Envoys of all clusters, for policies of this namespace and name. That needs a rate limit service;
-                        without one, or while it does not answer, each Envoy counts on its own.
+                        scope says which Envoys share a counter. With Proxy, each Envoy counts on its own. With Global, the Envoys of all
+                        clusters share one counter for policies with the same namespace and name. Global needs a rate limit service.
+                        While that service is missing or does not answer, each Envoy counts on its own. The default is Proxy.
                       enum:
                       - Proxy
                       - Global
@@ -1103,25 +1135,28 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               rules:
-                description: rules are checked after authentication. The first that
-                  matches a request decides. If none does, it gets 403.
+                description: |-
+                  rules allow or deny requests after authentication. The first rule that matches decides. A request that matches no
+                  rule gets 403.
                 items:
                   description: AccessRule allows or denies some requests.
                   properties:
                     action:
-                      description: action is Allow, or Deny for the answer 403.
+                      description: action is Allow or Deny. A denied request gets
+                        403.
                       enum:
                       - Allow
                       - Deny
                       type: string
                     match:
-                      description: match selects the requests. Without it, the rule
-                        takes all, and must be the last.
+                      description: |-
+                        match selects the requests to which the rule applies. A rule without match must be the last. The default is all
+                        requests.
                       minProperties: 1
                       properties:
                         addresses:
-                          description: addresses lists addresses and ranges, one of
-                            which must cover the client.
+                          description: addresses matches a client with any of these
+                            IP addresses, or in any of these CIDR ranges.
                           items:
                             maxLength: 49
                             pattern: ^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$
@@ -1131,17 +1166,17 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         claims:
-                          description: claims must all hold for the token that this
-                            policy has validated. None holds for a request without
-                            one.
+                          description: |-
+                            claims matches a request whose token or session meets all of these conditions. Only a token or session that this
+                            policy has validated counts.
                           items:
                             description: Claim is a condition on a claim of a token.
-                              If it does not hold, the request is answered with 403.
+                              A request that does not meet it gets 403.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  claim must be or contain. The claims scope and scp
-                                  are split at spaces.
+                                description: |-
+                                  anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                                  and scp are split at spaces.
                                 items:
                                   maxLength: 256
                                   minLength: 1
@@ -1152,8 +1187,8 @@ spec:
                                 x-kubernetes-list-type: atomic
                               name:
                                 description: |-
-                                  name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                                  in https://example.com/roles. Write \. for another dot that belongs to a name.
+                                  name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                                  as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                                 maxLength: 256
                                 minLength: 1
                                 type: string
@@ -1166,15 +1201,16 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         headers:
-                          description: headers must all be in the request.
+                          description: headers matches a request that meets all of
+                            these conditions on headers.
                           items:
                             description: HeaderMatch is a condition on a header of
                               the request.
                             properties:
                               anyOf:
-                                description: anyOf lists values, one of which the
-                                  header must have. Without it and contains, any value
-                                  will do.
+                                description: |-
+                                  anyOf matches a header that equals any of these values. Without anyOf and contains, the header only has to be
+                                  present.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1184,9 +1220,9 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                               contains:
-                                description: contains lists texts, one of which the
-                                  value must contain. Case matters only where the
-                                  match admits requests.
+                                description: |-
+                                  contains matches a header whose value contains any of these strings. Deny rules and rate limits ignore case.
+                                  Allow rules and skipAuthentication do not.
                                 items:
                                   maxLength: 256
                                   pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1212,8 +1248,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         methods:
-                          description: methods lists methods, one of which the request
-                            must have.
+                          description: methods matches a request with any of these
+                            HTTP methods.
                           items:
                             maxLength: 32
                             pattern: ^[A-Z][A-Z_-]*$
@@ -1227,8 +1263,8 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         paths:
-                          description: paths lists paths, one of which the request
-                            must have.
+                          description: paths matches a request whose path matches
+                            any entry.
                           items:
                             description: PathMatch is either a prefix or a whole path.
                               Characters outside of ASCII, and spaces, are percent-encoded.
@@ -1278,25 +1314,26 @@ spec:
                     (has(self[size(self) - 1].match) ? 0 : 1)'
               satisfy:
                 description: |-
-                  satisfy is All by default. With Any, a client needs only an address of addresses.allow, or one of the ways of
-                  authentication. All other fields still apply.
+                  satisfy says whether a client must pass All checks of its address and credentials, or Any one. With Any, a client
+                  needs an address in addresses.allow, or valid credentials for one authentication method. All other fields still
+                  apply. The default is All.
                 enum:
                 - All
                 - Any
                 type: string
               skipAuthentication:
                 description: |-
-                  skipAuthentication selects requests that need no credentials, such as CORS preflights. Those that they have are
-                  not checked. All other fields still apply, except for claims.
+                  skipAuthentication selects requests that need no credentials, such as CORS preflights. If these requests have
+                  credentials, the credentials are not checked. All other fields except claims still apply.
                 items:
                   description: |-
-                    RequestMatch selects the requests for which all of its fields hold. Where it denies or limits requests, it also
-                    selects other spellings of them, such as a path in upper case.
+                    RequestMatch selects the requests that meet all of its fields. In a Deny rule or a rate limit, it also selects other
+                    spellings of a request, such as a path in upper case.
                   minProperties: 1
                   properties:
                     addresses:
-                      description: addresses lists addresses and ranges, one of which
-                        must cover the client.
+                      description: addresses matches a client with any of these IP
+                        addresses, or in any of these CIDR ranges.
                       items:
                         maxLength: 49
                         pattern: ^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$
@@ -1306,16 +1343,17 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     claims:
-                      description: claims must all hold for the token that this policy
-                        has validated. None holds for a request without one.
+                      description: |-
+                        claims matches a request whose token or session meets all of these conditions. Only a token or session that this
+                        policy has validated counts.
                       items:
-                        description: Claim is a condition on a claim of a token. If
-                          it does not hold, the request is answered with 403.
+                        description: Claim is a condition on a claim of a token. A
+                          request that does not meet it gets 403.
                         properties:
                           anyOf:
-                            description: anyOf lists values, one of which the claim
-                              must be or contain. The claims scope and scp are split
-                              at spaces.
+                            description: |-
+                              anyOf lists the matching values. The claim must equal one value, or be a list that contains one. The claims scope
+                              and scp are split at spaces.
                             items:
                               maxLength: 256
                               minLength: 1
@@ -1326,8 +1364,8 @@ spec:
                             x-kubernetes-list-type: atomic
                           name:
                             description: |-
-                              name is the name of the claim. Dots lead into objects, as in realm_access.roles, unless the name has a slash, as
-                              in https://example.com/roles. Write \. for another dot that belongs to a name.
+                              name is the name of the claim. A dot selects a nested claim, as in realm_access.roles. A name with a slash, such
+                              as https://example.com/roles, is not split at dots. In other names, write \. for a literal dot.
                             maxLength: 256
                             minLength: 1
                             type: string
@@ -1340,14 +1378,16 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     headers:
-                      description: headers must all be in the request.
+                      description: headers matches a request that meets all of these
+                        conditions on headers.
                       items:
                         description: HeaderMatch is a condition on a header of the
                           request.
                         properties:
                           anyOf:
-                            description: anyOf lists values, one of which the header
-                              must have. Without it and contains, any value will do.
+                            description: |-
+                              anyOf matches a header that equals any of these values. Without anyOf and contains, the header only has to be
+                              present.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1357,9 +1397,9 @@ spec:
                             type: array
                             x-kubernetes-list-type: atomic
                           contains:
-                            description: contains lists texts, one of which the value
-                              must contain. Case matters only where the match admits
-                              requests.
+                            description: |-
+                              contains matches a header whose value contains any of these strings. Deny rules and rate limits ignore case.
+                              Allow rules and skipAuthentication do not.
                             items:
                               maxLength: 256
                               pattern: ^[!-~]([ -~]*[!-~])?$
@@ -1385,8 +1425,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     methods:
-                      description: methods lists methods, one of which the request
-                        must have.
+                      description: methods matches a request with any of these HTTP
+                        methods.
                       items:
                         maxLength: 32
                         pattern: ^[A-Z][A-Z_-]*$
@@ -1400,8 +1440,8 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     paths:
-                      description: paths lists paths, one of which the request must
-                        have.
+                      description: paths matches a request whose path matches any
+                        entry.
                       items:
                         description: PathMatch is either a prefix or a whole path.
                           Characters outside of ASCII, and spaces, are percent-encoded.
@@ -1446,9 +1486,9 @@ spec:
                   rule: self.all(m, !has(m.claims))
               targetRefs:
                 description: |-
-                  targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
-                  listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
-                  filter of type ExtensionRef, and then answers 500 while the policy is missing.
+                  targetRefs are Gateways, ListenerSets and routes in the policy's namespace. With sectionName, the policy applies
+                  to one listener or named rule, where it replaces the policy of the whole object. A route rule can instead name
+                  the policy in an ExtensionRef filter. That rule answers 500 while the policy is missing.
                 items:
                   description: |-
                     LocalPolicyTargetReferenceWithSectionName identifies an API object to apply a

@@ -58,7 +58,9 @@ spec:
           spec:
             properties:
               accessLog:
-                description: accessLog configures the access log of all HTTP listeners.
+                description: |-
+                  accessLog configures the access log of all HTTP listeners. The default is the setting --access-log, which is off
+                  on Kubernetes.
                 properties:
                   collector:
                     description: collector is host:port of an OTLP/gRPC collector.
@@ -219,20 +221,20 @@ spec:
                 properties:
                   idle:
                     description: |-
-                      idle closes a connection that has had no request for so long. It must exceed the idle timeout of a load balancer
+                      idle is how long a connection without requests stays open. It must exceed the idle timeout of a load balancer
                       that reuses connections. The default is 15m.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   maxConnectionAge:
                     description: |-
-                      maxConnectionAge is the age at which a client is asked to open a new connection. Its running requests go on. By
-                      default there is no limit.
+                      maxConnectionAge is the age of a connection at which Envoy asks the client to reconnect. Requests in progress
+                      continue. The default is no limit.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   request:
                     description: |-
-                      request is the time in which a client must send a whole request, unless the response begins first. By default
-                      there is no limit.
+                      request is the time in which a client must send a whole request, unless the response begins first. The default is
+                      no limit.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                   requestHeaders:
@@ -242,8 +244,8 @@ spec:
                     type: string
                   streamIdle:
                     description: |-
-                      streamIdle ends a request that is silent in both directions for so long, unless its route has an idle timeout of
-                      its own. The default is 5m.
+                      streamIdle ends a request that is idle in both directions for this long, unless its route has its own idle
+                      timeout. The default is 5m.
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
                 type: object
@@ -286,8 +288,9 @@ spec:
                 properties:
                   details:
                     description: |-
-                      details are what the header contains besides the SHA-256 hash of the certificate: its Subject, its URI and DNS
-                      names, the whole Cert, or the Chain that the client sent.
+                      details lists what the header contains in addition to the certificate's SHA-256 hash. Subject, URI and DNS add
+                      the certificate's names. Cert adds the whole certificate, and Chain adds the chain that the client sent. The
+                      default is only the hash.
                     items:
                       enum:
                       - Subject
@@ -333,20 +336,20 @@ spec:
                 properties:
                   bypassProxies:
                     description: |-
-                      bypassProxies serves HTTP/3 although the fleet has numTrustedHops. Over QUIC, a client's address is that of its
-                      connection, and X-Forwarded-For is not trusted. TCP must still come only from the proxies.
+                      bypassProxies serves HTTP/3 even if numTrustedHops is set. Over QUIC, Envoy uses the source address of the
+                      connection, and does not trust X-Forwarded-For. TCP connections must still come only from the trusted proxies.
                     type: boolean
                   disabled:
-                    description: disabled lets the EnvoyFleet of a Gateway switch
-                      off what that of its GatewayClass switches on.
+                    description: disabled turns HTTP/3 off for one Gateway, even if
+                      the EnvoyFleet of its GatewayClass turns it on.
                     type: boolean
                   ports:
                     description: |-
-                      ports lists the ports that clients reach under another UDP port, such as a node port. By default, Alt-Svc names
-                      the port of the listener.
+                      ports lists the listener ports that clients reach at another UDP port number, such as a node port. By default,
+                      Alt-Svc names the port of the listener.
                     items:
-                      description: HTTP3Port is the port that clients see for that
-                        of a listener.
+                      description: HTTP3Port maps the port of a listener to the UDP
+                        port that clients use.
                       properties:
                         advertisedPort:
                           description: advertisedPort is the UDP port that Alt-Svc
@@ -379,8 +382,8 @@ spec:
                 type: string
               imagePullSecrets:
                 description: |-
-                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. They replace
-                  those of the setting --proxy-image-pull-secret.
+                  imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. The default
+                  is the Secrets of the setting --proxy-image-pull-secret.
                 items:
                   properties:
                     name:
@@ -512,13 +515,13 @@ spec:
                   over.
                 properties:
                   disabled:
-                    description: disabled lets the EnvoyFleet of a Gateway switch
-                      off what that of its GatewayClass switches on.
+                    description: disabled turns route metrics off for one Gateway,
+                      even if the EnvoyFleet of its GatewayClass turns them on.
                     type: boolean
                   limit:
                     description: |-
-                      limit is the number of matches of rules for which one Envoy keeps metrics. The default is 1000. Only matches that
-                      have had a request within the last hour or two count.
+                      limit is the number of route matches for which one Envoy keeps metrics. A match stops counting after one to two
+                      hours without a request. The default is 1000.
                     format: int32
                     maximum: 100000
                     minimum: 1
@@ -642,8 +645,8 @@ spec:
                 properties:
                   cipherSuites:
                     description: |-
-                      cipherSuites are those of TLS 1.2 and older, the preferred one first. The default is the six with ECDHE and GCM
-                      or CHACHA20. The suites of TLS 1.3 cannot be chosen.
+                      cipherSuites lists the cipher suites for TLS 1.2 and older, in order of preference. The suites of TLS 1.3 cannot
+                      be chosen. The default is the six suites with ECDHE and either GCM or CHACHA20.
                     items:
                       enum:
                       - ECDHE-ECDSA-AES128-GCM-SHA256
@@ -666,8 +669,8 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   ecdhCurves:
-                    description: ecdhCurves are the groups for the key exchange, the
-                      preferred one first. The default is Envoy's.
+                    description: ecdhCurves lists the groups for the key exchange,
+                      in order of preference. The default is Envoy's own list.
                     items:
                       enum:
                       - X25519MLKEM768

@@ -20,8 +20,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          RouteFilter is a filter that a rule names with the type ExtensionRef. The rule answers 500 while it is missing or
-          invalid, and the status of the route says why.
+          RouteFilter is a filter that a route rule names with the type ExtensionRef. While the filter is missing or invalid,
+          the rule answers 500, and the route's status says why.
         properties:
           apiVersion:
             description: |-
@@ -46,8 +46,9 @@ spec:
             minProperties: 1
             properties:
               cors:
-                description: cors is the filter CORS of an HTTPRoute, for the gRPC-Web
-                  requests of a GRPCRoute, which has no such filter.
+                description: |-
+                  cors sets the CORS policy for the gRPC-Web requests of a GRPCRoute. It has the fields of an HTTPRoute's CORS
+                  filter.
                 properties:
                   allowCredentials:
                     description: |-
@@ -356,12 +357,12 @@ spec:
                     maxLength: 32768
                     type: string
                   configMapRef:
-                    description: configMapRef names a key in the data or binaryData
-                      of a ConfigMap that holds the body.
+                    description: configMapRef names the ConfigMap key that holds the
+                      body, in data or binaryData.
                     properties:
                       key:
-                        description: key is the key in its data. Except in clientIDRef,
-                          it can be left out if there is only one.
+                        description: key is the key in the object's data. It can be
+                          left out if the object has only one key, except in clientIDRef.
                         maxLength: 253
                         type: string
                       name:
@@ -374,15 +375,15 @@ spec:
                     type: object
                   contentType:
                     description: |-
-                      contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
-                      response, both in UTF-8.
+                      contentType is the value of the Content-Type header. The default is text/html for an error page, and text/plain
+                      for a direct response, both in UTF-8.
                     maxLength: 255
                     pattern: ^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$
                     type: string
                   status:
                     default: 200
-                    description: status is the HTTP status. gRPC clients get the status
-                      that corresponds to it, with the body as its message.
+                    description: status is the HTTP status code. gRPC clients get
+                      the corresponding gRPC status, with the body as its message.
                     format: int32
                     maximum: 599
                     minimum: 200
@@ -392,8 +393,8 @@ spec:
                 - message: set either body or configMapRef
                   rule: '!has(self.body) || !has(self.configMapRef)'
               regexRewrite:
-                description: regexRewrite changes the path with which requests reach
-                  the backend, or that a redirect leads to.
+                description: regexRewrite rewrites the path that the backend gets,
+                  or the path of a redirect.
                 properties:
                   pattern:
                     description: pattern is an RE2 expression that matches from the
@@ -403,8 +404,8 @@ spec:
                     type: string
                   replacement:
                     description: |-
-                      replacement begins with a slash, and has no query. It may refer to the groups of the pattern as $1 to $9, or as
-                      ${1} before a digit. $$ is a dollar sign.
+                      replacement replaces the matched part of the path. It begins with a slash, and has no query. $1 to $9 stand for
+                      the groups of the pattern; write ${1} if a digit follows. $$ is a dollar sign.
                     maxLength: 1024
                     pattern: ^/[^?#]*$
                     type: string

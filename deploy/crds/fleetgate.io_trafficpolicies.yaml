@@ -32,8 +32,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          TrafficPolicy says how requests, responses and backends are treated. For each field of the spec, the most specific
-          policy that sets it wins.
+          TrafficPolicy configures how Envoy handles requests, responses and backends. For each field of the spec, the most
+          specific policy that sets the field wins.
         properties:
           apiVersion:
             description: |-
@@ -56,33 +56,36 @@ spec:
             description: TrafficPolicySpec holds independent settings.
             properties:
               circuitBreaker:
-                description: circuitBreaker limits what each proxy asks of a backend
-                  at once. Requests beyond it are answered with 503.
+                description: |-
+                  circuitBreaker limits the concurrent connections and requests from each Envoy to a backend. Excess requests get
+                  503.
                 properties:
                   maxConnections:
-                    description: maxConnections is the number of connections. Further
-                      requests wait, and further TCP connections are closed.
+                    description: |-
+                      maxConnections limits the number of open connections. Further HTTP requests wait, and further TCP connections are
+                      closed. The default is no limit.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxPendingRequests:
-                    description: maxPendingRequests is the number of requests that
-                      wait for a connection.
+                    description: maxPendingRequests limits the number of requests
+                      that wait for a connection. The default is no limit.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRequests:
-                    description: maxRequests is the number of requests in progress.
+                    description: maxRequests limits the number of requests in progress.
+                      The default is no limit.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   maxRetries:
                     description: |-
-                      maxRetries is the number of retries in progress. The default is 1024. The retry budget of an
-                      XBackendTrafficPolicy replaces it.
+                      maxRetries limits the number of retries in progress. The retry budget of an XBackendTrafficPolicy replaces this
+                      limit. The default is 1024.
                     format: int32
                     maximum: 1024
                     minimum: 0
@@ -90,8 +93,8 @@ spec:
                 type: object
               compression:
                 description: |-
-                  compression lists the algorithms that compress responses, in order of preference. An empty list switches off
-                  what a less specific policy says.
+                  compression lists the algorithms that compress responses, in order of preference. An empty list disables the
+                  compression of a less specific policy. The default is no compression.
                 items:
                   description: Compression is an algorithm that compresses responses.
                   enum:
@@ -103,8 +106,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: set
               connectTimeout:
-                description: connectTimeout is how long a proxy waits for a connection
-                  to an endpoint, including TLS. The default is 5s.
+                description: |-
+                  connectTimeout is how long Envoy waits for a connection to an endpoint, including the TLS handshake. The default
+                  is 5s.
                 maxLength: 28
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
@@ -113,8 +117,8 @@ spec:
                   rule: duration(self) >= duration('10ms') && duration(self) <= duration('2m')
               connectionIdleTimeout:
                 description: |-
-                  connectionIdleTimeout is how long a proxy keeps an HTTP connection to an endpoint without requests. It should be
-                  shorter than the backend's own. The default is 1500ms, and 1m for HTTP/2.
+                  connectionIdleTimeout is how long Envoy keeps an idle HTTP connection to an endpoint. It should be shorter than
+                  the backend's keepalive timeout. The default is 1500ms, and 1m for HTTP/2.
                 maxLength: 28
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
@@ -123,18 +127,19 @@ spec:
                   rule: duration(self) >= duration('100ms') && duration(self) <= duration('1h')
               errorPages:
                 description: |-
-                  errorPages replace the bodies of errors, be they a backend's or the proxy's. Together they have at most 32 KiB.
-                  An empty list switches off those of a less specific policy.
+                  errorPages replace the bodies of error responses, both from backends and from Envoy. All pages together have at
+                  most 32 KiB. An empty list disables the pages of a less specific policy. The default is no pages.
                 items:
-                  description: ErrorPage replaces the body of responses with some
-                    statuses.
+                  description: ErrorPage replaces the body of responses with certain
+                    status codes.
                   properties:
                     body:
                       description: body is the text of the response.
                       maxLength: 32768
                       type: string
                     codes:
-                      description: codes are the statuses, which the responses keep.
+                      description: codes are the status codes whose responses get
+                        this page. The status code itself does not change.
                       items:
                         format: int32
                         maximum: 599
@@ -145,12 +150,13 @@ spec:
                       type: array
                       x-kubernetes-list-type: set
                     configMapRef:
-                      description: configMapRef names a key in the data or binaryData
-                        of a ConfigMap that holds the body.
+                      description: configMapRef names the ConfigMap key that holds
+                        the body, in data or binaryData.
                       properties:
                         key:
-                          description: key is the key in its data. Except in clientIDRef,
-                            it can be left out if there is only one.
+                          description: key is the key in the object's data. It can
+                            be left out if the object has only one key, except in
+                            clientIDRef.
                           maxLength: 253
                           type: string
                         name:
@@ -163,8 +169,8 @@ spec:
                       type: object
                     contentType:
                       description: |-
-                        contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
-                        response, both in UTF-8.
+                        contentType is the value of the Content-Type header. The default is text/html for an error page, and text/plain
+                        for a direct response, both in UTF-8.
                       maxLength: 255
                       pattern: ^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$
                       type: string
@@ -182,12 +188,13 @@ spec:
                   to gRPC.
                 type: boolean
               healthCheck:
-                description: healthCheck makes each proxy check each endpoint. One
-                  that fails gets no traffic, unless all fail.
+                description: |-
+                  healthCheck makes each Envoy check each endpoint actively. An unhealthy endpoint gets no traffic, unless all
+                  endpoints are unhealthy. The default is no check.
                 properties:
                   healthyThreshold:
-                    description: healthyThreshold is the number of successes in a
-                      row that bring it back. The default is 1.
+                    description: healthyThreshold is the number of consecutive successes
+                      that mark an endpoint healthy again. The default is 1.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -200,7 +207,7 @@ spec:
                     type: string
                   interval:
                     description: interval is the time between two checks of an endpoint
-                      by one proxy. The default is 5s.
+                      by one Envoy. The default is 5s.
                     maxLength: 28
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
@@ -214,14 +221,14 @@ spec:
                     pattern: ^/[!-~]*$
                     type: string
                   service:
-                    description: service is the gRPC service to ask about. By default,
-                      the question is about the whole server.
+                    description: service is the name of the gRPC service to check.
+                      The default is the whole server.
                     maxLength: 253
                     pattern: ^[!-~]+$
                     type: string
                   statuses:
-                    description: statuses are those of a healthy endpoint. The default
-                      is 200 to 399.
+                    description: statuses are the HTTP status codes that mean healthy.
+                      The default is 200 to 399.
                     items:
                       format: int32
                       maximum: 599
@@ -243,8 +250,8 @@ spec:
                         duration('1500ms')
                   type:
                     description: |-
-                      type is HTTP for a GET request, GRPC for grpc.health.v1, or TCP for a connection. None lifts the check of a less
-                      specific policy.
+                      type is HTTP for a GET request, GRPC for grpc.health.v1, or TCP for a connection attempt. None disables the check
+                      of a less specific policy.
                     enum:
                     - HTTP
                     - GRPC
@@ -252,8 +259,8 @@ spec:
                     - None
                     type: string
                   unhealthyThreshold:
-                    description: unhealthyThreshold is the number of failures in a
-                      row that take an endpoint out. The default is 2.
+                    description: unhealthyThreshold is the number of consecutive failures
+                      that mark an endpoint unhealthy. The default is 2.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -269,16 +276,19 @@ spec:
                 - message: host needs type HTTP or GRPC
                   rule: self.type in ['HTTP', 'GRPC'] || !has(self.host)
               loadBalancing:
-                description: loadBalancing says how an endpoint is chosen. The default
-                  is LeastRequest, and RoundRobin for TCP and TLS routes.
+                description: |-
+                  loadBalancing sets how Envoy chooses an endpoint. The default is LeastRequest, and RoundRobin for TCP and TLS
+                  routes.
                 properties:
                   by:
-                    description: by is what ConsistentHash keeps on one endpoint.
-                      Requests that lack it go to a random one.
+                    description: |-
+                      by is the hash key for ConsistentHash. Requests with the same key go to the same endpoint. Requests without the
+                      key go to a random endpoint.
                     properties:
                       lifetime:
-                        description: lifetime makes proxies set the cookie if a request
-                          lacks it. With 0s, it lasts for the browser's session.
+                        description: |-
+                          lifetime makes Envoy set a cookie with this lifetime if a request lacks the cookie. 0s makes a session cookie. By
+                          default, Envoy sets no cookie.
                         maxLength: 28
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         type: string
@@ -292,8 +302,8 @@ spec:
                         pattern: ^[-A-Za-z0-9!#$%&'*+.^_|~]+$
                         type: string
                       type:
-                        description: type is the kind of key. Address is that of the
-                          client.
+                        description: type is the source of the key. Address means
+                          the client's IP address.
                         enum:
                         - Header
                         - Cookie
@@ -309,8 +319,9 @@ spec:
                     - message: lifetime needs type Cookie
                       rule: self.type == 'Cookie' || !has(self.lifetime)
                   slowStart:
-                    description: slowStart is the time in which the share of a new
-                      endpoint grows from a tenth to the full one.
+                    description: |-
+                      slowStart is the time in which a new endpoint's share of the traffic grows from a tenth to a full share. The
+                      default is no slow start.
                     maxLength: 28
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
@@ -319,7 +330,7 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('1h')
                   type:
-                    description: type is the algorithm.
+                    description: type is the load balancing algorithm.
                     enum:
                     - LeastRequest
                     - RoundRobin
@@ -336,30 +347,31 @@ spec:
                   rule: self.type in ['LeastRequest', 'RoundRobin'] || !has(self.slowStart)
               maxRequestBody:
                 description: |-
-                  maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
-                  lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
-                  It is at most 1Pi.
+                  maxRequestBody is the maximum size of a request body, such as 10Mi, and at most 1Pi. A larger body gets 413. All
+                  messages of a gRPC call count together, and WebSocket messages do not count. 0 removes the limit of a less
+                  specific policy. The default is no limit.
                 pattern: ^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
                 - message: must be from 0 to 1Pi
                   rule: type(self) == string || self >= 0 && self <= 1125899906842624
               outlierDetection:
-                description: outlierDetection makes each proxy avoid, for a while,
-                  endpoints whose requests fail.
+                description: |-
+                  outlierDetection makes each Envoy eject endpoints for a while if their requests fail. The default is no
+                  detection.
                 properties:
                   consecutiveErrors:
                     description: |-
-                      consecutiveErrors is the number of 5xx responses and failed connections in a row that eject an endpoint. The
-                      default is 5. 0 lifts the detection of a less specific policy.
+                      consecutiveErrors is the number of consecutive 5xx responses or failed connections that eject an endpoint. 0
+                      disables the outlier detection of a less specific policy. The default is 5.
                     format: int32
                     maximum: 1000
                     minimum: 0
                     type: integer
                   ejectionTime:
                     description: |-
-                      ejectionTime is the length of the first ejection. Each further one in a row is longer by as much, up to ten times
-                      this value. The default is 30s.
+                      ejectionTime is the length of the first ejection. Each consecutive ejection adds the same time again, up to ten
+                      times this value. The default is 30s.
                     maxLength: 28
                     pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                     type: string
@@ -369,8 +381,8 @@ spec:
                         duration('1h')
                   maxEjectedPercent:
                     description: |-
-                      maxEjectedPercent is the largest share of the endpoints that is ejected at once. One endpoint always can be. The
-                      default is 50.
+                      maxEjectedPercent is the largest percentage of endpoints that can be ejected at once. Envoy can always eject one
+                      endpoint. The default is 50.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -378,8 +390,8 @@ spec:
                 type: object
               proxyProtocol:
                 description: |-
-                  proxyProtocol is the version of the PROXY protocol by which each connection tells the backend the client's
-                  address. None lifts the setting of a less specific policy.
+                  proxyProtocol is the version of the PROXY protocol header that tells the backend the client's address. None
+                  overrides a less specific policy, and sends no header. The default is None.
                 enum:
                 - V1
                 - V2
@@ -387,22 +399,22 @@ spec:
                 type: string
               sendTo:
                 description: |-
-                  sendTo is where proxies connect to: the Endpoints of a Service (the default), or its ClusterIP, which some
-                  service meshes need. All targets must be Services.
+                  sendTo says whether Envoy connects to the Endpoints of a Service or to its ClusterIP. Some service meshes need
+                  ClusterIP. All targets must be Services. The default is Endpoints.
                 enum:
                 - Endpoints
                 - ClusterIP
                 type: string
               streamIdleTimeout:
                 description: |-
-                  streamIdleTimeout ends a request, gRPC stream or WebSocket that is silent in both directions for so long. The
-                  default is 5m, and 0s means never. It does not cut the timeouts of a rule short.
+                  streamIdleTimeout ends a request, gRPC stream or WebSocket that is idle in both directions for this long. 0s
+                  disables the timeout. If a route rule has longer timeouts, they apply instead. The default is 5m.
                 pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                 type: string
               targetRefs:
                 description: |-
-                  targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes and Services of this namespace. With sectionName,
-                  the policy applies to one listener, named rule or named port.
+                  targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes, Services and XBackends in the policy's namespace.
+                  With sectionName, the policy applies to one listener, named rule or named port.
                 items:
                   description: |-
                     LocalPolicyTargetReferenceWithSectionName identifies an API object to apply a
@@ -459,8 +471,8 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               tcpKeepalive:
-                description: tcpKeepalive says how proxies notice that the endpoint
-                  of a silent connection is gone.
+                description: tcpKeepalive configures the probes that detect dead connections
+                  to endpoints.
                 properties:
                   idle:
                     description: idle is how long a connection is silent before the
@@ -483,8 +495,8 @@ spec:
                       rule: duration(self) >= duration('1s') && duration(self) <=
                         duration('2h')
                   probes:
-                    description: probes is the number of unanswered probes that close
-                      the connection. The default is 4.
+                    description: probes is the number of unanswered probes after which
+                      the connection is closed. The default is 4.
                     format: int32
                     maximum: 100
                     minimum: 1
@@ -492,24 +504,24 @@ spec:
                 type: object
               unverifiedTLS:
                 description: |-
-                  unverifiedTLS makes proxies speak TLS to a Service and accept any certificate, so it does not keep others from
-                  posing as the Service. It works only on Gateways whose EnvoyFleet has unverifiedBackendTLS: Allow; on others,
-                  requests get 500. A BackendTLSPolicy takes precedence. All targets must be Services.
+                  unverifiedTLS makes Envoy connect to a Service over TLS, and accept any certificate. An attacker on the network
+                  can then pose as the Service. The Gateway's EnvoyFleet must have unverifiedBackendTLS: Allow, or requests get
+                  500. A BackendTLSPolicy takes precedence. All targets must be Services.
                 properties:
                   serverName:
-                    description: serverName is the name that proxies ask for in the
-                      handshake (SNI). By default they send none.
+                    description: serverName is the server name (SNI) that Envoy sends
+                      in the handshake. The default is no name.
                     maxLength: 253
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                 type: object
               upgrades:
                 description: |-
-                  upgrades lists the protocols that requests may switch to, besides WebSocket. An empty list switches off those of
-                  a less specific policy.
+                  upgrades lists the HTTP upgrade protocols that are allowed in addition to WebSocket. An empty list disables the
+                  upgrades of a less specific policy. The default is only WebSocket.
                 items:
                   description: Upgrade is a protocol that a request may switch to,
-                    as the header Upgrade names it.
+                    as named in the Upgrade header.
                   enum:
                   - SPDY/3.1
                   - tailscale-control-protocol

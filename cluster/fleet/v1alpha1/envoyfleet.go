@@ -95,8 +95,8 @@ type EnvoyFleetSpec struct {
 	// The default is the image of the control plane.
 	// +kubebuilder:validation:MinLength=1
 	Image *string `json:"image,omitempty"`
-	// imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. They replace
-	// those of the setting --proxy-image-pull-secret.
+	// imagePullSecrets name the Secrets, in the namespace of the Gateway, with which nodes pull the image. The default
+	// is the Secrets of the setting --proxy-image-pull-secret.
 	// +kubebuilder:validation:Schemaless
 	ImagePullSecrets *[]corev1.LocalObjectReference `json:"imagePullSecrets,omitempty"`
 	// resources are the requests and limits of the container. By default it requests 100m CPU and 256Mi of memory. If
@@ -112,7 +112,8 @@ type EnvoyFleetSpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=1024
 	Concurrency *int32 `json:"concurrency,omitempty"`
-	// accessLog configures the access log of all HTTP listeners.
+	// accessLog configures the access log of all HTTP listeners. The default is the setting --access-log, which is off
+	// on Kubernetes.
 	AccessLog *AccessLog `json:"accessLog,omitempty"`
 	// routeMetrics makes the Envoys count and time the requests of each HTTPRoute and GRPCRoute. Without it, they have
 	// metrics only for ports and backends. After a change, existing connections are closed once their drain time is

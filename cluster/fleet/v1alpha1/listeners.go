@@ -12,20 +12,20 @@ import (
 
 // HTTP3 configures HTTP/3.
 type HTTP3 struct {
-	// disabled lets the EnvoyFleet of a Gateway switch off what that of its GatewayClass switches on.
+	// disabled turns HTTP/3 off for one Gateway, even if the EnvoyFleet of its GatewayClass turns it on.
 	Disabled bool `json:"disabled,omitempty"`
-	// bypassProxies serves HTTP/3 although the fleet has numTrustedHops. Over QUIC, a client's address is that of its
-	// connection, and X-Forwarded-For is not trusted. TCP must still come only from the proxies.
+	// bypassProxies serves HTTP/3 even if numTrustedHops is set. Over QUIC, Envoy uses the source address of the
+	// connection, and does not trust X-Forwarded-For. TCP connections must still come only from the trusted proxies.
 	BypassProxies bool `json:"bypassProxies,omitempty"`
-	// ports lists the ports that clients reach under another UDP port, such as a node port. By default, Alt-Svc names
-	// the port of the listener.
+	// ports lists the listener ports that clients reach at another UDP port number, such as a node port. By default,
+	// Alt-Svc names the port of the listener.
 	// +kubebuilder:validation:MaxItems=64
 	// +listType=map
 	// +listMapKey=port
 	Ports []HTTP3Port `json:"ports,omitempty"`
 }
 
-// HTTP3Port is the port that clients see for that of a listener.
+// HTTP3Port maps the port of a listener to the UDP port that clients use.
 type HTTP3Port struct {
 	// port is the port of HTTPS listeners.
 	// +kubebuilder:validation:Minimum=1
@@ -49,14 +49,14 @@ type TLS struct {
 	// maxVersion is the newest version of TLS, in quotes. The default is "1.3".
 	// +kubebuilder:validation:Enum="1.2";"1.3"
 	MaxVersion string `json:"maxVersion,omitempty"`
-	// cipherSuites are those of TLS 1.2 and older, the preferred one first. The default is the six with ECDHE and GCM
-	// or CHACHA20. The suites of TLS 1.3 cannot be chosen.
+	// cipherSuites lists the cipher suites for TLS 1.2 and older, in order of preference. The suites of TLS 1.3 cannot
+	// be chosen. The default is the six suites with ECDHE and either GCM or CHACHA20.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=14
 	// +kubebuilder:validation:items:Enum=ECDHE-ECDSA-AES128-GCM-SHA256;ECDHE-RSA-AES128-GCM-SHA256;ECDHE-ECDSA-AES256-GCM-SHA384;ECDHE-RSA-AES256-GCM-SHA384;ECDHE-ECDSA-CHACHA20-POLY1305;ECDHE-RSA-CHACHA20-POLY1305;ECDHE-ECDSA-AES128-SHA;ECDHE-RSA-AES128-SHA;ECDHE-ECDSA-AES256-SHA;ECDHE-RSA-AES256-SHA;AES128-GCM-SHA256;AES256-GCM-SHA384;AES128-SHA;AES256-SHA
 	// +listType=set
 	CipherSuites []string `json:"cipherSuites,omitempty"`
-	// ecdhCurves are the groups for the key exchange, the preferred one first. The default is Envoy's.
+	// ecdhCurves lists the groups for the key exchange, in order of preference. The default is Envoy's own list.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=5
 	// +kubebuilder:validation:items:Enum=X25519MLKEM768;X25519;P-256;P-384;P-521
@@ -77,8 +77,9 @@ var (
 
 // ForwardClientCertificate configures the header X-Forwarded-Client-Cert.
 type ForwardClientCertificate struct {
-	// details are what the header contains besides the SHA-256 hash of the certificate: its Subject, its URI and DNS
-	// names, the whole Cert, or the Chain that the client sent.
+	// details lists what the header contains in addition to the certificate's SHA-256 hash. Subject, URI and DNS add
+	// the certificate's names. Cert adds the whole certificate, and Chain adds the chain that the client sent. The
+	// default is only the hash.
 	// +kubebuilder:validation:MaxItems=5
 	// +kubebuilder:validation:items:Enum=Subject;URI;DNS;Cert;Chain
 	// +listType=set
@@ -87,7 +88,7 @@ type ForwardClientCertificate struct {
 
 // ClientTimeouts limit how long the clients of HTTP and HTTPS listeners may take.
 type ClientTimeouts struct {
-	// idle closes a connection that has had no request for so long. It must exceed the idle timeout of a load balancer
+	// idle is how long a connection without requests stays open. It must exceed the idle timeout of a load balancer
 	// that reuses connections. The default is 15m.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
@@ -96,24 +97,24 @@ type ClientTimeouts struct {
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
 	RequestHeaders *metav1.Duration `json:"requestHeaders,omitempty"`
-	// request is the time in which a client must send a whole request, unless the response begins first. By default
-	// there is no limit.
+	// request is the time in which a client must send a whole request, unless the response begins first. The default is
+	// no limit.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
 	Request *metav1.Duration `json:"request,omitempty"`
-	// streamIdle ends a request that is silent in both directions for so long, unless its route has an idle timeout of
-	// its own. The default is 5m.
+	// streamIdle ends a request that is idle in both directions for this long, unless its route has its own idle
+	// timeout. The default is 5m.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
 	StreamIdle *metav1.Duration `json:"streamIdle,omitempty"`
-	// maxConnectionAge is the age at which a client is asked to open a new connection. Its running requests go on. By
-	// default there is no limit.
+	// maxConnectionAge is the age of a connection at which Envoy asks the client to reconnect. Requests in progress
+	// continue. The default is no limit.
 	// +kubebuilder:validation:Type=string
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(h|m|s|ms)){1,4}$`
 	MaxConnectionAge *metav1.Duration `json:"maxConnectionAge,omitempty"`
 }
 
-// TCPKeepalive configures how dead clients are detected. Its limits are those of Linux.
+// TCPKeepalive configures how dead clients are detected. Linux sets the maximum values.
 type TCPKeepalive struct {
 	// idleSeconds is how long a connection is silent before the first probe. The default is 120.
 	// +kubebuilder:validation:Minimum=1

@@ -6,10 +6,10 @@ const defaultRouteLimit, maxRouteLimit = int32(1000), 100_000
 
 // RouteMetrics configures the metrics of routes.
 type RouteMetrics struct {
-	// disabled lets the EnvoyFleet of a Gateway switch off what that of its GatewayClass switches on.
+	// disabled turns route metrics off for one Gateway, even if the EnvoyFleet of its GatewayClass turns them on.
 	Disabled bool `json:"disabled,omitempty"`
-	// limit is the number of matches of rules for which one Envoy keeps metrics. The default is 1000. Only matches that
-	// have had a request within the last hour or two count.
+	// limit is the number of route matches for which one Envoy keeps metrics. A match stops counting after one to two
+	// hours without a request. The default is 1000.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=100000
 	Limit *int32 `json:"limit,omitempty"`

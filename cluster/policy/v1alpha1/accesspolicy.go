@@ -5,8 +5,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// AccessPolicy says who may send requests, and how often. A request must pass the policy of its Gateway, that of its
-// ListenerSet and that of its route. If a policy is invalid, its targets answer 500.
+// AccessPolicy controls who may send requests, and how often. A request must pass the policies of its Gateway, its
+// ListenerSet and its route. If a policy is invalid, its targets answer 500.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:categories=gateway-api
@@ -32,7 +32,7 @@ type AccessPolicyList struct {
 	Items []AccessPolicy `json:"items"`
 }
 
-// AccessPolicySpec is what a request must pass.
+// AccessPolicySpec lists the checks that a request must pass.
 // +kubebuilder:validation:XValidation:rule="!has(self.claims) || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="claims need authentication.jwt or authentication.oidc"
 // +kubebuilder:validation:XValidation:rule="!has(self.rateLimits) || self.rateLimits.all(l, !has(l.by) || l.by.type != 'Claim') || has(self.authentication) && (has(self.authentication.jwt) || has(self.authentication.oidc))",message="a rate limit by Claim needs authentication.jwt or authentication.oidc"
 // +kubebuilder:validation:XValidation:rule="(has(self.public) && self.public) != (has(self.addresses) || has(self.authentication) || has(self.rules) || has(self.rateLimits) && size(self.rateLimits) > 0)",message="set addresses, authentication, rules or rateLimits; or, to admit everybody, only public: true"
@@ -43,56 +43,61 @@ type AccessPolicyList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.targetRefs) && !has(self.authentication) && !(has(self.public) && self.public)",message="a global policy has only addresses, rules and rateLimits: remove targetRefs, authentication and public"
 // +kubebuilder:validation:XValidation:rule="!has(self.global) || !has(self.rules) || self.rules.exists(r, !has(r.match))",message="the rules of a global policy must say what happens to all other requests: end them with {action: Allow} or {action: Deny}"
 type AccessPolicySpec struct {
-	// targetRefs are Gateways, ListenerSets and routes of this namespace. With sectionName, the policy applies to one
-	// listener or named rule, and replaces the policy of the whole object there. A rule can also name the policy in a
-	// filter of type ExtensionRef, and then answers 500 while the policy is missing.
+	// targetRefs are Gateways, ListenerSets and routes in the policy's namespace. With sectionName, the policy applies
+	// to one listener or named rule, where it replaces the policy of the whole object. A route rule can instead name
+	// the policy in an ExtensionRef filter. That rule answers 500 while the policy is missing.
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:XValidation:rule="self.all(t, t.group == 'gateway.networking.k8s.io' && t.kind in ['Gateway', 'ListenerSet', 'HTTPRoute', 'GRPCRoute', 'TLSRoute', 'TCPRoute', 'UDPRoute'])",message="a target is a Gateway, a ListenerSet or a route, of the group gateway.networking.k8s.io"
 	// +listType=atomic
 	// +optional
 	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs,omitempty"`
-	// global applies the policy to Gateways of all member clusters, in addition to their own policies. It counts only
-	// in the namespace of the installation, in the home cluster. An invalid edit leaves the last valid version in force.
+	// global applies the policy to the Gateways of all member clusters, in addition to their own policies. The policy
+	// must be in the home cluster, in the installation's namespace. After an invalid edit, the last valid version stays
+	// in force.
 	Global *Global `json:"global,omitempty"`
-	// mode is Enforce by default. With Report, the policy only counts and logs the requests that it would refuse. It
-	// then changes no request, replaces no other policy, and closes nothing if it is invalid.
+	// mode is Enforce, or Report for shadow mode. In Report mode, the policy only counts and logs the requests that it
+	// would deny. It changes no request, replaces no other policy, and does not fail closed if it is invalid. The
+	// default is Enforce.
 	Mode AccessMode `json:"mode,omitempty"`
-	// public makes a policy without checks, as an exception for one listener or rule.
+	// public makes a policy that allows all requests. Use it to exempt one listener or rule from a wider policy.
 	Public bool `json:"public,omitempty"`
-	// addresses restricts the addresses of clients.
+	// addresses allows or denies requests by the client's IP address.
 	Addresses *Addresses `json:"addresses,omitempty"`
-	// authentication says how clients prove who they are.
+	// authentication lists the methods by which clients authenticate.
 	Authentication *Authentication `json:"authentication,omitempty"`
-	// satisfy is All by default. With Any, a client needs only an address of addresses.allow, or one of the ways of
-	// authentication. All other fields still apply.
+	// satisfy says whether a client must pass All checks of its address and credentials, or Any one. With Any, a client
+	// needs an address in addresses.allow, or valid credentials for one authentication method. All other fields still
+	// apply. The default is All.
 	Satisfy Satisfy `json:"satisfy,omitempty"`
-	// skipAuthentication selects requests that need no credentials, such as CORS preflights. Those that they have are
-	// not checked. All other fields still apply, except for claims.
+	// skipAuthentication selects requests that need no credentials, such as CORS preflights. If these requests have
+	// credentials, the credentials are not checked. All other fields except claims still apply.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:XValidation:rule="self.all(m, !has(m.claims))",message="a request without authentication has no claims"
 	// +listType=atomic
 	SkipAuthentication []RequestMatch `json:"skipAuthentication,omitempty"`
-	// claims must all hold for the client's token. They do not concern a request that may enter without one.
+	// claims are conditions that the client's token or OIDC session must all meet. They are not checked for a request
+	// that is allowed without a token or session.
 	// +kubebuilder:validation:MaxItems=16
 	// +listType=atomic
 	Claims []Claim `json:"claims,omitempty"`
-	// rules are checked after authentication. The first that matches a request decides. If none does, it gets 403.
+	// rules allow or deny requests after authentication. The first rule that matches decides. A request that matches no
+	// rule gets 403.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.filter(r, !has(r.match)).size() == (has(self[size(self) - 1].match) ? 0 : 1)",message="a rule without a match takes all requests, so the rules after it are never reached: put it last"
 	// +listType=atomic
 	Rules []AccessRule `json:"rules,omitempty"`
-	// absentClaims says what a Deny rule or a rate limit does with a token or session that lacks a claim of its match.
-	// With Match, it takes the request. With Ignore, it does not. If left out, it does not, and the status warns.
+	// absentClaims says whether a Deny rule or a rate limit matches a token or session that lacks the claim in its
+	// match. With Match it matches, and with Ignore it does not. The default is Ignore, with a warning in the status.
 	AbsentClaims AbsentClaims `json:"absentClaims,omitempty"`
-	// rateLimits must all have room for a request, or it is answered with 429.
+	// rateLimits limit how often clients may send requests. A request that exceeds any limit gets 429.
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
 	RateLimits []RateLimit `json:"rateLimits,omitempty"`
 }
 
-// AccessMode says whether a policy refuses requests.
+// AccessMode says whether a policy denies requests or only reports them.
 // +kubebuilder:validation:Enum=Enforce;Report
 type AccessMode string
 
@@ -102,7 +107,7 @@ const (
 	ModeReport  AccessMode = "Report"
 )
 
-// AbsentClaims says whether a claim that is absent counts against a request.
+// AbsentClaims says whether a missing claim matches a Deny rule or a rate limit.
 // +kubebuilder:validation:Enum=Match;Ignore
 type AbsentClaims string
 
@@ -112,7 +117,7 @@ const (
 	AbsentIgnore AbsentClaims = "Ignore"
 )
 
-// Satisfy says how many of a policy's ways to enter a client needs.
+// Satisfy says whether a client must pass both the address check and authentication, or only one.
 // +kubebuilder:validation:Enum=All;Any
 type Satisfy string
 
@@ -122,19 +127,19 @@ const (
 	SatisfyAny Satisfy = "Any"
 )
 
-// Authentication is one way to authenticate, or several with satisfy: Any.
+// Authentication is one authentication method, or several with satisfy: Any.
 // +kubebuilder:validation:MinProperties=1
 // +kubebuilder:validation:XValidation:rule="!has(self.oidc) || !has(self.forward)",message="set either oidc or forward"
 // +kubebuilder:validation:XValidation:rule="!has(self.jwt) || !has(self.jwt.optional) || !self.jwt.optional || !(has(self.oidc) || has(self.basic) || has(self.apiKey) || has(self.forward))",message="an optional token cannot be combined with another way"
 type Authentication struct {
-	// jwt requires a bearer token.
+	// jwt requires a JSON Web Token. A request without a valid token gets 401.
 	JWT *JWT `json:"jwt,omitempty"`
 	// oidc sends browsers to an OpenID Connect provider to log in.
 	OIDC *OIDC `json:"oidc,omitempty"`
-	// basic requires a user and password of an htpasswd file.
+	// basic requires a user name and password from an htpasswd file.
 	Basic *Basic `json:"basic,omitempty"`
-	// apiKey requires one of the keys in a Secret.
+	// apiKey requires one of the API keys in a Secret.
 	APIKey *APIKey `json:"apiKey,omitempty"`
-	// forward asks a server about each request.
+	// forward lets an external authorization server decide about each request (forward auth).
 	Forward *Forward `json:"forward,omitempty"`
 }

@@ -4,30 +4,33 @@ import gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 // Basic checks users and passwords (RFC 7617).
 type Basic struct {
-	// secretRef names a Secret with an htpasswd file. Without a key, that is auth, .htpasswd or the only one.
+	// secretRef names a Secret with an htpasswd file. The default key is auth, .htpasswd, or the Secret's only key.
 	SecretRef KeyRef `json:"secretRef"`
 	// realm is the name under which browsers remember the password. The default is Restricted.
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:Pattern=`^[ !#-\[\]-~]*$`
 	Realm string `json:"realm,omitempty"`
-	// userHeader is a header in which backends get the user's name. It replaces one that the client sent.
+	// userHeader is the header in which backends get the user's name. It replaces a client's own header of that name.
+	// The default is no header.
 	UserHeader gatewayv1.HTTPHeaderName `json:"userHeader,omitempty"`
-	// forwardCredentials leaves the header Authorization in the request.
+	// forwardCredentials passes the Authorization header on to the backend.
 	ForwardCredentials bool `json:"forwardCredentials,omitempty"`
 }
 
-// APIKey checks keys.
+// APIKey checks API keys.
 type APIKey struct {
-	// secretRef names a Secret whose keys are the names of clients, and whose values are their API keys.
+	// secretRef names a Secret with one entry for each client. The entry's key is the client's name, and its value is
+	// the API key.
 	SecretRef SecretName `json:"secretRef"`
-	// from lists where a request may have its key. The first place that has one counts. The default is the header
-	// X-API-Key, and then Authorization.
+	// from lists the places in a request where Envoy looks for the API key. The first key that is found is checked. The
+	// default is the header X-API-Key, and then Authorization.
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
 	From []APIKeySource `json:"from,omitempty"`
-	// clientHeader is a header in which backends get the client's name. It replaces one that the client sent.
+	// clientHeader is the header in which backends get the client's name. It replaces a client's own header of that
+	// name. The default is no header.
 	ClientHeader gatewayv1.HTTPHeaderName `json:"clientHeader,omitempty"`
-	// forwardCredentials leaves the key in the request.
+	// forwardCredentials passes the API key on to the backend.
 	ForwardCredentials bool `json:"forwardCredentials,omitempty"`
 }
 

@@ -21,7 +21,7 @@ type KeyRef struct {
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
 	Name string `json:"name"`
-	// key is the key in its data. Except in clientIDRef, it can be left out if there is only one.
+	// key is the key in the object's data. It can be left out if the object has only one key, except in clientIDRef.
 	// +kubebuilder:validation:MaxLength=253
 	// +optional
 	Key string `json:"key,omitempty"`

@@ -2,19 +2,20 @@ package v1alpha1
 
 // RateLimit limits the number of requests in a period.
 type RateLimit struct {
-	// requests is the number of requests in a period. All of them may arrive at once.
+	// requests is the number of requests that are allowed in each period. They may all arrive in one burst.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=10000000
 	Requests int32 `json:"requests"`
 	// per is the period.
 	Per Period `json:"per"`
-	// by gives each client a limit of its own. Without it, all requests count together.
+	// by is the key that identifies a client, so that each client has its own counter. The default is one counter for
+	// all requests.
 	By *LimitKey `json:"by,omitempty"`
-	// match selects the requests that count. Without it, all do.
+	// match selects the requests that count towards the limit. The default is all requests.
 	Match *RequestMatch `json:"match,omitempty"`
-	// scope says where requests count together. Proxy, the default, means that each Envoy counts on its own. Global
-	// means all Envoys of all clusters, for policies of this namespace and name. That needs a rate limit service;
-	// without one, or while it does not answer, each Envoy counts on its own.
+	// scope says which Envoys share a counter. With Proxy, each Envoy counts on its own. With Global, the Envoys of all
+	// clusters share one counter for policies with the same namespace and name. Global needs a rate limit service.
+	// While that service is missing or does not answer, each Envoy counts on its own. The default is Proxy.
 	Scope LimitScope `json:"scope,omitempty"`
 }
 
@@ -22,7 +23,7 @@ type RateLimit struct {
 // +kubebuilder:validation:Enum=Second;Minute;Hour;Day
 type Period string
 
-// LimitScope says where requests count together.
+// LimitScope says which Envoys share a counter.
 // +kubebuilder:validation:Enum=Proxy;Global
 type LimitScope string
 
@@ -32,25 +33,25 @@ const (
 	ScopeGlobal LimitScope = "Global"
 )
 
-// LimitKey says what tells clients apart. Requests that lack the header or claim count as one client.
+// LimitKey identifies the client of a request. Requests that lack the header or claim count as one client.
 // +kubebuilder:validation:XValidation:rule="has(self.name) == (self.type != 'Address')",message="the types Header and Claim need a name, and Address has none"
 // +kubebuilder:validation:XValidation:rule="self.type != 'Header' || !has(self.name) || self.name.matches('^[A-Za-z0-9_.-]+$')",message="the name of a header consists of letters, digits, '-', '_' and '.'"
 type LimitKey struct {
 	// type is Address for the client's IPv4 address or IPv6 /64 network, Header for a header of the request, or Claim
 	// for a claim of the token that this policy has validated.
 	Type LimitKeyType `json:"type"`
-	// name is the name of the header, or that of the claim as in claims.
+	// name is the name of the header or claim. A claim is written as in spec.claims.
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=256
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.:/@#~+\\-]+$`
 	Name string `json:"name,omitempty"`
 }
 
-// LimitKeyType is a way to tell clients apart.
+// LimitKeyType is the source of a LimitKey.
 // +kubebuilder:validation:Enum=Address;Header;Claim
 type LimitKeyType string
 
-// The ways to tell clients apart.
+// The values of LimitKeyType.
 const (
 	ByAddress LimitKeyType = "Address"
 	ByHeader  LimitKeyType = "Header"

@@ -4,14 +4,14 @@ package v1alpha1
 // +kubebuilder:validation:Enum=Brotli;Gzip;Zstd
 type Compression string
 
-// Upgrade is a protocol that a request may switch to, as the header Upgrade names it.
+// Upgrade is a protocol that a request may switch to, as named in the Upgrade header.
 // +kubebuilder:validation:Enum="SPDY/3.1";"tailscale-control-protocol";"DERP"
 type Upgrade string
 
 // Content is the body of a response. It is sent as it is, and has at most 32 KiB.
 type Content struct {
-	// contentType is the header Content-Type. The default is text/html for an error page, and text/plain for a fixed
-	// response, both in UTF-8.
+	// contentType is the value of the Content-Type header. The default is text/html for an error page, and text/plain
+	// for a direct response, both in UTF-8.
 	// +kubebuilder:validation:MaxLength=255
 	// +kubebuilder:validation:Pattern=`^[-+.\w]+/[-+.\w]+( *;[ -~]*)?$`
 	// +optional
@@ -20,15 +20,15 @@ type Content struct {
 	// +kubebuilder:validation:MaxLength=32768
 	// +optional
 	Body *string `json:"body,omitempty"`
-	// configMapRef names a key in the data or binaryData of a ConfigMap that holds the body.
+	// configMapRef names the ConfigMap key that holds the body, in data or binaryData.
 	// +optional
 	ConfigMapRef *KeyRef `json:"configMapRef,omitempty"`
 }
 
-// ErrorPage replaces the body of responses with some statuses.
+// ErrorPage replaces the body of responses with certain status codes.
 // +kubebuilder:validation:XValidation:rule="has(self.body) != has(self.configMapRef)",message="set either body or configMapRef"
 type ErrorPage struct {
-	// codes are the statuses, which the responses keep.
+	// codes are the status codes whose responses get this page. The status code itself does not change.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=40
 	// +kubebuilder:validation:items:Minimum=400
@@ -42,7 +42,7 @@ type ErrorPage struct {
 // DirectResponse is a fixed response.
 // +kubebuilder:validation:XValidation:rule="!has(self.body) || !has(self.configMapRef)",message="set either body or configMapRef"
 type DirectResponse struct {
-	// status is the HTTP status. gRPC clients get the status that corresponds to it, with the body as its message.
+	// status is the HTTP status code. gRPC clients get the corresponding gRPC status, with the body as its message.
 	// +kubebuilder:validation:Minimum=200
 	// +kubebuilder:validation:Maximum=599
 	// +kubebuilder:default=200

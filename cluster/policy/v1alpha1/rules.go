@@ -2,9 +2,10 @@ package v1alpha1
 
 // AccessRule allows or denies some requests.
 type AccessRule struct {
-	// action is Allow, or Deny for the answer 403.
+	// action is Allow or Deny. A denied request gets 403.
 	Action RuleAction `json:"action"`
-	// match selects the requests. Without it, the rule takes all, and must be the last.
+	// match selects the requests to which the rule applies. A rule without match must be the last. The default is all
+	// requests.
 	Match *RequestMatch `json:"match,omitempty"`
 }
 
@@ -18,16 +19,16 @@ const (
 	ActionDeny  RuleAction = "Deny"
 )
 
-// RequestMatch selects the requests for which all of its fields hold. Where it denies or limits requests, it also
-// selects other spellings of them, such as a path in upper case.
+// RequestMatch selects the requests that meet all of its fields. In a Deny rule or a rate limit, it also selects other
+// spellings of a request, such as a path in upper case.
 // +kubebuilder:validation:MinProperties=1
 type RequestMatch struct {
-	// paths lists paths, one of which the request must have.
+	// paths matches a request whose path matches any entry.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +listType=atomic
 	Paths []PathMatch `json:"paths,omitempty"`
-	// methods lists methods, one of which the request must have.
+	// methods matches a request with any of these HTTP methods.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=32
@@ -35,19 +36,20 @@ type RequestMatch struct {
 	// +kubebuilder:validation:items:XValidation:rule="self == self.upperAscii() && !self.contains('*')",message="a method is written in upper case, like DELETE; to match all, leave methods out"
 	// +listType=atomic
 	Methods []string `json:"methods,omitempty"`
-	// headers must all be in the request.
+	// headers matches a request that meets all of these conditions on headers.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
 	Headers []HeaderMatch `json:"headers,omitempty"`
-	// addresses lists addresses and ranges, one of which must cover the client.
+	// addresses matches a client with any of these IP addresses, or in any of these CIDR ranges.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=256
 	// +kubebuilder:validation:items:MaxLength=49
 	// +kubebuilder:validation:items:Pattern=`^(((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(/(3[0-2]|[12]?[0-9]))?|[0-9a-fA-F]*:[0-9a-fA-F:]+(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?)$`
 	// +listType=atomic
 	Addresses []string `json:"addresses,omitempty"`
-	// claims must all hold for the token that this policy has validated. None holds for a request without one.
+	// claims matches a request whose token or session meets all of these conditions. Only a token or session that this
+	// policy has validated counts.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +listType=atomic
@@ -77,14 +79,16 @@ type HeaderMatch struct {
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_.-]+$`
 	Name string `json:"name"`
-	// anyOf lists values, one of which the header must have. Without it and contains, any value will do.
+	// anyOf matches a header that equals any of these values. Without anyOf and contains, the header only has to be
+	// present.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=256
 	// +kubebuilder:validation:items:Pattern=`^[!-~]([ -~]*[!-~])?$`
 	// +listType=atomic
 	AnyOf []string `json:"anyOf,omitempty"`
-	// contains lists texts, one of which the value must contain. Case matters only where the match admits requests.
+	// contains matches a header whose value contains any of these strings. Deny rules and rate limits ignore case.
+	// Allow rules and skipAuthentication do not.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=256

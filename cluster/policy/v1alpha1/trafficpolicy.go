@@ -6,8 +6,8 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 )
 
-// TrafficPolicy says how requests, responses and backends are treated. For each field of the spec, the most specific
-// policy that sets it wins.
+// TrafficPolicy configures how Envoy handles requests, responses and backends. For each field of the spec, the most
+// specific policy that sets the field wins.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:categories=gateway-api
@@ -36,29 +36,29 @@ type TrafficPolicyList struct {
 // TrafficPolicySpec holds independent settings.
 // +kubebuilder:validation:XValidation:rule="!has(self.unverifiedTLS) && !has(self.sendTo) || self.targetRefs.all(t, t.kind == 'Service')",message="unverifiedTLS and sendTo need targets of the kind Service"
 type TrafficPolicySpec struct {
-	// targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes and Services of this namespace. With sectionName,
-	// the policy applies to one listener, named rule or named port.
+	// targetRefs are Gateways, ListenerSets, HTTPRoutes, GRPCRoutes, Services and XBackends in the policy's namespace.
+	// With sectionName, the policy applies to one listener, named rule or named port.
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +listType=atomic
 	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs"`
-	// maxRequestBody is the size of the largest body of a request, such as 10Mi. Larger ones are answered with 413. 0
-	// lifts the limit of a less specific policy. The messages of a WebSocket do not count; those of a gRPC call do.
-	// It is at most 1Pi.
+	// maxRequestBody is the maximum size of a request body, such as 10Mi, and at most 1Pi. A larger body gets 413. All
+	// messages of a gRPC call count together, and WebSocket messages do not count. 0 removes the limit of a less
+	// specific policy. The default is no limit.
 	// +kubebuilder:validation:Schemaless
 	// +kubebuilder:validation:XIntOrString
 	// +kubebuilder:validation:Pattern=`^\+?([0-9]{1,30}(\.[0-9]{0,30})?|\.[0-9]{1,30})([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]{1,2})?$`
 	// +kubebuilder:validation:XValidation:rule="type(self) == string || self >= 0 && self <= 1125899906842624",message="must be from 0 to 1Pi"
 	// +optional
 	MaxRequestBody *resource.Quantity `json:"maxRequestBody,omitempty"`
-	// compression lists the algorithms that compress responses, in order of preference. An empty list switches off
-	// what a less specific policy says.
+	// compression lists the algorithms that compress responses, in order of preference. An empty list disables the
+	// compression of a less specific policy. The default is no compression.
 	// +kubebuilder:validation:MaxItems=3
 	// +listType=set
 	// +optional
 	Compression *[]Compression `json:"compression,omitempty"`
-	// errorPages replace the bodies of errors, be they a backend's or the proxy's. Together they have at most 32 KiB.
-	// An empty list switches off those of a less specific policy.
+	// errorPages replace the bodies of error responses, both from backends and from Envoy. All pages together have at
+	// most 32 KiB. An empty list disables the pages of a less specific policy. The default is no pages.
 	// +kubebuilder:validation:MaxItems=8
 	// +listType=atomic
 	// +optional
@@ -66,12 +66,12 @@ type TrafficPolicySpec struct {
 	// grpcWeb translates the gRPC-Web requests of browsers to gRPC.
 	// +optional
 	GRPCWeb *bool `json:"grpcWeb,omitempty"`
-	// streamIdleTimeout ends a request, gRPC stream or WebSocket that is silent in both directions for so long. The
-	// default is 5m, and 0s means never. It does not cut the timeouts of a rule short.
+	// streamIdleTimeout ends a request, gRPC stream or WebSocket that is idle in both directions for this long. 0s
+	// disables the timeout. If a route rule has longer timeouts, they apply instead. The default is 5m.
 	// +optional
 	StreamIdleTimeout *gatewayv1.Duration `json:"streamIdleTimeout,omitempty"`
-	// upgrades lists the protocols that requests may switch to, besides WebSocket. An empty list switches off those of
-	// a less specific policy.
+	// upgrades lists the HTTP upgrade protocols that are allowed in addition to WebSocket. An empty list disables the
+	// upgrades of a less specific policy. The default is only WebSocket.
 	// +kubebuilder:validation:MaxItems=3
 	// +listType=set
 	// +optional
