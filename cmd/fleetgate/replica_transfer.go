@@ -17,8 +17,8 @@ func newReplicaTransfer(a *replicaClient) *cobra.Command {
 		Use:   "transfer NAME",
 		Short: "Make a replica the leader",
 		Long: "Transfer leadership to a replica, and wait until it leads. NAME is its ID or the name of its pod. It\n" +
-			"leads until the next election, or until it is drained. Below format level 10, it also hands leadership on\n" +
-			"if it cannot read a member cluster.",
+			"leads until the next election, or until it is drained. Until an upgrade is finished, it may also hand\n" +
+			"leadership on if it cannot read a member cluster.",
 		Example: "  fleetgate replica transfer fleetgate-2",
 		Args:    cobra.ExactArgs(1),
 	}

@@ -18,14 +18,18 @@ import (
 
 // TestDocsOfFigures generates the tables of the manual from the committed runs.
 func TestDocsOfFigures(t *testing.T) {
-	parts := map[string]string{"targets": targetsPart(t), "tenants": tenantsTable(t),
-		"most-tenants": mostTenantsTable(t), "peer": peerTable(t), "sizing": sizingTable(t), "size": sizeTable(t),
-		"kills": killsTable(t), "fanout": fanoutTable(t), "reconnect": reconnectTable(t), "runs": runsTable(t),
-		"request-cost": requestCostTable(t), "others": othersTable(t)}
+	parts := map[string]string{"tenants": tenantsTable(t), "most-tenants": mostTenantsTable(t), "peer": peerTable(t),
+		"sizing": sizingTable(t), "size": sizeTable(t), "kills": killsTable(t), "fanout": fanoutTable(t),
+		"reconnect": reconnectTable(t), "runs": runsTable(t), "request-cost": requestCostTable(t),
+		"others": contourTable(t)}
 	readme.Generated(t, "../../README.md", "headline", headline(t))
 	for part, text := range parts {
 		readme.Generated(t, "../../deploy/docs/performance.md", part, text)
 	}
+	const benchmarks = "../../deploy/docs/benchmarks.md"
+	readme.Generated(t, benchmarks, "targets", targetsPart(t))
+	readme.Generated(t, benchmarks, "earlier-tenants", earlierTenantsTable(t))
+	readme.Generated(t, benchmarks, "earlier-requests", earlierRequestsTable(t))
 }
 
 var (
@@ -89,8 +93,8 @@ var tenantFigures = []quantity{
 }
 
 func tenantsTable(t *testing.T) string {
-	rows := [][]string{{"", "Fleetgate, " + few.String(), "Envoy Gateway", "Fleetgate, " + many.String(),
-		"Envoy Gateway", "with " + many.String()}}
+	rows := [][]string{{"", "Fleetgate, " + few.String(), "Envoy Gateway, " + few.String(),
+		"Fleetgate, " + many.String(), "Envoy Gateway, " + many.String(), "result with " + many.String()}}
 	for _, q := range tenantFigures {
 		ours, theirs, _ := comparison{q.title, saasRun, q.metric, few, every}.cells(t)
 		oursMany, theirsMany, winner := comparison{q.title, saasRun, q.metric, many, every}.cells(t)
@@ -99,22 +103,35 @@ func tenantsTable(t *testing.T) string {
 	return readme.Table(rows)
 }
 
-// othersTable compares Fleetgate with the second peer and with its own last release.
-func othersTable(t *testing.T) string {
+// contourTable compares Fleetgate with the second peer.
+func contourTable(t *testing.T) string {
 	run := committedRun(t, saasRun)
-	rows := [][]string{{"", "Contour, " + few.String(), "v0.3.0", "Contour, " + many.String(), "v0.3.0",
-		"against Contour, with " + many.String()}}
+	rows := [][]string{{"", "Contour, " + few.String(), "Contour, " + many.String(), "result with " + many.String()}}
 	for _, q := range tenantFigures {
-		row, metric := []string{q.title}, result.Find(q.metric)
-		for _, at := range []size{few, many} {
-			for _, subject := range []string{second, release} {
-				row = append(row, format(median(run.of(subject, q.metric, at)), metric.Unit))
-			}
-		}
 		both := pair{run.of(result.Fleetgate, q.metric, many), run.of(second, q.metric, many)}
-		rows = append(rows, append(row, newDuel(second, metric, []pair{both}).String()))
+		winner := newDuel(second, result.Find(q.metric), []pair{both}).String()
+		rows = append(rows, append(tenantRow(run, second, q), winner))
 	}
 	return readme.Table(rows)
+}
+
+// earlierTenantsTable has the figures of the earlier release in saasRun.
+func earlierTenantsTable(t *testing.T) string {
+	run := committedRun(t, saasRun)
+	rows := [][]string{{"", "v0.3.0, " + few.String(), "v0.3.0, " + many.String()}}
+	for _, q := range tenantFigures {
+		rows = append(rows, tenantRow(run, release, q))
+	}
+	return readme.Table(rows)
+}
+
+// tenantRow returns the title of a quantity, and a subject's figures with few and with many tenants.
+func tenantRow(run committed, subject string, q quantity) []string {
+	row := []string{q.title}
+	for _, at := range []size{few, many} {
+		row = append(row, format(median(run.of(subject, q.metric, at)), result.Find(q.metric).Unit))
+	}
+	return row
 }
 
 // headline compares Fleetgate with the peer at the larger size, for the README.
@@ -171,7 +188,7 @@ func targetsPart(t *testing.T) string {
 		}
 		rows = append(rows, line.Cells)
 	}
-	return strings.ReplaceAll(readme.Table(rows), release, "v0.3.0") // as the other tables call it
+	return strings.NewReplacer(release, "v0.3.0", lastRelease, "v0.4.0").Replace(readme.Table(rows))
 }
 
 func mostTenantsTable(t *testing.T) string {
@@ -224,12 +241,17 @@ func peerTable(t *testing.T) string {
 	return readme.Table(rows)
 }
 
-// requestCostTable compares Fleetgate with the peer in both ways of measuring, and then with the last release.
+// requestCostTable compares Fleetgate with the peer in both ways of measuring.
 func requestCostTable(t *testing.T) string {
-	run, forms := committedRun(t, costRun), append(slices.Clone(result.Policies), result.BehindProxies)
+	run := committedRun(t, costRun)
 	return costTable(run, peer, title(peer), result.Policies, false) +
-		"\nEach subject alone:\n\n" + costTable(run, peer, title(peer), result.Policies, true) +
-		"\nBeside v0.4.0, at the same time:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, false) +
+		"\nEach product alone:\n\n" + costTable(run, peer, title(peer), result.Policies, true)
+}
+
+// earlierRequestsTable compares Fleetgate with the last release in both ways of measuring.
+func earlierRequestsTable(t *testing.T) string {
+	run, forms := committedRun(t, costRun), append(slices.Clone(result.Policies), result.BehindProxies)
+	return "At the same time:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, false) +
 		"\nEach release alone:\n\n" + costTable(run, lastRelease, "v0.4.0", forms, true)
 }
 
@@ -237,7 +259,8 @@ func costTable(run committed, other, name string, policies []result.Policy, alon
 	of := func(metric string) (ours, theirs float64) {
 		return median(run.of(result.Fleetgate, metric, nil)), median(run.of(other, metric, nil))
 	}
-	rows := [][]string{{"a request with", "CPU: Fleetgate", name, "ratio", "99th percentile: Fleetgate", name}}
+	rows := [][]string{{"a request with", "CPU: Fleetgate", "CPU: " + name, "CPU ratio", "99th percentile: Fleetgate",
+		"99th percentile: " + name}}
 	for _, policy := range policies {
 		cpu, p99 := result.RequestMetrics(policy.Name)
 		if alone {
@@ -254,8 +277,9 @@ func costTable(run committed, other, name string, policies []result.Policy, alon
 
 // sizingTable has a table for tenants, with a real Envoy, and one for routes and clusters, with simulated ones.
 func sizingTable(t *testing.T) string {
-	tenants := [][]string{{"tenants", "a replica: memory", "peak", "all replicas: CPU at rest", "for a new tenant",
-		"an Envoy: memory", "peak", "CPU at rest", "for a new tenant"}}
+	tenants := [][]string{{"tenants", "a replica: memory", "a replica: peak memory", "all replicas: CPU at rest",
+		"all replicas: CPU for a new tenant", "an Envoy: memory", "an Envoy: peak memory", "an Envoy: CPU at rest",
+		"an Envoy: CPU for a new tenant"}}
 	for _, name := range []string{saasRun, saasLargeRun} {
 		run := committedRun(t, name)
 		for _, at := range run.sizes("replica-memory") {

@@ -1,6 +1,6 @@
 // Package backup reads and writes backups. A backup is a tar archive with a store and the keys of its group. Replicas
 // send and receive that archive over TLS. In a file it is compressed, and encrypted with age, because routes can
-// contain credentials too. deploy/docs/backup.md describes the format.
+// contain credentials too. "The backup format" in deploy/docs/internals.md describes the format.
 package backup
 
 import (

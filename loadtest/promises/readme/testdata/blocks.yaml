@@ -165,6 +165,11 @@ deploy/docs/client-certificates.md:
 
 deploy/docs/listeners.md:
   "## Terminate TLS": TestTaskPages
+  "## Redirect HTTP to HTTPS, and enable HSTS": TestTaskPages
+  "## Use a certificate from another namespace": TestTaskPages
+
+deploy/docs/envoyfleet.md:
+  "## Trust X-Forwarded-For": TestTaskPages
 
 deploy/docs/tenants.md:
   "## A tenant": TestTaskPages
@@ -197,6 +202,7 @@ deploy/docs/forward-auth.md:
 
 deploy/docs/rate-limits.md:
   "## Limit requests on each Envoy": TestTaskPages
+  "## Count across proxies and clusters": "not run: the local Kubernetes has no images of the service and of Valkey"
 
 deploy/docs/gateway-api.md:
   "## Experimental channel": "not run: the labs keep the standard CRDs; fleetgate dev validates with these files"
