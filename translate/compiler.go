@@ -18,6 +18,7 @@ import (
 	"slices"
 
 	"github.com/fleetgate/fleetgate/translate/event"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/kinds"
 	"github.com/fleetgate/fleetgate/translate/record"
 	"github.com/fleetgate/fleetgate/translate/smallset"
@@ -408,7 +409,7 @@ func objectOf(k record.Key) input {
 		}
 		return input{"Secret", k.Namespace, k.Name}
 	case record.KindRoute, record.KindPolicy, record.KindTrust:
-		kind, name := splitRoute(k.Name)
+		kind, name := recordname.Split(k.Name)
 		return input{kind, k.Namespace, name}
 	}
 	return backendObject(k)

@@ -14,6 +14,7 @@ import (
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
 	"github.com/fleetgate/fleetgate/translate/internal/feature"
 	"github.com/fleetgate/fleetgate/translate/internal/headerplan"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -42,7 +43,7 @@ func (v *view) ownPolicies(kind string, of record.Object) (out attach.Candidates
 
 // ownerOfSet returns the object whose policies a set holds, if ownPolicies reads that set.
 func ownerOfSet(set input) (input, bool) {
-	kind, name := splitRoute(set.name)
+	kind, name := recordname.Split(set.name)
 	own := set.kind == kindAccess+"/all" || set.kind == kindTrafficPolicy+"/all"
 	return input{kind, set.namespace, name}, own && kind != "Service"
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/fleetgate/fleetgate/translate/event"
 	"github.com/fleetgate/fleetgate/translate/internal/attach"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -85,7 +86,7 @@ func (v *view) candidates(kind, namespace string, t attach.Target) attach.Candid
 
 // compilePolicy compiles the record of a policy.
 func compilePolicy(v *view, k record.Key) compiled {
-	kind, name := splitRoute(k.Name)
+	kind, name := recordname.Split(k.Name)
 	if status := backendKinds[kind].status; status != nil {
 		return compiled{value: status(v, k.Namespace, name)}
 	}

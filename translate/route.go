@@ -30,11 +30,9 @@ type routeSpec struct {
 	bodies    int         // see takeRoom
 }
 
-func splitRoute(name string) (kind, route string) { return recordname.Split(name) }
-
 // compileRoute compiles a route, once for all its parents.
 func compileRoute(v *view, k record.Key) compiled {
-	kind, name := splitRoute(k.Name)
+	kind, name := recordname.Split(k.Name)
 	f := fact[routeFact](v, kind, k.Namespace, name)
 	if problems := v.excess(kind, k.Namespace, name); problems != nil {
 		refs := parents(k.Namespace, f.parentRefs())

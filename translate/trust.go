@@ -11,6 +11,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"github.com/fleetgate/fleetgate/translate/format"
+	"github.com/fleetgate/fleetgate/translate/internal/recordname"
 	"github.com/fleetgate/fleetgate/translate/record"
 )
 
@@ -115,7 +116,7 @@ func (v *view) checkCAKind(group gatewayv1.Group, kind gatewayv1.Kind) string {
 
 // compileTrust compiles the CA certificates that another record refers to.
 func compileTrust(v *view, k record.Key) compiled {
-	kind, name := splitRoute(k.Name)
+	kind, name := recordname.Split(k.Name)
 	bundle, reason := authorities(v, kind, k.Namespace, name)
 	if reason == "" {
 		return compiled{value: record.Trust{PEM: []byte(bundle)}}

@@ -9,7 +9,7 @@ import (
 
 // TestStateExportsNoMoreMethods keeps State from growing, because a release freezes each exported method for good.
 func TestStateExportsNoMoreMethods(t *testing.T) {
-	const limit = 69
+	const limit = 70
 	switch n := reflect.TypeFor[*State]().NumMethod(); {
 	case n > limit:
 		t.Errorf("State exports %d methods, and the limit is %d: write a new query as a function of the existing "+

@@ -116,13 +116,8 @@ func (s *Survey) notices() (out map[news]member.Notice, revision uint64) {
 	out = map[news]member.Notice{}
 	add := func(to record.Key, f api.Finding) {
 		served, _ := s.state.InEffect("", to)
-		var o record.Object
-		switch r := served.Value.(type) {
-		case *record.Gateway:
-			o = r.Object
-		case *record.ListenerSet:
-			o = r.Object
-		case *record.Route:
+		o := record.AsGateway(served.Value).Object
+		if r, isRoute := served.Value.(*record.Route); isRoute {
 			o = r.Object
 		}
 		out[news{to, f.Subject, f.Reason}] = member.Notice{Kind: o.Kind, Namespace: o.Namespace, Name: o.Name,
